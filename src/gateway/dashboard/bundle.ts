@@ -65,7 +65,7 @@ function ownFiles(): [string, string][] {
   return [
     ['icon.svg', read('icon.svg')],
     ['main.css', styleSheets.map(read).join('')],
-    ['main.ts', link('main.ts', (path) => stripTypeScriptTypes(read(path)))],
+    ['main.ts', link('main.tsx', (path) => stripTypeScriptTypes(read(path)))],
   ];
 }
 

@@ -1,21 +1,21 @@
 /** The pages of the dashboard, in the order of the navigation. */
 
 import type { OperationId } from '../../../api/admin.ts';
-import type { IconName } from './components/icon.ts';
+import type { IconName } from './components/icon.tsx';
 import type { View } from './html.ts';
-import { AccountsPage } from './pages/accounts/list.ts';
-import { BackupsPage } from './pages/backups/list.ts';
-import { EventsPage } from './pages/events.ts';
-import { JobsPage } from './pages/jobs.ts';
-import { NodesPage } from './pages/nodes/page.ts';
-import { OverviewPage } from './pages/overview.ts';
-import { SchedulesPage } from './pages/schedules/list.ts';
-import { SpacePage } from './pages/space.ts';
-import { TokensPage } from './pages/tokens.ts';
-import { TrashPage } from './pages/trash.ts';
-import { VolumePage } from './pages/volumes/detail.ts';
-import { FamilyPage } from './pages/volumes/family.ts';
-import { VolumesPage } from './pages/volumes/list.ts';
+import { AccountsPage } from './pages/accounts/list.tsx';
+import { BackupsPage } from './pages/backups/list.tsx';
+import { EventsPage } from './pages/events.tsx';
+import { JobsPage } from './pages/jobs.tsx';
+import { NodesPage } from './pages/nodes/page.tsx';
+import { OverviewPage } from './pages/overview.tsx';
+import { SchedulesPage } from './pages/schedules/list.tsx';
+import { SpacePage } from './pages/space.tsx';
+import { TokensPage } from './pages/tokens.tsx';
+import { TrashPage } from './pages/trash.tsx';
+import { VolumePage } from './pages/volumes/detail.tsx';
+import { FamilyPage } from './pages/volumes/family.tsx';
+import { VolumesPage } from './pages/volumes/list.tsx';
 
 export interface PageEntry {
   /** A segment `:name` becomes a property of the view. */

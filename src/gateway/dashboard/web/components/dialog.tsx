@@ -1,0 +1,132 @@
+/** Modal dialogs, one at a time. When the last one closes, the focus returns to the control that opened the first. */
+import { signal, useSignal } from '@preact/signals';
+import { Fragment } from 'preact';
+import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { plainText } from '../format.ts';
+import { html, type View } from '../html.ts';
+import { Field } from './form.tsx';
+import { Icon } from './icon.tsx';
+import { ErrorNotice } from './states.tsx';
+import { toastError } from './toast.tsx';
+
+const current = signal<{ key: number; view: View } | null>(null);
+let lastKey = 0;
+let opener: Element | null = null;
+
+/** Shows a view whose root is a `Dialog` or a `FormDialog`. It replaces the open dialog. */
+export function showDialog(view: View): void {
+  if (current.peek() === null) opener = document.activeElement;
+  current.value = { key: ++lastKey, view };
+}
+
+export function closeDialog(): void {
+  current.value = null;
+}
+
+export function DialogHost() {
+  const shown = current.value;
+  useLayoutEffect(() => {
+    if (shown !== null || opener === null) return;
+    const target = opener.isConnected && opener !== document.body ? opener : document.querySelector('main');
+    (target as HTMLElement | null)?.focus({ preventScroll: true });
+    opener = null;
+  }, [shown]);
+  return shown && html`<${Fragment} key=${shown.key}>${shown.view}<//>`;
+}
+
+function Modal({ title, wide, children }: { title: string; wide?: boolean | undefined; children: View }) {
+  const id = useId();
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    dialog.current!.showModal();
+    dialog.current!.querySelector('input')?.select();
+  }, []);
+  // The close button comes last, so that the first control of the content gets the focus.
+  return html`<dialog ref=${dialog} class=${wide && 'wide'} aria-labelledby=${id} onClose=${closeDialog}>
+    <h2 id=${id}>${plainText(title)}</h2>
+    ${children}
+    <button type="button" class="button quiet small square dialog-close" aria-label="Close dialog"
+      onClick=${closeDialog}>
+      <${Icon} name="close" />
+    </button>
+  </dialog>`;
+}
+
+/** A dialog that shows something. `actions` replace its "Done" button. */
+export function Dialog(props: { title: string; wide?: boolean; actions?: View; children: View }) {
+  const done = html`<button type="button" class="button primary" onClick=${closeDialog}>Done</button>`;
+  return html`<${Modal} title=${props.title} wide=${props.wide}>
+    <div class="stack">${props.children}</div>
+    <div class="dialog-actions">${props.actions ?? done}</div>
+  <//>`;
+}
+
+/** The values of a form by the names of its controls. */
+export type FormValues = Record<string, string>;
+
+interface FormDialogProps {
+  title: string;
+  /** The text of the submit button: a verb. */
+  action: string;
+  danger?: boolean;
+  wide?: boolean;
+  /** The dialog closes when this resolves, unless it has shown another dialog. An error appears in the dialog. */
+  onSubmit(values: FormValues): unknown;
+  children: View;
+}
+
+export function FormDialog({ title, action, danger, wide, onSubmit, children }: FormDialogProps) {
+  const isBusy = useSignal(false);
+  const failure = useSignal<unknown>(null);
+  const submit = async (event: SubmitEvent) => {
+    event.preventDefault();
+    if (isBusy.value) return;
+    const own = current.value;
+    isBusy.value = true;
+    failure.value = null;
+    try {
+      await onSubmit(Object.fromEntries(new FormData(event.target as HTMLFormElement)) as FormValues);
+      if (current.value === own) closeDialog();
+    } catch (error) {
+      // The user may have closed the dialog while the request was in flight.
+      if (current.value === own) failure.value = error;
+      else toastError(error);
+    }
+    isBusy.value = false;
+  };
+  return html`<${Modal} title=${title} wide=${wide}>
+    <form onSubmit=${submit}>
+      <div class="stack">${children}${failure.value !== null && html`<${ErrorNotice} error=${failure.value} />`}</div>
+      <div class="dialog-actions">
+        <button type="button" class="button" onClick=${closeDialog}>${isBusy.value ? 'Close' : 'Cancel'}</button>
+        <button class="button primary ${danger ? 'danger' : ''}" aria-disabled=${isBusy.value || undefined}>
+          ${action}${isBusy.value && '…'}
+        </button>
+      </div>
+    </form>
+  <//>`;
+}
+
+interface Confirmation {
+  title: string;
+  /** The consequences. */
+  body: View;
+  action: string;
+  danger?: boolean;
+  /** A text that the user must type first. */
+  typed?: string | undefined;
+  run(): unknown;
+}
+
+/** Asks before an action. The focus starts on "Cancel", or in the field. */
+export function confirmAction({ title, body, action, danger, typed, run }: Confirmation): void {
+  const onSubmit = ({ confirmation }: FormValues) => {
+    if (typed !== undefined && confirmation !== typed && confirmation !== plainText(typed))
+      throw new Error(`the text does not match: type ${typed} to confirm`);
+    return run();
+  };
+  showDialog(html`<${FormDialog} title=${title} action=${action} danger=${danger} onSubmit=${onSubmit}>
+    <div class="stack">${body}</div>
+    ${typed !== undefined && html`<${Field} name="confirmation" label="Type ${typed} to confirm" required />`}
+  <//>`);
+}

@@ -1,0 +1,173 @@
+/** A data table with optional sorting, paging and selection. It adapts to the width of its container. */
+import { type Signal, signal, useSignal } from '@preact/signals';
+import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { setTimer } from '../clock.ts';
+import { plainText } from '../format.ts';
+import { html, type View } from '../html.ts';
+import { Icon } from './icon.tsx';
+import { Pager } from './pager.tsx';
+
+export interface Column<Row> {
+  header: string;
+  cell(row: Row): View;
+  /**
+   * - `main`: identifies the row, and takes the spare width. A `Name` in it is cut to fit.
+   * - `text`: prose, which takes the spare width and wraps.
+   * - `number`: aligned right.
+   * - `actions`: aligned right, under a header that only screen readers get.
+   */
+  kind?: 'main' | 'text' | 'number' | 'actions';
+  /** Hides the column in a table of less than 520 px (`narrow`) or 860 px (`medium`). */
+  hide?: 'narrow' | 'medium';
+  /** Makes the column sortable. Rows without a value come last. */
+  sortBy?(row: Row): string | number | null;
+}
+
+interface TableProps<Row> {
+  /** The accessible name. */
+  label: string;
+  /** Columns that are false are left out. */
+  columns: readonly (Column<Row> | false)[];
+  rows: readonly Row[];
+  rowKey(row: Row): string;
+  /** Shown instead of a table without rows. */
+  empty?: View;
+  /** In a narrow table, each row becomes a block with a labelled line for each column. */
+  stacked?: boolean;
+  /** More rows than this are split into pages, after sorting. */
+  pageRows?: number;
+  /** Adds checkboxes. The signal holds the keys of the selected rows, and `rowName` names a row's checkbox. */
+  selection?: Signal<ReadonlySet<string>> | undefined;
+  rowName?(row: Row): string;
+}
+
+interface Order {
+  header: string;
+  isDescending: boolean;
+}
+
+/** About one screen. */
+const FIRST_ROWS = 20;
+const OTHER_ROWS_AFTER_MS = 20;
+
+export function Table<Row>(props: TableProps<Row>) {
+  const { label, rows, rowKey, empty, stacked, selection, rowName = rowKey, pageRows = rows.length } = props;
+  const order = useSignal<Order | null>(null);
+  const limit = useRowLimit();
+  // Another order or number of rows starts at the first page.
+  const page = useMemo(() => signal(1), [order.value, rows.length]);
+  if (rows.length === 0 && empty) return empty;
+  const columns = props.columns.filter((column) => column !== false);
+  const classes = columns.map(({ kind, hide }) => [kind, hide && `hide-${hide}`].filter(Boolean).join(' '));
+  const checkbox = (name: string, keys: string[]) =>
+    html`<${Selector} label=${name} keys=${keys} selection=${selection} />`;
+  const renderRow = (row: Row) => html`<tr key=${rowKey(row)} class=${selection?.value.has(rowKey(row)) && 'selected'}>
+    ${selection && html`<td class="select">${checkbox(`Select ${rowName(row)}`, [rowKey(row)])}</td>`}
+    ${columns.map(
+      (column, index) => html`<td class=${classes[index]} data-label=${stacked ? column.header : undefined}>
+        ${column.cell(row)}
+      </td>`,
+    )}
+  </tr>`;
+  const shown = sortRows(rows, columns, order.value).slice((page.value - 1) * pageRows, page.value * pageRows);
+  const turn = (target: number) => {
+    page.value = target;
+  };
+  const pager =
+    rows.length > pageRows &&
+    html`<${Pager} label="Pages of ${plainText(label)}" page=${page.value} pageRows=${pageRows} total=${rows.length}
+      onTurn=${turn} />`;
+  return html`<${Scroller} label=${label}>
+    <table class=${stacked && 'stacked'} aria-label=${plainText(label)}>
+      <thead><tr>
+        ${selection && html`<td class="select">${checkbox('Select all', rows.map(rowKey))}</td>`}
+        ${columns.map((column, index) => html`<${Header} column=${column} classes=${classes[index]} order=${order} />`)}
+      </tr></thead>
+      <tbody>${shown.slice(0, limit).map(renderRow)}</tbody>
+    </table>
+  <//>${pager}`;
+}
+
+/** A new table paints its first rows before it renders the others, which takes most of the time. */
+function useRowLimit(): number {
+  const limit = useSignal(FIRST_ROWS);
+  const showAll = () => {
+    limit.value = Number.POSITIVE_INFINITY;
+  };
+  useEffect(() => setTimer(OTHER_ROWS_AFTER_MS, showAll), []);
+  return limit.value;
+}
+
+function sortRows<Row>(rows: readonly Row[], columns: Column<Row>[], order: Order | null): readonly Row[] {
+  const sortBy = columns.find(({ header }) => header === order?.header)?.sortBy;
+  if (order === null || sortBy === undefined) return rows;
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  return rows.toSorted((first, second) => {
+    const [a, b] = [sortBy(first), sortBy(second)];
+    if (a === null || b === null) return Number(a === null) - Number(b === null);
+    const difference = typeof a === 'number' && typeof b === 'number' ? a - b : compare(`${a}`, `${b}`);
+    return order.isDescending ? -difference : difference;
+  });
+}
+
+function Header<Row>({
+  column,
+  classes,
+  order,
+}: {
+  column: Column<Row>;
+  classes: string;
+  order: Signal<Order | null>;
+}) {
+  const { header, kind, sortBy } = column;
+  if (sortBy === undefined)
+    return html`<th scope="col" class=${classes}>
+      <span class=${kind === 'actions' && 'visually-hidden'}>${header}</span>
+    </th>`;
+  const own = order.value?.header === header ? order.value : null;
+  const sort = () => {
+    order.value = { header, isDescending: own ? !own.isDescending : kind === 'number' };
+  };
+  return html`<th scope="col" class=${classes} aria-sort=${own && (own.isDescending ? 'descending' : 'ascending')}>
+    <button type="button" onClick=${sort}>
+      ${header}${own && html`<${Icon} name=${own.isDescending ? 'down' : 'up'} />`}
+    </button>
+  </th>`;
+}
+
+function Selector({
+  label,
+  keys,
+  selection,
+}: {
+  label: string;
+  keys: string[];
+  selection: Signal<ReadonlySet<string>>;
+}) {
+  const count = keys.filter((key) => selection.value.has(key)).length;
+  const isAll = count > 0 && count === keys.length;
+  const toggle = () => {
+    const next = new Set(selection.value);
+    for (const key of keys) next[isAll ? 'delete' : 'add'](key);
+    selection.value = next;
+  };
+  return html`<label><input type="checkbox" aria-label=${plainText(label)} checked=${isAll}
+    indeterminate=${count > 0 && !isAll} onChange=${toggle} /></label>`;
+}
+
+/** Content that overflows scrolls here and not with the page. Only then is the box a tab stop. */
+function Scroller({ label, children }: { label: string; children: View }) {
+  const box = useRef<HTMLDivElement>(null);
+  const overflows = useSignal(false);
+  useEffect(() => {
+    const element = box.current!;
+    const observer = new ResizeObserver(() => {
+      overflows.value = element.scrollWidth > element.clientWidth || element.scrollHeight > element.clientHeight;
+    });
+    observer.observe(element);
+    observer.observe(element.firstElementChild!);
+    return () => observer.disconnect();
+  }, []);
+  const focusable = overflows.value && { tabindex: 0, role: 'group', 'aria-label': plainText(label) };
+  return html`<div class="table" ref=${box} ...${focusable}>${children}</div>`;
+}

@@ -1,0 +1,46 @@
+/** Short messages about the result of an action. */
+import { signal } from '@preact/signals';
+import { setTimer } from '../clock.ts';
+import { plainText } from '../format.ts';
+import { html } from '../html.ts';
+import { Icon } from './icon.tsx';
+import { describeError } from './states.tsx';
+import type { Tone } from './text.tsx';
+
+const MAX_TOASTS = 3;
+const TOAST_MS = 6000;
+
+const toasts = signal<readonly { id: number; tone: Tone; text: string }[]>([]);
+let lastId = 0;
+
+/** A toast with the tone `danger` stays until it is dismissed. */
+export function toast(text: string, tone: Tone = 'good'): void {
+  const id = ++lastId;
+  toasts.value = [...toasts.value, { id, tone, text: plainText(text) }].slice(-MAX_TOASTS);
+  if (tone !== 'danger') setTimer(TOAST_MS, () => dismiss(id));
+}
+
+export function toastError(error: unknown): void {
+  toast(describeError(error), 'danger');
+}
+
+export function clearToasts(): void {
+  toasts.value = [];
+}
+
+function dismiss(id: number): void {
+  toasts.value = toasts.value.filter((each) => each.id !== id);
+}
+
+export function Toasts() {
+  return html`<div class="toasts" role="status" aria-atomic="false">
+    ${toasts.value.map(
+      ({ id, tone, text }) => html`<div class="toast ${tone}" key=${id}>
+        <${Icon} name=${tone} /><span class="grow">${text}</span>
+        <button type="button" class="button quiet small square" aria-label="Dismiss" onClick=${() => dismiss(id)}>
+          <${Icon} name="close" />
+        </button>
+      </div>`,
+    )}
+  </div>`;
+}

@@ -1,0 +1,26 @@
+/** The entry point of the dashboard. */
+import { render } from 'preact';
+import { Frame } from './frame.tsx';
+import { isRedeeming, redeemLink, SignInPage } from './pages/sign-in.tsx';
+import { session } from './session.ts';
+import { startStream } from './stream.ts';
+import { html, Loading } from './ui.ts';
+
+function App() {
+  if (isRedeeming.value) return html`<main class="sign-in"><${Loading}>Signing in…<//></main>`;
+  return session.value === null ? html`<${SignInPage} />` : html`<${Frame} key=${session.value.secret} />`;
+}
+
+function focusSearch(event: KeyboardEvent): void {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey) return;
+  if ((event.target as Element).closest('input:not([type=checkbox]), textarea, select, dialog')) return;
+  const search = document.querySelector<HTMLElement>('input[type=search]');
+  if (search === null) return;
+  event.preventDefault();
+  search.focus();
+}
+
+addEventListener('keydown', focusSearch);
+addEventListener('hashchange', () => void redeemLink());
+void redeemLink().then(startStream);
+render(html`<${App} />`, document.getElementById('app')!);

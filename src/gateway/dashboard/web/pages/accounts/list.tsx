@@ -1,0 +1,155 @@
+/** The accounts of the object store, with their usage, quotas and users. */
+import { useSignal } from '@preact/signals';
+import type { AccountView, UserView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatCount, formatPercent } from '../../format.ts';
+import { useResource } from '../../resource.ts';
+import { can } from '../../session.ts';
+import {
+  Badge,
+  Button,
+  Card,
+  type Column,
+  Empty,
+  html,
+  Loaded,
+  Menu,
+  Name,
+  Notice,
+  Page,
+  Search,
+  Table,
+  Time,
+} from '../../ui.ts';
+import { addUser, editQuota, fullName, purgeAccount, removeUser, replaceKey, showS3Keys } from './dialogs.tsx';
+
+const ROWS = 100;
+/** Uploads cause no events. */
+const REFRESH_MS = 30_000;
+const NEARLY_FULL = 0.9;
+
+interface Accounts {
+  accounts: AccountView[];
+  users: UserView[];
+}
+
+type Changed = () => Promise<unknown>;
+
+export function AccountsPage() {
+  const resource = useResource(
+    async (signal): Promise<Accounts> => {
+      const [accounts, users] = await Promise.all([api('listAccounts', {}, signal), api('listUsers', {}, signal)]);
+      return { accounts, users };
+    },
+    [],
+    { refreshOn: 'user.', everyMs: REFRESH_MS },
+  );
+  const create =
+    can('addUser') &&
+    html`<${Button} kind="primary" icon="plus" onClick=${() => addUser(null, resource.reload)}>Create account<//>`;
+  const empty = html`<${Card}><${Empty} icon="account" title="No accounts yet">
+    An account stores objects through S3 and Swift, and can own volumes.
+    ${can('addUser') ? ' Create one to get its keys.' : ' An admin can create one.'}
+  <//><//>`;
+  return html`<${Page} title="Accounts" actions=${create}
+    description="The tenants of the object gateway, with their quotas and users.">
+    <${Loaded} resource=${resource}>${(data: Accounts) =>
+      data.accounts.length === 0 ? empty : html`<${Lists} ...${data} changed=${resource.reload} />`}<//>
+  <//>`;
+}
+
+function Lists({ accounts, users, changed }: Accounts & { changed: Changed }) {
+  const search = useSignal('');
+  const matches = (text: string) => text.toLowerCase().includes(search.value.trim().toLowerCase());
+  const shownUsers = users.filter((user) => matches(fullName(user)));
+  const ofUsers = new Set(shownUsers.map(({ account }) => account));
+  const shownAccounts = accounts.filter(({ account }) => matches(account) || ofUsers.has(account));
+  const setSearch = (text: string) => {
+    search.value = text;
+  };
+  const clear = html`<${Button} onClick=${() => setSearch('')}>Clear the search<//>`;
+  return html`${
+    accounts.some(({ objects }) => objects === null) &&
+    html`<${Notice} tone="warning">The object index does not respond, so usage and quotas are unknown.<//>`
+  }
+    <${Card} flush>
+      <div class="toolbar">
+        <${Search} label="Search accounts and users" value=${search.value} onChange=${setSearch} />
+        <${Button} href="#/space?by=account" icon="space">Space of volumes<//>
+      </div>
+      <${Table} stacked label="Accounts" columns=${accountColumns(changed)} rows=${shownAccounts.slice(0, ROWS)}
+        rowKey=${({ account }: AccountView) => account}
+        empty=${html`<${Empty} icon="search" title="No account matches" action=${clear} />`} />
+      ${footer(shownAccounts.length, 'accounts')}
+    <//>
+    ${
+      shownUsers.length > 0 &&
+      html`<${Card} flush title="Users">
+        <${Table} label="Users" columns=${userColumns(users, changed)} rows=${shownUsers.slice(0, ROWS)}
+          rowKey=${fullName} />
+        ${footer(shownUsers.length, 'users')}
+      <//>`
+    }`;
+}
+
+function footer(count: number, nouns: string) {
+  const text = `The first ${ROWS} of ${formatCount(count)} ${nouns}. Search to find the others.`;
+  return count > ROWS && html`<p class="card-footer muted small">${text}</p>`;
+}
+
+function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
+  const actions = (view: AccountView) => [
+    can('addUser') && { text: 'Add user', onClick: () => addUser(view, changed) },
+    can('setQuota') && { text: 'Edit quota', onClick: () => editQuota(view, changed) },
+    can('purgeAccount') && { text: 'Purge', danger: true, onClick: () => purgeAccount(view, changed) },
+  ];
+  const volumes = ({ account, volumes }: AccountView) =>
+    volumes === 0 ? '0' : html`<a href="#/volumes?${new URLSearchParams({ account })}">${formatCount(volumes)}</a>`;
+  return [
+    { header: 'Account', kind: 'main', cell: ({ account }) => html`<${Name} text=${account} />` },
+    { header: 'Users', kind: 'number', cell: ({ users }) => formatCount(users) },
+    { header: 'Volumes', kind: 'number', cell: volumes },
+    { header: 'Objects', kind: 'number', cell: ({ usedObjects }) => formatCount(usedObjects) },
+    { header: 'Size of objects', kind: 'number', cell: ({ usedBytes }) => formatBytes(usedBytes) },
+    { header: 'Quota', cell: quotaCell },
+    can('addUser') && {
+      header: 'Actions',
+      kind: 'actions',
+      cell: (view) => html`<${Menu} small label="Actions for ${view.account}" items=${actions(view)} />`,
+    },
+  ];
+}
+
+function quotaCell({ usedBytes, usedObjects, quotaBytes, quotaObjects }: AccountView) {
+  if (usedBytes === null || usedObjects === null) return formatBytes(null);
+  const limit = (used: number, quota: number | null, text: string) => {
+    if (quota === null) return null;
+    const fraction = quota === 0 ? 1 : used / quota;
+    const tone = fraction >= 1 ? 'danger' : fraction >= NEARLY_FULL ? 'warning' : 'neutral';
+    return html`<${Badge} tone=${tone}>${formatPercent(fraction)} of ${text}<//>`;
+  };
+  if (quotaBytes === null && quotaObjects === null) return html`<span class="muted">None</span>`;
+  return html`<span class="row">
+    ${limit(usedBytes, quotaBytes, formatBytes(quotaBytes))}
+    ${limit(usedObjects, quotaObjects, `${formatCount(quotaObjects)} objects`)}
+  </span>`;
+}
+
+function userColumns(users: readonly UserView[], changed: Changed): (Column<UserView> | false)[] {
+  const isLast = ({ account }: UserView) => users.filter((other) => other.account === account).length === 1;
+  const actions = (view: UserView) => [
+    can('issueS3Keys') && { text: 'Show S3 keys', onClick: () => showS3Keys(view) },
+    can('changeKey') && { text: 'Replace key', onClick: () => replaceKey(view, changed) },
+    can('removeUser') && { text: 'Remove', danger: true, onClick: () => removeUser(view, isLast(view), changed) },
+  ];
+  return [
+    { header: 'User', kind: 'main', cell: (view) => html`<${Name} text=${fullName(view)} />` },
+    { header: 'Rights', cell: ({ operator, member }) => (operator ? 'Operator' : member ? 'Member' : 'Owner') },
+    { header: 'Key changed', hide: 'narrow', cell: ({ keyChangedAt }) => html`<${Time} value=${keyChangedAt} />` },
+    can('changeKey') && {
+      header: 'Actions',
+      kind: 'actions',
+      cell: (view) => html`<${Menu} small label="Actions for ${fullName(view)}" items=${actions(view)} />`,
+    },
+  ];
+}

@@ -1,0 +1,123 @@
+/** The backups in one target, as the dashboard's node sees it. */
+import { useSignal } from '@preact/signals';
+import type { BackupList, BackupView } from '../../../../../api/backup-views.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatCount } from '../../format.ts';
+import { useResource } from '../../resource.ts';
+import { query, setQuery } from '../../router.ts';
+import { jobs } from '../../stream.ts';
+import {
+  Button,
+  Card,
+  type Column,
+  Empty,
+  Field,
+  html,
+  Loaded,
+  Menu,
+  Name,
+  Notice,
+  Page,
+  Search,
+  Table,
+  Time,
+} from '../../ui.ts';
+import { JobSummary } from '../jobs/parts.tsx';
+import { useSchedules } from '../schedules/list.tsx';
+import { confirmRemoval, showCreate, showRestore, titleOf, verify } from './dialogs.tsx';
+
+const MAX_ROWS = 200;
+
+const backupJobs = () => jobs.value?.jobs.filter(({ kind }) => kind.startsWith('backup-')) ?? [];
+
+export function BackupsPage() {
+  const targets = [...new Set(useSchedules().data?.flatMap(({ target }) => target ?? []))];
+  const target = query.value.get('target') ?? targets[0] ?? '';
+  const open = (event: SubmitEvent) => {
+    event.preventDefault();
+    setQuery({ target: String(new FormData(event.target as HTMLFormElement).get('target')).trim() });
+  };
+  const running = backupJobs().filter(({ state }) => state === 'running');
+  const create = html`<${Button} kind="primary" icon="plus" onClick=${() => showCreate(target)}>Create backup<//>`;
+  const choose = html`<${Empty} icon="backup" title="Choose a target">
+    A target has everything that a restore needs, so you can also open that of another cluster.
+  <//>`;
+  return html`<${Page} title="Backups" actions=${create}
+    description="Incremental copies of volumes, in an S3 bucket or a directory outside the cluster.">
+    <form class="row nowrap" onSubmit=${open}>
+      <div class="grow">
+        <${Field} bare key=${target} label="Target" name="target" list="targets" initial=${target}
+          placeholder="s3://BUCKET/PREFIX, or a directory on the node" />
+      </div>
+      <datalist id="targets">${targets.map((each) => html`<option value=${each} />`)}</datalist>
+      <button class="button">Open</button>
+    </form>
+    ${running.map((job) => html`<${Card} key=${job.id}><${JobSummary} job=${job} /><//>`)}
+    <${Card} flush>${target === '' ? choose : html`<${Backups} key=${target} target=${target} />`}<//>
+  <//>`;
+}
+
+function Backups({ target }: { target: string }) {
+  const search = useSignal('');
+  const lastJob = backupJobs().find(({ state }) => state !== 'running')?.id;
+  // A listing reads every manifest, so the single backups of a scheduled run do not refresh it.
+  const list = useResource((signal) => api('listBackups', { query: { target } }, signal), [lastJob], {
+    refreshOn: ({ type }) => type === 'schedule.finished' || type === 'schedule.failed',
+    keepPrevious: true,
+  });
+  const setSearch = (text: string) => {
+    search.value = text;
+  };
+  const content = ({ backups, unreadable }: BackupList) => {
+    const text = search.value.trim().toLowerCase();
+    const matches = backups.filter(({ id, volume, schedule, snapshotAt }) =>
+      [id, volume, schedule?.name, snapshotAt].some((field) => field?.toLowerCase().includes(text)),
+    );
+    const title = text === '' ? 'No backups in this target' : 'No backup matches';
+    const empty = html`<${Empty} icon="backup" title=${title} />`;
+    const cut = `These are the newest ${MAX_ROWS} of ${formatCount(matches.length)}. Search for a volume or a date.`;
+    return html`<div class="toolbar">
+        <${Search} label="Search backups" value=${search.value} onChange=${setSearch} />
+        <${Button} icon="refresh" onClick=${list.reload}>Refresh<//>
+        <${Button} disabled=${backups.length === 0} onClick=${() => verify(target, [])}>Verify all<//>
+      </div>
+      ${unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(target, entry))}
+      <${Table} label="Backups" stacked columns=${columnsOf(target)} rows=${matches.slice(-MAX_ROWS).reverse()}
+        rowKey=${({ id }: BackupView) => id} empty=${empty} />
+      ${matches.length > MAX_ROWS && html`<${Notice}>${cut}<//>`}`;
+  };
+  return html`<${Loaded} resource=${list}>${content}<//>`;
+}
+
+function unreadableNotice(target: string, { id, problem }: BackupList['unreadable'][number]) {
+  const remove = () => confirmRemoval(target, id, 'The unreadable backup');
+  const action = html`<${Button} small label="Remove ${id}" onClick=${remove}>Remove<//>`;
+  return html`<${Notice} tone="warning" action=${action}><${Name} wrap text="Unreadable: ${problem}" /><//>`;
+}
+
+function columnsOf(target: string): Column<BackupView>[] {
+  const actions = (backup: BackupView) =>
+    html`<${Menu} small label="Actions for backup ${backup.id}" items=${[
+      { text: 'Restore', onClick: () => showRestore(target, backup) },
+      { text: 'Verify', onClick: () => verify(target, [backup.id]) },
+      { text: 'Remove', danger: true, onClick: () => confirmRemoval(target, backup.id, titleOf(backup)) },
+    ]} />`;
+  return [
+    {
+      header: 'Volume',
+      kind: 'main',
+      cell: ({ volume }) => html`<${Name} text=${volume} />`,
+      sortBy: ({ volume }) => volume,
+    },
+    {
+      header: 'Point in time',
+      cell: ({ snapshotAt }) => html`<${Time} exact value=${snapshotAt} />`,
+      sortBy: ({ snapshotAt }) => snapshotAt,
+    },
+    { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size), sortBy: ({ size }) => size },
+    { header: 'Data', kind: 'number', hide: 'medium', cell: ({ dataBytes }) => formatBytes(dataBytes) },
+    { header: 'Schedule', cell: ({ schedule }) => html`<${Name} text=${schedule?.name ?? '–'} />` },
+    { header: 'Id', hide: 'medium', cell: ({ id }) => html`<span class="mono">${id}</span>` },
+    { header: 'Actions', kind: 'actions', cell: actions },
+  ];
+}

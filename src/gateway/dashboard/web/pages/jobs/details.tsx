@@ -1,0 +1,164 @@
+/** The dialog with the facts and the result of one job. */
+import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatCount, formatDuration, plainText, plural } from '../../format.ts';
+import { useResource } from '../../resource.ts';
+import { hasRole } from '../../session.ts';
+import { jobs } from '../../stream.ts';
+import {
+  Button,
+  closeDialog,
+  Dialog,
+  describeError,
+  download,
+  Facts,
+  html,
+  Loaded,
+  Name,
+  Notice,
+  Time,
+  type View,
+} from '../../ui.ts';
+import type { JobView } from '../../views.ts';
+import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
+
+/** The download has all of them. */
+const MAX_PROBLEMS = 20;
+
+interface Outcome {
+  facts: [string, View][];
+  problems?: readonly string[];
+  /** The next step if there are problems. */
+  advice?: string;
+}
+
+const warningFact = (warning: string): [string, View] => ['Warning', plainText(warning)];
+
+const OUTCOMES = new Map<string, (result: never) => Outcome>([
+  [
+    'check',
+    ({ blocks, pages, problems }: Output<'checkVolume'>) => ({
+      facts: [['Checked', `${formatCount(blocks)} blocks, ${formatCount(pages)} map pages`]],
+      problems,
+      advice: 'Revert the volume to an intact snapshot, or restore it from a backup.',
+    }),
+  ],
+  ['hash', ({ hash }: Output<'hashSnapshot'>) => ({ facts: [['Hash', html`<span class="mono">${hash}</span>`]] })],
+  [
+    'clone',
+    ({ id, name, warnings }: Output<'cloneFile'>) => ({
+      facts: [['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`], ...warnings.map(warningFact)],
+    }),
+  ],
+  [
+    'backup-create',
+    ({ id, readBytes, transferredBytes, warnings }: Output<'createBackup'>) => ({
+      facts: [
+        ['Backup', html`<span class="mono">${id}</span>`],
+        ['Read', formatBytes(readBytes)],
+        ['Transferred', formatBytes(transferredBytes)],
+        ...warnings.map(warningFact),
+      ],
+    }),
+  ],
+  [
+    'backup-restore',
+    ({ id, name }: Output<'restoreBackup'>) => ({
+      facts: [['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`]],
+    }),
+  ],
+  [
+    'backup-verify',
+    ({ backups, chunks, warnings }: Output<'verifyBackups'>) => ({
+      facts: [
+        ['Verified', `${plural(backups.length, 'backup')}, ${plural(chunks, 'chunk')}`],
+        ...warnings.map(warningFact),
+      ],
+      problems: backups.flatMap(({ id, problems }) => problems.map((problem) => `Backup ${id}: ${problem}`)),
+      advice: 'Back up the volumes again. That resends the damaged chunks whose data they still have.',
+    }),
+  ],
+  [
+    'backup-remove',
+    ({ freedBytes, warnings }: Output<'removeBackups'>) => ({
+      facts: [['Freed', formatBytes(freedBytes)], ...warnings.map(warningFact)],
+    }),
+  ],
+  ['objects-check', describeIndex],
+  ['objects-repair', describeIndex],
+  ['drain', ({ moved }: Output<'drainNode'>) => ({ facts: [['Volumes moved', formatCount(moved)]] })],
+  [
+    'gc',
+    ({ freedBytes, freedObjects }: { freedBytes: number; freedObjects: number }) => ({
+      facts: [['Freed', `${formatBytes(freedBytes)} in ${formatCount(freedObjects)} objects`]],
+    }),
+  ],
+  [
+    'scrub',
+    ({ objects, snapshots, bytes, damaged }: NonNullable<ScrubView['last']>) => ({
+      facts: [
+        ['Verified', `${formatCount(objects)} objects, ${formatCount(snapshots)} snapshots, ${formatBytes(bytes)}`],
+      ],
+      problems: damaged.map(({ name, problem }) => `${name}: ${problem}`),
+      advice: 'Upload a damaged object again. Restore or clone a damaged volume or snapshot again.',
+    }),
+  ],
+]);
+
+function describeIndex({ objects, pages, repaired, problems }: IndexCheckView): Outcome {
+  return {
+    facts: [['Checked', `${formatCount(objects)} objects, ${formatCount(pages)} pages`]],
+    problems,
+    advice: repaired ? 'The index was repaired.' : 'To repair the index, run `archipelago objects repair`.',
+  };
+}
+
+export const durationText = ({ startedAt, finishedAt }: JobView) =>
+  formatDuration(finishedAt === null ? null : Math.max(0, Date.parse(finishedAt) - Date.parse(startedAt)));
+
+export function JobDetails({ job: opened }: { job: JobView }) {
+  const { id } = opened;
+  const job = jobs.value?.jobs.find((each) => each.id === id) ?? opened;
+  const hasResult = job.state === 'done' && hasRole(job.role);
+  const result = useResource(
+    async (signal) => (hasResult ? (await api('jobInfo', { id }, signal)).result : null),
+    [id, hasResult],
+  );
+  const save = () => download(`${id}.json`, JSON.stringify(result.data, null, 2));
+  const actions = html`${result.data != null && html`<${Button} icon="download" onClick=${save}>Download result<//>`}
+    <${Button} kind="primary" onClick=${closeDialog}>Close<//>`;
+  const showResult = (value: unknown) => html`<${Result} job=${job} value=${value} />`;
+  const isRunning = job.state === 'running';
+  return html`<${Dialog} title=${kindTitle(job)} actions=${actions} wide>
+    ${job.error && html`<${Notice} tone=${job.state === 'failed' ? 'danger' : 'info'}>${describeError(job.error)}<//>`}
+    <${Facts} items=${[
+      job.target !== null && ['Target', html`<${Name} wrap text=${job.target} />`],
+      ['State', html`<${JobState} job=${job} />`],
+      isRunning && ['Progress', html`<${JobProgress} job=${job} />`],
+      job.error !== null && job.progress !== null && ['Stopped at', progressText(job)],
+      ['Started by', job.caller === null ? 'the leader' : html`<${Name} wrap text=${job.caller} />`],
+      ['Started', html`<${Time} exact value=${job.startedAt} />`],
+      !isRunning && ['Duration', durationText(job)],
+      ['Node', job.node],
+      ['Id', html`<span class="mono">${id}</span>`],
+    ]} />
+    ${job.state === 'done' && !hasResult && html`<p class="muted">The result needs the role ${job.role}.</p>`}
+    ${hasResult && html`<${Loaded} resource=${result}>${showResult}<//>`}
+  <//>`;
+}
+
+function Result({ job, value }: { job: JobView; value: unknown }) {
+  const outcome = value === null ? undefined : OUTCOMES.get(job.kind)?.(value as never);
+  if (outcome === undefined) return null;
+  const { facts, problems = [], advice } = outcome;
+  const more = problems.length - MAX_PROBLEMS;
+  return html`<${Facts} items=${facts} />
+    ${
+      problems.length > 0 &&
+      html`<${Notice} tone="warning">${advice}<//>
+      <ul class="small" aria-label="Problems">
+        ${problems.slice(0, MAX_PROBLEMS).map((problem) => html`<li><${Name} wrap text=${problem} /></li>`)}
+        ${more > 0 && html`<li class="muted">The download lists ${formatCount(more)} more.</li>`}
+      </ul>`
+    }`;
+}

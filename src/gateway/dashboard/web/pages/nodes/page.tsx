@@ -1,0 +1,73 @@
+/** The members of the cluster: their state, their load and response times, and the invitations for new ones. */
+import { useSignal } from '@preact/signals';
+import type { ClusterView } from '../../../../../api/admin.ts';
+import { formatCount, plural } from '../../format.ts';
+import { zoneFinding } from '../../health.ts';
+import { can } from '../../session.ts';
+import { cluster, connection } from '../../stream.ts';
+import { Button, Empty, html, Loading, Notice, Page, Search } from '../../ui.ts';
+import { confirmFinishUpgrade } from './actions.tsx';
+import { Invitations, showInvite } from './invitations.tsx';
+import { byImportance, searchNodes } from './selection.ts';
+import { Members, PAGE_NODES, Performance } from './tables.tsx';
+
+export function NodesPage() {
+  const view = cluster.value;
+  if (view === null) return html`<${Page} title="Nodes"><${Loading} /><//>`;
+  const invite =
+    can('invite') &&
+    html`<${Button} kind="primary" icon="plus" disabled=${!view.quorum} onClick=${showInvite}>Invite a node<//>`;
+  return html`<${Page} title="Nodes" description=${summarize(view)} actions=${invite}>
+    ${connection.value === 'live' && html`<${Advice} view=${view} />`}
+    <${NodeTables} view=${view} />
+    ${can('listInvitations') && view.quorum && html`<${Invitations} />`}
+  <//>`;
+}
+
+function NodeTables({ view }: { view: ClusterView }) {
+  const search = useSignal('');
+  const setSearch = (text: string) => {
+    search.value = text;
+  };
+  const isLarge = view.nodes.length > PAGE_NODES;
+  const rows = isLarge ? byImportance(searchNodes(view.nodes, search.value)) : view.nodes;
+  return [
+    isLarge &&
+      html`<div class="toolbar" role="search">
+        <${Search} label="Search names, zones, roles and versions" value=${search.value} onChange=${setSearch} />
+      </div>`,
+    rows.length === 0
+      ? html`<${Empty} icon="search" title="No node matches" />`
+      : html`<${Members} view=${view} rows=${rows} /><${Performance} view=${view} rows=${rows} />`,
+  ];
+}
+
+function summarize({ nodes, leader, term, quorum, level }: ClusterView): string {
+  if (connection.value !== 'live') return `${plural(nodes.length, 'node')}, as last reported.`;
+  const up = nodes.filter((node) => node.up).length;
+  const count = `${formatCount(up)} of ${plural(nodes.length, 'node')} ${up === 1 ? 'is' : 'are'} up.`;
+  const leadership = quorum ? `The leader is ${leader}, in term ${term}.` : 'There is no leader.';
+  return `${count} ${leadership} Feature level ${level}.`;
+}
+
+function Advice({ view }: { view: ClusterView }) {
+  const { quorum, nodes, level, latestLevel } = view;
+  // The frame reports the lack of a quorum.
+  if (!quorum) return null;
+  const down = nodes.filter(({ up }) => !up).length;
+  const zone = zoneFinding(view);
+  const isUniform = nodes.every(({ version }) => version === nodes[0]?.version);
+  const finish =
+    isUniform && can('finishUpgrade') && html`<${Button} small onClick=${confirmFinishUpgrade}>Finish the upgrade<//>`;
+  return [
+    down > 0 &&
+      html`<${Notice} tone="warning">
+        Restart each node that is down. If one is permanently lost, invite a replacement first, then remove it.
+      <//>`,
+    zone && html`<${Notice} tone="warning">${zone.title}: ${zone.detail} ${zone.step}<//>`,
+    level < latestLevel &&
+      html`<${Notice} action=${finish}>
+        Feature level ${latestLevel} is available${isUniform ? '' : ' once all nodes run the new version'}.
+      <//>`,
+  ];
+}

@@ -1,0 +1,65 @@
+/** The first page: health, capacity, load and current activity. */
+import { computed } from '@preact/signals';
+import { api } from '../api.ts';
+import { useResource } from '../resource.ts';
+import { cluster, connection, load, loadHistory } from '../stream.ts';
+import { Badge, html, LoadCharts, Page } from '../ui.ts';
+import { Activity, RecentEvents } from './overview/activity.tsx';
+import { FirstSteps } from './overview/first-steps.tsx';
+import { Capacity, Health } from './overview/status.tsx';
+import { BusiestVolumes, Nodes } from './overview/tables.tsx';
+
+/** The events that can change the summary of the volumes. */
+const SUMMARY_EVENTS = /^(volume\.(?!acquired|migrated|takenOver|released|opened|closed)|cluster\.|gc\.resumed)/;
+/** A running scrub reports damage without an event. */
+const SCRUB_INTERVAL_MS = 60_000;
+
+const CONNECTION_BADGES = {
+  connecting: ['neutral', 'Connecting'],
+  live: ['info', 'Live'],
+  cut: ['neutral', 'Not live'],
+} as const;
+
+/** All nodes report that they have no client. */
+const isUnused = computed(() => cluster.value?.nodes.every(({ clients }) => clients?.attached === 0) === true);
+
+export function OverviewPage() {
+  const summary = useResource((signal) => api('clusterSummary', {}, signal), [], {
+    refreshOn: ({ type }) => SUMMARY_EVENTS.test(type),
+  });
+  const scrub = useResource((signal) => api('scrubStatus', {}, signal), [], {
+    refreshOn: 'scrub.',
+    everyMs: SCRUB_INTERVAL_MS,
+  });
+  const [tone, state] = CONNECTION_BADGES[connection.value];
+  // `archipelago up` creates one volume.
+  const isNew = summary.data !== undefined && summary.data.volumes + summary.data.snapshots <= 1 && isUnused.value;
+  const badge = html`<${Badge} tone=${tone}>${state}<//>`;
+  return html`<${Page} title="Overview" badges=${badge} actions=${html`<${Viewpoint} />`}>
+    <div class="overview">
+      <${Health} summary=${summary} scrub=${scrub} />
+      <${Capacity} summary=${summary.data} />
+    </div>
+    ${isNew && html`<${FirstSteps} />`}
+    <${Charts} />
+    <div class="overview">
+      <div class="overview-column"><${BusiestVolumes} /><${Nodes} /></div>
+      <div class="overview-column"><${Activity} /><${RecentEvents} /></div>
+    </div>
+  <//>`;
+}
+
+/** `archipelago dashboard` may move to another node, and the resource is loaded again with each connection. */
+function Viewpoint() {
+  const { data } = useResource((signal) => api('identity', {}, signal), []);
+  return (
+    data &&
+    html`<p class="muted small" title=${data.clusterId}>
+    Cluster ${data.clusterId.slice(0, 8)}, as seen from ${data.name}
+  </p>`
+  );
+}
+
+function Charts() {
+  return html`<${LoadCharts} samples=${loadHistory.value} stale=${load.value === null} />`;
+}

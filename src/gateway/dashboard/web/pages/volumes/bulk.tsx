@@ -1,0 +1,237 @@
+/** Actions on several volumes, with a result for each. */
+import { type Signal, signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { api } from '../../api.ts';
+import { formatCount, formatList, plainText, plural, sentence } from '../../format.ts';
+import {
+  Button,
+  Checkbox,
+  type Column,
+  closeDialog,
+  confirmAction,
+  Dialog,
+  describeError,
+  Field,
+  FormDialog,
+  type FormValues,
+  html,
+  Meter,
+  Name,
+  Notice,
+  Status,
+  showDialog,
+  Table,
+  toast,
+  type View,
+} from '../../ui.ts';
+import { migrate } from './changing.tsx';
+import { timeSuffix } from './creating.tsx';
+import { NodeField } from './fields.tsx';
+import { removalEffect } from './protecting.tsx';
+import { addressOf, type Target } from './target.ts';
+import { parseLabels } from './texts.ts';
+
+/** A browser has six connections to a host, and the event stream and the page need theirs. */
+const CONCURRENCY = 3;
+
+const OUTCOMES = {
+  failed: ['danger', 'Failed'],
+  running: ['info', 'Running'],
+  waiting: ['neutral', 'Waiting'],
+  stopped: ['warning', 'Not started'],
+  skipped: ['neutral', 'Skipped'],
+  done: ['good', 'Done'],
+} as const;
+
+interface Result {
+  target: Target;
+  outcome: keyof typeof OUTCOMES;
+  detail: string;
+}
+
+interface BulkAction {
+  title: string;
+  /** Snapshots are skipped, with this reason. */
+  notForSnapshots?: string;
+  /** Returns what it has done. */
+  apply(target: Target): Promise<string>;
+}
+
+interface Run {
+  results: Signal<readonly Result[]>;
+  isStopped: boolean;
+  isShown: boolean;
+}
+
+const countOf = (results: readonly Result[], ...outcomes: Result['outcome'][]) =>
+  results.filter(({ outcome }) => outcomes.includes(outcome)).length;
+
+function summaryOf(results: readonly Result[]): string {
+  const others = (['failed', 'stopped', 'skipped'] as const)
+    .filter((outcome) => countOf(results, outcome) > 0)
+    .map((outcome) => `, ${countOf(results, outcome)} ${OUTCOMES[outcome][1].toLowerCase()}`);
+  return `${countOf(results, 'done')} of ${results.length} done${others.join('')}.`;
+}
+
+/** Shows the results as they arrive. The work continues if the dialog is closed. */
+async function runBulk(targets: readonly Target[], action: BulkAction): Promise<void> {
+  const results = signal<readonly Result[]>(targets.map((target) => ({ target, outcome: 'waiting', detail: '' })));
+  const run: Run = { results, isStopped: false, isShown: true };
+  const report = (target: Target, outcome: Result['outcome'], detail = '') => {
+    results.value = results.value.map((result) => (result.target === target ? { target, outcome, detail } : result));
+  };
+  const applyTo = async (target: Target) => {
+    if (target.kind === 'snapshot' && action.notForSnapshots) return report(target, 'skipped', action.notForSnapshots);
+    if (run.isStopped) return report(target, 'stopped');
+    report(target, 'running');
+    await action.apply(target).then(
+      (detail) => report(target, 'done', sentence(detail)),
+      (error) => report(target, 'failed', describeError(error)),
+    );
+  };
+  showDialog(html`<${BulkResults} title=${action.title} run=${run} />`);
+  const queue = targets.values();
+  const work = async () => {
+    for (const target of queue) await applyTo(target);
+  };
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
+  if (run.isShown) return;
+  const failed = results.value.flatMap(({ target, outcome }) => (outcome === 'failed' ? target.name : []));
+  const names = failed.length > 0 ? ` Failed: ${formatList(failed)}.` : '';
+  toast(`${action.title}: ${summaryOf(results.value)}${names}`, failed.length > 0 ? 'danger' : 'good');
+}
+
+const RESULT_COLUMNS: Column<Result>[] = [
+  { header: 'Name', kind: 'main', cell: ({ target }) => html`<${Name} text=${target.name} />` },
+  {
+    header: 'Result',
+    cell: ({ outcome }) => html`<${Status} tone=${OUTCOMES[outcome][0]}>${OUTCOMES[outcome][1]}<//>`,
+  },
+  { header: 'Detail', kind: 'text', cell: ({ detail }) => detail },
+];
+
+function BulkResults({ title, run }: { title: string; run: Run }) {
+  useEffect(
+    () => () => {
+      run.isShown = false;
+    },
+    [],
+  );
+  const results = run.results.value;
+  const left = countOf(results, 'waiting', 'running');
+  const hasFailed = (result: Result) => Number(left === 0 && result.outcome === 'failed');
+  const stop = () => {
+    run.isStopped = true;
+  };
+  // "Close" comes first, so that a repeated Enter key cannot stop the work.
+  const actions = html`<${Button} kind=${left === 0 ? 'primary' : undefined} onClick=${closeDialog}>Close<//>
+    ${left > 0 && html`<${Button} onClick=${stop}>Stop<//>`}`;
+  return html`<${Dialog} title=${title} wide actions=${actions}>
+    <div role="status">
+      ${
+        left > 0
+          ? html`<${Meter} label="Progress" progress value=${results.length - left} max=${results.length} />`
+          : html`<${Notice}
+            tone=${countOf(results, 'failed', 'stopped') > 0 ? 'warning' : 'good'}>${summaryOf(results)}<//>`
+      }
+    </div>
+    <${Table} label="Results" columns=${RESULT_COLUMNS} stacked rowKey=${({ target }: Result) => target.id}
+      rows=${results.toSorted((a, b) => hasFailed(b) - hasFailed(a))} />
+  <//>`;
+}
+
+/** Returns, for example, "2 volumes and 1 snapshot". */
+function describeTargets(targets: readonly Target[]): string {
+  const counts = ['volume', 'snapshot'].map(
+    (kind) => [targets.filter((each) => each.kind === kind).length, kind] as const,
+  );
+  return formatList(counts.flatMap(([count, kind]) => (count > 0 ? plural(count, kind) : [])));
+}
+
+function targetList(targets: readonly Target[]): View {
+  return html`<ul class="targets" tabindex="0" aria-label="Selection">
+    ${targets.map(({ name }) => html`<li><bdi>${plainText(name)}</bdi></li>`)}
+  </ul>`;
+}
+
+/** `prepare` turns the values of the form into the action, or throws. */
+function askThenRun(
+  targets: readonly Target[],
+  verb: 'Label' | 'Migrate',
+  fields: View,
+  prepare: (values: FormValues) => Omit<BulkAction, 'title'>,
+): void {
+  const affected = verb === 'Label' ? targets : targets.filter(({ kind }) => kind === 'volume');
+  const title = `${verb} ${describeTargets(affected)}`;
+  const submit = (values: FormValues) => void runBulk(targets, { title, ...prepare(values) });
+  showDialog(
+    html`<${FormDialog} title=${title} action=${verb} onSubmit=${submit}>${fields}${targetList(affected)}<//>`,
+  );
+}
+
+export function snapshotAll(targets: readonly Target[]): void {
+  const volumes = targets.filter(({ kind }) => kind === 'volume');
+  const title = `Snapshot ${describeTargets(volumes)}`;
+  const submit = async ({ suffix = '', group }: FormValues) => {
+    if (group) return snapshotGroup(volumes, suffix);
+    const apply = async (target: Target) => {
+      const body = { name: `${target.name}@${suffix}` };
+      return `created ${(await api('snapshotVolume', { name: await addressOf(target), body })).name}`;
+    };
+    void runBulk(targets, { title, notForSnapshots: 'It is a snapshot.', apply });
+  };
+  showDialog(html`<${FormDialog} title=${title} action="Snapshot" onSubmit=${submit}>
+    <${Field} name="suffix" label="Suffix" initial=${timeSuffix()} required
+      hint="Each snapshot is named VOLUME@SUFFIX." />
+    <${Checkbox} name="group" label="At one instant"
+      hint="A group snapshot of up to 32 volumes, such as the disks of one VM: crash-consistent, all or none." />
+    ${targetList(volumes)}
+  <//>`);
+}
+
+async function snapshotGroup(targets: readonly Target[], suffix: string): Promise<void> {
+  const volumes = await Promise.all(targets.map(addressOf));
+  const snapshots = await api('snapshotGroup', { body: { suffix, volumes } });
+  toast(`Created ${formatList(snapshots.map(({ name }) => name))}.`);
+}
+
+export function labelAll(targets: readonly Target[]): void {
+  const hint = 'One change on each line: KEY=VALUE sets a label, and KEY- removes it. Other labels are kept.';
+  const field = html`<${Field} name="labels" label="Labels" rows=${3} hint=${hint} required />`;
+  askThenRun(targets, 'Label', field, ({ labels = '' }) => {
+    const body = parseLabels(labels);
+    const apply = async (target: Target) => {
+      await api('labelVolume', { name: await addressOf(target), body });
+      return 'labels saved';
+    };
+    return { apply };
+  });
+}
+
+export function migrateAll(targets: readonly Target[]): void {
+  askThenRun(targets, 'Migrate', html`<${NodeField} />`, ({ node = '' }) => ({
+    notForSnapshots: 'Every node serves a snapshot.',
+    apply: (target) => migrate(target, node),
+  }));
+}
+
+export async function removeAll(targets: readonly Target[]): Promise<void> {
+  const what = describeTargets(targets);
+  const effect = await removalEffect(what, 'their');
+  const apply = async (target: Target) => {
+    await api('removeVolume', { name: await addressOf(target) });
+    return 'removed it';
+  };
+  confirmAction({
+    title: `Remove ${what}?`,
+    body: html`<p>
+      ${effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
+      keep their data.
+    </p>
+    ${targetList(targets)}`,
+    action: 'Remove',
+    danger: true,
+    typed: `remove ${formatCount(targets.length)}`,
+    run: () => void runBulk(targets, { title: `Remove ${what}`, apply }),
+  });
+}

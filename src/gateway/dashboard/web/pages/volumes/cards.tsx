@@ -1,0 +1,203 @@
+/** The cards of a volume's page. */
+import { useSignal } from '@preact/signals';
+import type {
+  ClientView,
+  FamilyMember,
+  FamilyView,
+  HoldView,
+  UsageView,
+  VolumeInfoView,
+} from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatCount, formatList, plural, sentence } from '../../format.ts';
+import type { Resource } from '../../resource.ts';
+import { can } from '../../session.ts';
+import { events } from '../../stream.ts';
+import {
+  Button,
+  Card,
+  type Column,
+  Empty,
+  Facts,
+  html,
+  Loaded,
+  Menu,
+  Name,
+  Notice,
+  Stats,
+  Table,
+  Time,
+} from '../../ui.ts';
+import { editLabels } from './changing.tsx';
+import { uncountedText } from './client-counts.tsx';
+import { cloneSnapshot } from './creating.tsx';
+import {
+  blockingNodes,
+  breakLock,
+  disconnectClients,
+  type RevertPoint,
+  removeVolume,
+  revertVolume,
+} from './destroying.tsx';
+import { describeLimits } from './limits.tsx';
+import { ACCOUNT_LABEL, familyLink, listLink, ofVolume, type Target, volumeLink } from './target.ts';
+import { labelLines } from './texts.ts';
+
+const MAX_SHOWN_EVENTS = 8;
+const MAX_SHOWN_CHILDREN = 10;
+/** The first measurement may reuse a scan of this age. */
+const USAGE_AGE_MS = 30_000;
+
+export type Child = FamilyMember & Target & RevertPoint;
+
+/** Returns the newest existing snapshots of a volume or clones of a snapshot, newest first. */
+export function childrenOf({ id, members }: FamilyView): Child[] {
+  return members.filter((member): member is Child => member.parentId === id && member.kind !== 'removed').reverse();
+}
+
+function describeHold({ mode, nodes, sticky }: HoldView): string {
+  if (mode === null) return '';
+  const how = { shared: 'Shared by', exclusive: 'Exclusive to', locked: 'Locked by' }[mode];
+  return `${how} ${formatList(nodes)}${sticky.length > 0 ? `, sticky at ${formatList(sticky)}` : ''}`;
+}
+
+export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: string | null }) {
+  const { id, kind, owner, origin, originId, labels, hold } = volume;
+  const account = labels[ACCOUNT_LABEL];
+  const plainLabels = labelLines(labels).filter((line) => !line.startsWith(`${ACCOUNT_LABEL}=`));
+  const filterLink = (filter: string, text: string) =>
+    html`<${Name} text=${text} href=${listLink({ [filter]: text })} wrap />`;
+  const canBreak = can('unlockVolume') && blockingNodes(volume).length > 0;
+  const holdFact = html`<div class="row">
+    ${describeHold(hold)}
+    ${canBreak && html`<${Button} small kind="danger" onClick=${() => breakLock(volume)}>Break lock<//>`}
+  </div>`;
+  const originFact =
+    origin === null ? `id:${originId} (removed)` : html`<${Name} text=${origin} href=${volumeLink(originId!)} wrap />`;
+  const items = [
+    kind === 'volume' && ['Owner', owner ? `${owner.node}, epoch ${owner.epoch}` : 'None until a client attaches'],
+    hold.mode !== null && ['Open mode', holdFact],
+    kind === 'volume' && ['I/O limits', describeLimits(volume)],
+    originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
+    image !== null && ['Image', filterLink('image', image)],
+    Boolean(account) && ['Account', filterLink('account', account!)],
+    [
+      'Labels',
+      plainLabels.length === 0 ? 'None' : plainLabels.map((line) => html`<div>${filterLink('label', line)}</div>`),
+    ],
+    ['Created', html`<${Time} value=${volume.createdAt} exact />`],
+    ['Size', `${formatCount(volume.size)} bytes`],
+    ['Block size', formatBytes(volume.blockSize)],
+    ['Id', id],
+  ];
+  const edit = can('labelVolume') && html`<${Button} small onClick=${() => editLabels(volume)}>Edit labels<//>`;
+  return html`<${Card} title="Details" actions=${edit}><${Facts} items=${items} /><//>`;
+}
+
+export function SpaceCard({ volume: { id, kind, size, allocatedBytes } }: { volume: VolumeInfoView }) {
+  const usage = useSignal<UsageView | null>(null);
+  const isMeasuring = useSignal(false);
+  const measure = async () => {
+    isMeasuring.value = true;
+    try {
+      const query = { name: `id:${id}`, maxAgeMs: usage.value === null ? USAGE_AGE_MS : undefined };
+      const [row] = await api('volumeUsage', { query });
+      usage.value = row ? ofVolume(id, row) : null;
+    } finally {
+      isMeasuring.value = false;
+    }
+  };
+  const text = isMeasuring.value ? 'Measuring…' : usage.value ? 'Measure again' : 'Measure';
+  const items = [
+    ['Size', formatBytes(size), 'as clients see it'],
+    ['Allocated', formatBytes(allocatedBytes === null ? null : Math.min(allocatedBytes, size)), 'in whole blocks'],
+    ['Exclusive', formatBytes(usage.value?.exclusiveBytes), 'a removal frees it'],
+    ['Shared', formatBytes(usage.value?.sharedBytes), 'others use it too'],
+  ];
+  return html`<${Card} title="Space" actions=${html`<${Button} small onClick=${measure}>${text}<//>`}>
+    <${Stats} items=${items} />
+    ${usage.value?.note && html`<${Notice} tone="warning">${sentence(usage.value.note)}<//>`}
+    <p class="muted small">
+      ${
+        usage.value
+          ? html`Measured <${Time} value=${usage.value.measuredAt} />.`
+          : `Measure to see what removing this ${kind} would free. That scans the maps of all volumes.`
+      }
+    </p>
+  <//>`;
+}
+
+export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
+  const { attached, clients } = volume;
+  const mayDisconnect = can('disconnectClients');
+  const columns: (Column<ClientView> | false)[] = [
+    { header: 'Address', kind: 'main', cell: ({ address }) => html`<${Name} text=${address} />` },
+    { header: 'Node', cell: ({ node }) => node },
+    mayDisconnect && {
+      header: 'Actions',
+      kind: 'actions',
+      cell: (client) =>
+        html`<${Button} small label="Disconnect ${client.address}"
+          onClick=${() => disconnectClients(volume, client)}>Disconnect<//>`,
+    },
+  ];
+  const uncounted = uncountedText(volume);
+  const none = uncounted ? 'No known clients' : 'No clients';
+  // Below feature level 3, nodes count their clients but do not list them.
+  const empty = html`<${Empty} title=${clients === 0 ? none : plural(clients, 'client')}>
+    ${clients === 0 && !uncounted && 'Attach one with a snippet under Connect.'}
+  <//>`;
+  return html`<${Card} title="Clients" description=${uncounted} flush>
+    <${Table} label="Clients" columns=${columns} rows=${attached} empty=${empty}
+      rowKey=${({ node, address }: ClientView) => `${node} ${address}`} />
+  <//>`;
+}
+
+export function ChildrenCard({ volume, family }: { volume: VolumeInfoView; family: Resource<FamilyView> }) {
+  const isVolume = volume.kind === 'volume';
+  const title = isVolume ? 'Snapshots' : 'Clones';
+  const menu = (child: Child) => [
+    isVolume && can('cloneSnapshot') && { text: 'Clone', onClick: () => cloneSnapshot(child) },
+    isVolume &&
+      can('revertVolume') && { text: 'Revert to it', danger: true, onClick: () => revertVolume(volume, [child]) },
+    can('removeVolume') && { text: 'Remove', danger: true, onClick: () => removeVolume(child) },
+  ];
+  const columns: Column<Child>[] = [
+    { header: 'Name', kind: 'main', cell: ({ id, name }) => html`<${Name} text=${name} href=${volumeLink(id)} />` },
+    { header: 'Size', kind: 'number', hide: 'narrow', cell: ({ size }) => formatBytes(size) },
+    { header: 'Created', cell: ({ createdAt }) => html`<${Time} value=${createdAt} />` },
+    {
+      header: 'Actions',
+      kind: 'actions',
+      cell: (child) => html`<${Menu} small label="Actions for ${child.name}" items=${menu(child)} />`,
+    },
+  ];
+  const empty = html`<${Empty} title="No ${title.toLowerCase()}">
+    ${isVolume ? 'A snapshot keeps a state to clone or to revert to.' : 'A clone is a writable copy of it.'}
+  <//>`;
+  const content = (view: FamilyView) => {
+    const rows = childrenOf(view).slice(0, MAX_SHOWN_CHILDREN);
+    const hasMore = view.members.some(({ id, children }) => id === volume.id && children > MAX_SHOWN_CHILDREN);
+    const all = html`<a href=${listLink({ origin: `id:${volume.id}` })}>Show all ${title.toLowerCase()}</a>`;
+    return html`<${Table} label=${title} columns=${columns} rows=${rows} rowKey=${({ id }: Child) => id}
+      empty=${empty} />
+      ${hasMore && html`<div class="card-footer">${all}</div>`}`;
+  };
+  const tree = html`<${Button} small icon="family" href=${familyLink(volume.id)}>Family tree<//>`;
+  return html`<${Card} title=${title} actions=${tree} flush><${Loaded} resource=${family}>${content}<//><//>`;
+}
+
+export function ActivityCard({ id }: { id: string }) {
+  const own = events.value?.filter(({ volumes }) => volumes.some((volume) => volume.id === id)) ?? [];
+  if (own.length === 0) return null;
+  return html`<${Card} title="Recent events" flush>
+    <ul class="list">
+      ${own.slice(0, MAX_SHOWN_EVENTS).map(
+        (event) => html`<li key=${event.id} class="row nowrap">
+          <span class="grow event-text">${sentence(event.message)}</span>
+          <span class="muted small"><${Time} value=${event.time} /></span>
+        </li>`,
+      )}
+    </ul>
+  <//>`;
+}

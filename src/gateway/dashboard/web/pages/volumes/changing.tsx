@@ -1,0 +1,142 @@
+/** The dialogs that change or examine one volume and lose no data, except for a shrink. */
+import { signal } from '@preact/signals';
+import type { Output, VolumeView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatLatency, plainText, plural } from '../../format.ts';
+import { can } from '../../session.ts';
+import {
+  confirmAction,
+  Dialog,
+  Field,
+  FormDialog,
+  type FormValues,
+  html,
+  Name,
+  Notice,
+  showDialog,
+  toast,
+} from '../../ui.ts';
+import { clientsText, uncountedWarning } from './client-counts.tsx';
+import { NodeField, SizeField, sizeFrom } from './fields.tsx';
+import { ACCOUNT_LABEL, addressOf, DOUBT_LABEL, fetchInfo, type Target } from './target.ts';
+import { exactSize, labelChanges, labelLines } from './texts.ts';
+
+/** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
+export const migrations = signal<ReadonlyMap<string, string>>(new Map());
+
+export const strongName = ({ name }: { name: string }) => html`<strong><${Name} text=${name} wrap /></strong>`;
+
+export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
+  const resize = async (size: number, shrink: boolean, force: boolean) => {
+    const { name, clients, unresponsiveNodes } = await api('resizeVolume', {
+      name: await addressOf(volume),
+      body: { size, shrink, force },
+    });
+    const mayHaveClients = clients > 0 || unresponsiveNodes !== undefined;
+    toast(`Resized ${name} to ${formatBytes(size)}.${mayHaveClients ? ' Clients see that when they reconnect.' : ''}`);
+  };
+  const submit = async (values: FormValues) => {
+    const size = sizeFrom(values['size']);
+    const current = await fetchInfo(volume.id);
+    if (size >= current.size) return resize(size, false, false);
+    const isAttached = current.clients > 0;
+    confirmAction({
+      title: 'Shrink the volume?',
+      body: html`<p>
+          This destroys the last ${formatBytes(current.size - size)} of ${strongName(current)}, and leaves
+          ${` ${formatBytes(size)}`}. Shrink its file system first.
+        </p>
+        ${isAttached && html`<p>It has ${clientsText(current)}, whose I/O past the end will fail.</p>`}
+        ${uncountedWarning(current)}`,
+      action: 'Shrink',
+      danger: true,
+      typed: isAttached ? current.name : undefined,
+      run: () => resize(size, true, isAttached),
+    });
+  };
+  showDialog(html`<${FormDialog} title="Resize the volume" action="Resize" onSubmit=${submit}>
+    <p>${strongName(volume)} has ${formatBytes(volume.size)}.</p>
+    <${SizeField} initial=${exactSize(volume.size)} />
+  <//>`);
+}
+
+export function renameVolume(volume: Target): void {
+  const submit = async ({ name = '' }: FormValues) => {
+    await api('renameVolume', { name: await addressOf(volume), body: { name } });
+    toast(`Renamed ${volume.name} to ${name}.`);
+  };
+  showDialog(html`<${FormDialog} title="Rename the ${volume.kind}" action="Rename" onSubmit=${submit}>
+    <${Field} name="name" label="New name" initial=${volume.name} required
+      hint="A client that is configured with the old name cannot reconnect until you update it." />
+  <//>`);
+}
+
+export function editLabels(volume: Target & Pick<VolumeView, 'labels'>): void {
+  const isEditable = (key: string) => key !== DOUBT_LABEL && (key !== ACCOUNT_LABEL || can('addUser'));
+  const before = Object.fromEntries(Object.entries(volume.labels).filter(([key]) => isEditable(key)));
+  const submit = async ({ labels = '' }: FormValues) => {
+    const body = labelChanges(before, labels);
+    if (Object.keys(body).length === 0) return;
+    const { name } = await api('labelVolume', { name: await addressOf(volume), body });
+    toast(`Saved the labels of ${name}.`);
+  };
+  showDialog(html`<${FormDialog} title="Edit labels" action="Save" onSubmit=${submit}>
+    <p>The labels of ${strongName(volume)}.</p>
+    <${Field} name="labels" label="Labels" rows=${6} initial=${labelLines(before).join('\n')}
+      hint="One KEY=VALUE on each line. Delete a line to remove its label." />
+  <//>`);
+}
+
+/** Migrates a volume, and returns a description of the result. */
+export async function migrate(volume: Target, to: string): Promise<string> {
+  migrations.value = new Map(migrations.value).set(volume.id, to);
+  try {
+    const { from, pauseMs } = await api('migrateVolume', { name: await addressOf(volume), body: { to } });
+    return from === to ? `${to} is the owner` : `moved from ${from} to ${to}; I/O paused for ${formatLatency(pauseMs)}`;
+  } finally {
+    migrations.value = new Map([...migrations.value].filter(([id]) => id !== volume.id));
+  }
+}
+
+export function migrateVolume(volume: Target & Pick<VolumeView, 'owner'>): void {
+  const submit = async ({ node = '' }: FormValues) => toast(`${volume.name}: ${await migrate(volume, node)}.`);
+  const owner = volume.owner?.node;
+  showDialog(html`<${FormDialog} title="Migrate the volume" action="Migrate" onSubmit=${submit}>
+    <p>${strongName(volume)} ${owner ? `is owned by ${owner}` : 'has no owner'}. No data is copied,
+      and I/O continues.</p>
+    <${NodeField} except=${owner} />
+  <//>`);
+}
+
+export function checkVolume(volume: Target): void {
+  const submit = async () => {
+    const dialog = document.querySelector('dialog');
+    const report = await api('checkVolume', { name: await addressOf(volume) });
+    // A dialog must not replace one that the user has opened since.
+    if (dialog?.isConnected) showDialog(html`<${CheckReport} ...${report} />`);
+    else toast(`${report.name} ${report.ok ? 'passed the check' : 'is damaged'}.`, report.ok ? 'good' : 'danger');
+  };
+  showDialog(html`<${FormDialog} title="Check the ${volume.kind}" action="Check" onSubmit=${submit}>
+    <p>
+      This verifies the block map of ${strongName(volume)}, and that all its blocks exist. It changes nothing, and
+      continues as a job if you close this dialog.
+    </p>
+  <//>`);
+}
+
+function CheckReport({ name, ok, blocks, pages, problems }: Output<'checkVolume'>) {
+  const read = `${plural(blocks, 'block')} and ${plural(pages, 'map page')}`;
+  if (ok)
+    return html`<${Dialog} title="The check has passed">
+      <${Notice} tone="good">${strongName({ name })} is intact: ${read} verified.<//>
+    <//>`;
+  return html`<${Dialog} title="The check has found damage" wide>
+    <${Notice} tone="danger">
+      ${strongName({ name })} has ${plural(problems.length, 'problem')} in ${read}. Restore the missing objects in the
+      store, or revert the volume to an intact snapshot.
+    <//>
+    <ul class="problems" tabindex="0" aria-label="Problems">
+      ${problems.map((problem) => html`<li>${plainText(problem)}</li>`)}
+    </ul>
+  <//>`;
+}

@@ -1,0 +1,101 @@
+/** The dialogs that create a volume, a clone or a snapshot. */
+import type { CloneView, VolumeView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { nowMs } from '../../clock.ts';
+import { formatBytes, formatDateTime, sentence } from '../../format.ts';
+import { navigate, path } from '../../router.ts';
+import { Checkbox, Field, FormDialog, type FormValues, html, Name, showDialog, toast } from '../../ui.ts';
+import { AccountField, optionalSizeFrom, SizeField, sizeFrom } from './fields.tsx';
+import { addressOf, type Target } from './target.ts';
+import { labelChanges } from './texts.ts';
+
+const BLOCK_SIZES = ['64K', '256K', '1M', '4M', '16M', '64M'];
+
+const NAME_FIELD = html`<${Field} name="name" label="Name" required />`;
+
+/** Returns a suffix for snapshots, such as 20260301-182905. */
+export function timeSuffix(): string {
+  return formatDateTime(nowMs()).replace(/[-:]/g, '').replace(' ', '-');
+}
+
+/** Opens the page of the new volume, unless the user has gone elsewhere while it was being created. */
+async function openWhenCreated(creation: Promise<VolumeView | CloneView>): Promise<void> {
+  const startPath = path.peek();
+  const created = await creation;
+  toast(`Created volume ${created.name}, ${formatBytes(created.size)}.`);
+  for (const warning of 'warnings' in created ? created.warnings : []) toast(sentence(warning), 'warning');
+  if (path.peek() === startPath) navigate(`/volumes/${created.id}`);
+}
+
+export function createVolume(): void {
+  const submit = ({ name = '', size, blockSize, labels = '', account }: FormValues) => {
+    const entries = Object.entries(labelChanges({}, labels));
+    const body = {
+      name,
+      size: sizeFrom(size),
+      blockSize: sizeFrom(blockSize),
+      labels: Object.fromEntries(entries.flatMap(([key, value]) => (value === null ? [] : [[key, value]]))),
+      account: account || undefined,
+    };
+    return openWhenCreated(api('createVolume', { body }));
+  };
+  showDialog(html`<${FormDialog} title="Create a volume" action="Create" onSubmit=${submit}>
+    ${NAME_FIELD}
+    <${SizeField} initial="10G" />
+    <details class="more-fields">
+      <summary>More options</summary>
+      <div class="stack">
+        <${Field} name="labels" label="Labels" rows=${2} hint="One KEY=VALUE on each line." />
+        <${Field} name="blockSize" label="Block size" options=${BLOCK_SIZES} initial="4M"
+          hint="The unit of allocation. It cannot be changed later." />
+        <${AccountField} fallback="none" />
+      </div>
+    </details>
+  <//>`);
+}
+
+export function cloneSnapshot(snapshot: Target): void {
+  const submit = async ({ name = '', size, account }: FormValues) => {
+    const body = { name, size: optionalSizeFrom(size), account: account || undefined };
+    await openWhenCreated(api('cloneSnapshot', { name: await addressOf(snapshot), body }));
+  };
+  showDialog(html`<${FormDialog} title="Clone a snapshot" action="Clone" onSubmit=${submit}>
+    <p>The new volume starts with the content of <strong><${Name} text=${snapshot.name} wrap /></strong>.
+      No data is copied.</p>
+    ${NAME_FIELD}
+    <${SizeField} fallback="the size of the snapshot" />
+    <${AccountField} fallback="the account of the snapshot" />
+  <//>`);
+}
+
+export function cloneImage(image = ''): void {
+  const submit = ({ file = '', name = '', size, account, raw }: FormValues) => {
+    const body = {
+      file: file.replace(/^object:/, ''),
+      name,
+      size: optionalSizeFrom(size),
+      account: account || undefined,
+      format: raw ? 'raw' : 'auto',
+    } as const;
+    return openWhenCreated(api('cloneFile', { body }));
+  };
+  showDialog(html`<${FormDialog} title="Clone a stored image" action="Clone" onSubmit=${submit}>
+    <${Field} name="file" label="Object" initial=${image} placeholder="/ACCOUNT/CONTAINER/NAME" required
+      hint="The first clone unpacks an image such as qcow2. That may take minutes, and continues as a job." />
+    ${NAME_FIELD}
+    <${SizeField} fallback="the size of the disk in the image" />
+    <${AccountField} fallback="that of the object, unless other accounts may read it" />
+    <${Checkbox} name="raw" label="Use the bytes unchanged" hint="Do not detect the image format." />
+  <//>`);
+}
+
+export function takeSnapshot(volume: Target): void {
+  const submit = async ({ name = '' }: FormValues) => {
+    await api('snapshotVolume', { name: await addressOf(volume), body: { name } });
+    toast(`Created snapshot ${name}.`);
+  };
+  showDialog(html`<${FormDialog} title="Take a snapshot" action="Take snapshot" onSubmit=${submit}>
+    <p>The snapshot of <strong><${Name} text=${volume.name} wrap /></strong> is crash-consistent. I/O continues.</p>
+    <${Field} name="name" label="Snapshot name" initial="${volume.name}@${timeSuffix()}" required />
+  <//>`);
+}

@@ -1,0 +1,155 @@
+/** The dialogs that destroy data or cut off clients. Each loads the current state, and says what will be lost. */
+import type { ClientView, VolumeInfoView } from '../../../../../api/admin.ts';
+import { ApiError, api } from '../../api.ts';
+import { formatBytes, formatDateTime, formatList, plural } from '../../format.ts';
+import { navigate, path } from '../../router.ts';
+import { confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
+import { strongName } from './changing.tsx';
+import { clientsText, uncountedWarning } from './client-counts.tsx';
+import { refuseProtected, removalEffect } from './protecting.tsx';
+import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
+
+export async function removeVolume({ id }: Target): Promise<void> {
+  const [volume, { clones, members }] = await Promise.all([fetchInfo(id), fetchFamily(id, 1)]);
+  const { kind, clients, attached } = volume;
+  // The removal would fail, and only after it has disconnected the clients.
+  refuseProtected(volume);
+  if (volume.hold.mode === 'locked')
+    throw new ApiError('in-use', `volume '${volume.name}' is locked by ${volume.hold.holder}`, 'break the lock first');
+  const hasChildren = members.some((member) => member.id === id && member.children > 0);
+  const addresses = attached.length > 0 ? ` (${formatList(attached.map(({ address }) => address))})` : '';
+  const effect = await removalEffect(html`${strongName(volume)} (${formatBytes(volume.size)})`, 'its');
+  const remove = async () => {
+    const name = await addressOf(volume);
+    // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
+    if (clients > 0) await api('disconnectClients', { name });
+    await api('removeVolume', { name });
+    toast(`Removed ${kind} ${volume.name}.`);
+    if (path.peek() === `/volumes/${id}`) navigate('/volumes');
+  };
+  confirmAction({
+    title: `Remove the ${kind}?`,
+    body: html`<p>${effect}</p>
+      ${clients > 0 && html`<p>It is in use: ${clientsText(volume)}${addresses} will be disconnected first.</p>`}
+      ${uncountedWarning(volume)}
+      ${clones > 0 && html`<p>It is the ancestor of ${plural(clones, 'clone')}. Clones keep their data.</p>`}
+      ${kind === 'volume' && hasChildren && html`<p>Its snapshots are kept.</p>`}`,
+    action: clients > 0 ? 'Disconnect and remove' : 'Remove',
+    danger: true,
+    typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name : undefined,
+    run: remove,
+  });
+}
+
+export interface RevertPoint {
+  id: string;
+  name: string;
+  createdAt: string;
+}
+
+/** Of several snapshots none is preselected, so that a repeated Enter key destroys nothing. */
+export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readonly RevertPoint[]): Promise<void> {
+  const volume = await fetchInfo(id);
+  refuseProtected(volume);
+  const only = snapshots.length === 1 ? snapshots[0] : undefined;
+  const submit = async (values: FormValues) => {
+    const snapshot = only ?? snapshots.find((each) => each.id === values['snapshot'])!;
+    await api('revertVolume', { name: await addressOf(volume), body: { snapshot: await addressOf(snapshot) } });
+    toast(`Reverted ${volume.name} to ${snapshot.name}.`);
+  };
+  const options = snapshots.map(({ id, name, createdAt }) => [id, `${name} (${formatDateTime(createdAt)})`]);
+  showDialog(html`<${FormDialog} title="Revert the volume?" action="Revert" danger onSubmit=${submit}>
+    <p>
+      This destroys everything that was written to ${strongName(volume)} after the snapshot, and restores the size that
+      it had then. To keep those writes, take another snapshot first.
+    </p>
+    ${volume.clients > 0 && html`<p>It has ${clientsText(volume)}. Stop them first.</p>`}
+    ${uncountedWarning(volume)}
+    ${
+      only
+        ? html`<p>The snapshot is ${strongName(only)}, taken at ${formatDateTime(only.createdAt)}.</p>`
+        : html`<${Field} name="snapshot" label="Snapshot"
+          options=${[['', 'Choose a snapshot'], ...options]} required />`
+    }
+  <//>`);
+}
+
+/** Without `client`, disconnects all. */
+export function disconnectClients(volume: Target, client?: ClientView): void {
+  const who = client ? `the client ${client.address}` : 'all clients';
+  confirmAction({
+    title: client ? 'Disconnect the client?' : 'Disconnect all clients?',
+    body: html`<p>
+      This closes the connections of ${who} to ${strongName(volume)}. Requests in flight fail, and a guest may see I/O
+      errors. A client that is configured to reconnect attaches again.
+    </p>`,
+    action: 'Disconnect',
+    danger: true,
+    async run() {
+      const body = { client: client?.address ?? null };
+      const { disconnected, unresponsiveNodes } = await api('disconnectClients', {
+        name: await addressOf(volume),
+        body,
+      });
+      const others = unresponsiveNodes ? `, and any on ${formatList(unresponsiveNodes)}, which did not respond` : '';
+      toast(`Disconnected ${plural(disconnected, 'client')} from ${volume.name}${others}.`);
+    },
+  });
+}
+
+/** Returns the nodes whose open mode or lock keeps other nodes from writing or from opening it exclusively. */
+export function blockingNodes({ hold }: VolumeInfoView): string[] {
+  return hold.mode === 'shared' ? hold.sticky : hold.nodes;
+}
+
+export function breakLock(volume: VolumeInfoView): void {
+  const nodes = blockingNodes(volume);
+  const run = async () => {
+    const name = await addressOf(volume);
+    // The lock that the user saw may have passed to a node that is healthy.
+    const { hold } = await fetchInfo(volume.id);
+    if (JSON.stringify(hold) !== JSON.stringify(volume.hold))
+      throw new ApiError('conflict', 'the lock has changed', 'close this dialog and look at it again');
+    if (hold.mode === 'locked') await api('unlockVolume', { name, body: { force: true } });
+    else for (const node of nodes) await api('closeVolume', { name, query: { node, ifOpen: true } });
+    toast(`Broke the lock of ${formatList(nodes)} on ${volume.name}.`);
+  };
+  confirmAction({
+    title: 'Break the lock?',
+    body: html`<p>
+      This takes ${strongName(volume)} away from ${formatList(nodes)}. Clients there may no longer be able to write, and
+      then lose the data in their caches. Do this only if that host has failed or its VM is stopped.
+    </p>`,
+    action: 'Break lock',
+    danger: true,
+    run,
+  });
+}
+
+export function acceptVolume(volume: Target): void {
+  const accept = async (acceptLoss: boolean) => {
+    await api('acceptVolume', { name: await addressOf(volume), body: { acceptLoss } });
+    toast(`Accepted ${volume.name}. It is served again.`);
+  };
+  const confirmLoss = (error: unknown) => {
+    if (!(error instanceof ApiError && error.code === 'corrupt')) throw error;
+    confirmAction({
+      title: 'Accept the loss of writes?',
+      body: html`<p>
+        The log of ${strongName(volume)} is missing or truncated. Restore it in the store if you can. Otherwise this
+        serves the remaining data, and garbage collection then destroys the blocks of the lost writes.
+      </p>`,
+      action: 'Accept the loss',
+      danger: true,
+      typed: volume.name,
+      run: () => accept(true),
+    });
+  };
+  confirmAction({
+    title: `Accept the ${volume.kind} as it is?`,
+    body: html`<p>${strongName(volume)} will be served in its current state, which may be incomplete.
+      Check it first.</p>`,
+    action: 'Accept',
+    run: () => accept(false).catch(confirmLoss),
+  });
+}

@@ -1,0 +1,44 @@
+/** The I/O limits of a volume: their text, and the dialog that changes them. */
+import type { VolumeView } from '../../../../../api/admin.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatCount } from '../../format.ts';
+import { Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
+import { strongName } from './changing.tsx';
+import { optionalSizeFrom } from './fields.tsx';
+import { addressOf } from './target.ts';
+import { exactSize } from './texts.ts';
+
+export function describeLimits({ limits }: VolumeView): string {
+  if (limits === undefined) return 'None';
+  const parts = [
+    limits.iops && `${formatCount(limits.iops)} IOPS`,
+    limits.bandwidth && `${formatBytes(limits.bandwidth)}/s`,
+    limits.burstSeconds && `burst ${limits.burstSeconds} s`,
+  ];
+  return parts.filter(Boolean).join(', ');
+}
+
+/** An empty field is 0. */
+function countFrom(text = ''): number {
+  if (!/^\d*$/.test(text.trim())) throw new Error(`'${text}' is not a whole number`);
+  return Number(text);
+}
+
+export function editLimits(volume: VolumeView): void {
+  const submit = async (values: FormValues) => {
+    const [iops, bandwidth] = [countFrom(values['iops']), optionalSizeFrom(values['bandwidth']) ?? 0];
+    const body = { iops, bandwidth, burstSeconds: iops || bandwidth ? countFrom(values['burst']) : 0 };
+    const saved = await api('limitVolume', { name: await addressOf(volume), body });
+    toast(saved.limits ? `Limited ${saved.name} to ${describeLimits(saved)}.` : `${saved.name} has no I/O limits.`);
+  };
+  const { iops, bandwidth, burstSeconds } = volume.limits ?? {};
+  showDialog(html`<${FormDialog} title="Limit I/O" action="Save" onSubmit=${submit}>
+    <p>The limits apply to all clients of ${strongName(volume)} together. Leave a field empty for no limit.</p>
+    <${Field} name="iops" label="IOPS" inputmode="numeric" initial=${String(iops || '')}
+      hint="Reads, writes and trims per second." />
+    <${Field} name="bandwidth" label="Bandwidth" initial=${bandwidth ? exactSize(bandwidth) : ''}
+      hint="Bytes per second, with K, M, G or T, such as 100M." />
+    <${Field} name="burst" label="Burst" inputmode="numeric" initial=${String(burstSeconds || '')}
+      hint="The seconds of unused allowance that the volume may save and spend at full speed. Default: none." />
+  <//>`);
+}
