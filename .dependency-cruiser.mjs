@@ -119,11 +119,11 @@ export default {
     },
     {
       name: 'browser-stands-alone',
-      comment: 'A browser can load only the files of web/ and the libraries of the import map. It may import any type.',
+      comment: 'Browser code imports its libraries, any type, and those files of api that need nothing of Node.',
       severity: 'error',
       from: { path: `^${WEB}` },
       to: {
-        pathNot: [`^${WEB}`, '(^|/)node_modules/(preact|@preact|htm|uplot|eventsource-parser)/'],
+        pathNot: [`^${WEB}`, '^src/api/', '(^|/)node_modules/(preact|@preact|uplot|eventsource-parser)/'],
         dependencyTypesNot: ['type-only'],
       },
     },
@@ -163,7 +163,7 @@ export default {
     exclude: { path: '(^|/)dist/' },
     detectProcessBuiltinModuleCalls: true,
     enhancedResolveOptions: {
-      extensions: ['.ts', '.js', '.json'],
+      extensions: ['.ts', '.tsx', '.js', '.json'],
       exportsFields: ['exports'],
       conditionNames: ['import', 'node', 'default'],
       mainFields: ['module', 'main'],

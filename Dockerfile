@@ -10,8 +10,9 @@ LABEL org.opencontainers.image.title="Archipelago" \
 
 WORKDIR /opt/archipelago
 COPY package.json package-lock.json .npmrc ./
-# Omit the optional Node package: the base image has Node. Native packages are prebuilt and need no install scripts.
-RUN npm ci --omit=dev --omit=optional --ignore-scripts && npm cache clean --force
+# The optional dependencies are Node, which the base image has, and pins, which the lock file repeats. `--omit=optional`
+# would also omit esbuild's program. Native packages are prebuilt and need no install scripts.
+RUN npm pkg delete optionalDependencies && npm ci --omit=dev --ignore-scripts && npm cache clean --force
 COPY LICENSE ./
 COPY bin bin
 COPY src src

@@ -28,7 +28,8 @@ if [ -e "$settings" ]; then cp "$settings" "$root/usr/etc/npmrc"; fi
 cp --dereference /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs"
 
 cp package.json package-lock.json "$work"
-npm ci --prefix "$work" --omit=dev --omit=optional --ignore-scripts --cache="$root/var/cache/npm" --silent
+npm pkg delete --prefix "$work" optionalDependencies
+npm ci --prefix "$work" --omit=dev --ignore-scripts --cache="$root/var/cache/npm" --silent
 printf '\n%s\n%s\n' cache=/var/cache/npm prefer-offline=true >>"$root/usr/etc/npmrc"
 
 # The user that Node's own images have.

@@ -2,7 +2,7 @@
 import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { renderCopyright } from './copyright.ts';
-import { lockedDependencies, NODE_BINARY, runtimeFiles } from './dependencies.ts';
+import { ESBUILD_BINARY, lockedDependencies, NODE_BINARY, runtimeFiles } from './dependencies.ts';
 import { archipelagoPage, vlmcPage } from './man-pages.ts';
 import { run } from './tools.ts';
 import type { PackageTree } from './tree.ts';
@@ -34,7 +34,7 @@ export function addContents(build: Build): void {
   addControlFiles(build, binaries);
 }
 
-/** Returns the paths of the ELF files. */
+/** Returns the paths of the dynamically linked files. */
 function addProgram({ root, scratch, tree, version }: Build): string[] {
   const dependencies = lockedDependencies(root);
   run(root, 'sh', 'scripts/build-rados.sh');
@@ -61,7 +61,7 @@ function addProgram({ root, scratch, tree, version }: Build): string[] {
       );
       tree.copy(`${HOME}/${file}`, stripped, file === NODE_BINARY ? 0o755 : 0o644);
     } else {
-      tree.copy(`${HOME}/${file}`, join(root, file));
+      tree.copy(`${HOME}/${file}`, join(root, file), file === ESBUILD_BINARY ? 0o755 : 0o644);
     }
   }
   for (const file of filesOf(root, 'bin/*'))

@@ -21,7 +21,9 @@ const APACHE_TEXT =
 export function renderCopyright(root: string, dependencies: readonly Dependency[]): string {
   const packagesByText = new Map<string, string[]>();
   for (const dependency of dependencies) {
-    const text = runtimeFiles(root, dependency)
+    // The package with esbuild's program has its license file in the main package.
+    const licensed = { ...dependency, path: dependency.path.replace(/@esbuild\/.+/, 'esbuild') };
+    const text = runtimeFiles(root, licensed)
       .filter(isLicenseFile)
       .map((file) =>
         readFileSync(join(root, file), 'utf8')

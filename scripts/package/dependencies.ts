@@ -20,6 +20,8 @@ interface LockEntry {
 
 const PLATFORM = `${process.platform}-${process.arch}`;
 export const NODE_BINARY = `node_modules/node-${PLATFORM}/bin/node`;
+/** It is statically linked, and already stripped. */
+export const ESBUILD_BINARY = `node_modules/@esbuild/${PLATFORM}/bin/esbuild`;
 
 const LICENSE_FILE = /^(licen[cs]e|copying|notice)/i;
 const RUNTIME_FILE = /\.([cm]?js|css|json|proto|wasm|node)$/;
@@ -61,7 +63,9 @@ export function runtimeFiles(root: string, { path }: Dependency): string[] {
       const child = `${directory}/${name}`;
       if (name.startsWith('.') || name === 'node_modules') return [];
       if (!entry.isDirectory())
-        return child === NODE_BINARY || isLicenseFile(child) || (RUNTIME_FILE.test(name) && !name.includes('.musl.'))
+        return [NODE_BINARY, ESBUILD_BINARY].includes(child) ||
+          isLicenseFile(child) ||
+          (RUNTIME_FILE.test(name) && !name.includes('.musl.'))
           ? [child]
           : [];
       const isUnused =

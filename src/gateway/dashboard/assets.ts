@@ -46,7 +46,7 @@ export function loadBundle(signInMethod: SignInMethod): Promise<Bundle> {
     buildInChild(signInMethod).catch((error: Error | string) => {
       bundles.delete(signInMethod);
       const hint = 'try again; if the error remains, install Archipelago again';
-      throw new ArchipelagoError('io-error', `cannot read the dashboard's files: ${error}`, { hint });
+      throw new ArchipelagoError('io-error', `cannot build the dashboard's files: ${error}`, { hint });
     });
   bundles.set(signInMethod, bundle);
   return bundle;
@@ -57,12 +57,11 @@ function buildInChild(signInMethod: SignInMethod): Promise<Bundle> {
     fork(new URL('bundle-main.ts', import.meta.url), [signInMethod], {
       execArgv: [],
       serialization: 'advanced',
-      // Node prints a warning, because `stripTypeScriptTypes` is still experimental.
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     })
       .on('error', reject)
       .once('message', (result: Bundle | string) => (typeof result === 'string' ? reject(result) : resolve(result)))
-      .once('disconnect', () => reject('the process that reads them has ended'));
+      .once('disconnect', () => reject('the process that builds them has ended'));
   });
 }
 

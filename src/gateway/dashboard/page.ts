@@ -1,5 +1,4 @@
 /** The dashboard's only HTML document, and its content security policy. */
-import { createHash } from 'node:crypto';
 import { OPERATIONS } from '../../api/admin.ts';
 import type { Operation } from '../../api/operation.ts';
 
@@ -16,16 +15,13 @@ interface PageParts {
   readonly directory: string;
   /** All files in `directory`. */
   readonly paths: readonly string[];
-  /** Import specifiers with their files. */
-  readonly imports: readonly (readonly [string, string])[];
   readonly signInMethod: SignInMethod;
 }
 
-export function renderPage({ directory, paths, imports, signInMethod }: PageParts): Page {
+export function renderPage({ directory, paths, signInMethod }: PageParts): Page {
   const url = (path: string) => `./${directory}/${path}`;
   const links = (relation: string, pattern: RegExp) =>
     paths.filter((path) => pattern.test(path)).map((path) => `<link rel="${relation}" href="${url(path)}">`);
-  const importMap = JSON.stringify({ imports: Object.fromEntries(imports.map(([name, path]) => [name, url(path)])) });
   const operations = Object.entries<Operation>(OPERATIONS).map(([id, { route, role = 'admin', kind = 'request' }]) => [
     id,
     { route, role, kind },
@@ -40,11 +36,10 @@ export function renderPage({ directory, paths, imports, signInMethod }: PagePart
     '<title>Archipelago</title>',
     ...links('icon', /^icon\.svg$/),
     ...links('stylesheet', /\.css$/),
-    `<script type="importmap">${importMap}</script>`,
     `<script type="application/json" id="operations">${JSON.stringify(Object.fromEntries(operations))}</script>`,
-    `<script type="module" src="${url('main.ts')}"></script>`,
-    // Without these, the browser would need one round trip for each level of imports.
-    ...links('modulepreload', /\.[jt]s$/),
+    `<script type="module" src="${url('main.js')}"></script>`,
+    // Without these, the first chart would wait for the download of its library.
+    ...links('modulepreload', /\.js$/),
     '</head>',
     '<body>',
     `<div id="app" data-sign-in="${signInMethod}"></div>`,
@@ -54,7 +49,7 @@ export function renderPage({ directory, paths, imports, signInMethod }: PagePart
   ].join('\n');
   const policy = [
     "default-src 'none'",
-    `script-src 'self' 'sha256-${createHash('sha256').update(importMap).digest('base64')}'`,
+    "script-src 'self'",
     "style-src 'self'",
     "img-src 'self'",
     "connect-src 'self'",

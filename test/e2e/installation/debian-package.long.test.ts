@@ -37,8 +37,10 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
     const home = unpacked('usr/lib/archipelago');
     const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
     const paths = globSync('**/node_modules/{[!@]*,@*/*}/package.json', { cwd: home }).map(dirname);
+    const isForThisHost = ({ os = process.platform, cpu = process.arch }) =>
+      [os].flat().includes(process.platform) && [cpu].flat().includes(process.arch);
     const locked = Object.keys(packages).filter(
-      (path) => path !== '' && !packages[path].dev && (packages[path].cpu ?? process.arch) === process.arch,
+      (path) => path !== '' && !packages[path].dev && isForThisHost(packages[path]),
     );
     expect(paths.sort()).toEqual(locked.sort());
     const copyright = read('usr/share/doc/archipelago/copyright');
@@ -53,7 +55,7 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
   it('serves the dashboard from its own files, with the licenses of its libraries', async () => {
     const { adminSocket } = (await startCluster({ nodes: 1 })).node('n1');
     await checkInstalledDashboard(atTestEnd, [unpacked('usr/bin/archipelago'), '--socket', adminSocket], {});
-    for (const name of ['preact', 'htm', '@preact/signals', '@preact/signals-core', 'uplot', 'eventsource-parser'])
+    for (const name of ['preact', 'esbuild', '@preact/signals', '@preact/signals-core', 'uplot', 'eventsource-parser'])
       expect(globSync('LICENSE*', { cwd: unpacked(`usr/lib/archipelago/node_modules/${name}`) }), name).not.toEqual([]);
   });
 

@@ -75,7 +75,7 @@ export async function checkInstalledDashboard(atEnd: AtEnd, command: readonly st
   const [program, ...args] = [...command, 'dashboard', '--no-open', '--json'];
   const { origin, stop } = await startDashboard(atEnd, program!, args, options);
   const urls: string[] = (await (await fetch(origin)).text()).match(/\.\/assets\/[^"]+/g) ?? [];
-  const lacking = ['/main.ts', '/icon.svg', '/main.css'].filter((file) => !urls.some((url) => url.endsWith(file)));
+  const lacking = ['/main.js', '/icon.svg', '/main.css'].filter((file) => !urls.some((url) => url.endsWith(file)));
   for (const url of urls) {
     const response = await fetch(new URL(url, origin));
     if ((await response.text()) === '' || !response.ok) lacking.push(url);

@@ -39,7 +39,7 @@ describe('the page', () => {
     expect(text).toContain('data-sign-in="token"');
     expect(String(headers['content-security-policy']).split('; ')).toEqual([
       "default-src 'none'",
-      expect.stringMatching(/^script-src 'self' 'sha256-[\w+/]+='$/),
+      "script-src 'self'",
       "style-src 'self'",
       "img-src 'self'",
       "connect-src 'self'",
@@ -53,23 +53,29 @@ describe('the page', () => {
   });
 
   it('has assets that are cached for ever, and compressed for clients that accept it', async () => {
-    const main = /\/assets\/[0-9a-f]{16}\/main\.ts/.exec((await get('/')).text)![0];
+    const main = /\/assets\/[0-9a-f]{16}\/main\.js/.exec((await get('/')).text)![0];
     const plain = await get(main, { 'accept-encoding': 'br, gzip; q=0' });
     expect(plain.headers).toMatchObject({
       'content-type': 'text/javascript; charset=utf-8',
       'cache-control': 'public, max-age=31536000, immutable',
       vary: 'accept-encoding',
     });
-    expect(plain.text).toContain('render(');
-    expect(plain.text).not.toContain(': void');
+    expect(plain.text).toContain('Skip to content');
     const compressed = await fetch(`${url}${main}`);
     expect([compressed.headers.get('content-encoding'), await compressed.text()]).toEqual(['gzip', plain.text]);
   });
 
+  it('preloads the chart library, and imports it on demand, both by relative URLs', async () => {
+    const preloads = (await get('/')).text.matchAll(/"modulepreload" href="\.(\/assets\/\w+)\/(uPlot[^"]+)"/g);
+    const [, directory, library] = preloads.next().value ?? [];
+    expect((await get(`${directory}/${library}`)).status).toBe(200);
+    expect((await get(`${directory}/main.js`)).text).toContain(`import("./${library}")`);
+  });
+
   it('has no file outside its bundle', async () => {
     const directory = /\/assets\/[0-9a-f]{16}/.exec((await get('/')).text)![0];
-    const paths = ['../page.ts', '..%2Fpage.ts', '%2e%2e/page.ts', 'tsconfig.json', '__proto__', '', 'main.ts%00'];
-    for (const path of [...paths.map((each) => `${directory}/${each}`), '/assets/0000000000000000/main.ts']) {
+    const paths = ['../page.ts', '..%2Fpage.ts', '%2e%2e/page.ts', 'tsconfig.json', '__proto__', '', 'main.js%00'];
+    for (const path of [...paths.map((each) => `${directory}/${each}`), '/assets/0000000000000000/main.js']) {
       const { status, headers } = await get(path);
       expect([path, status, headers['cache-control']]).toEqual([path, 404, 'no-store']);
     }

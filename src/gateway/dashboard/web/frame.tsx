@@ -17,7 +17,6 @@ import {
   Empty,
   ErrorNotice,
   ErrorText,
-  html,
   Icon,
   Logo,
   Name,
@@ -43,55 +42,81 @@ export function Frame() {
     event.preventDefault();
     main.current!.focus();
   };
-  return html`<div class="frame">
-    <header class="sidebar">
-      <a class="skip-link button primary" href="#main" onClick=${skip}>Skip to content</a>
-      <a class="brand" href="#/"><${Logo} />Archipelago</a>
-      <${Navigation} />
-      <${SessionBox} />
-    </header>
-    <main id="main" ref=${main} tabindex="-1" aria-label="Content">
-      <${ConnectionNotice} />
-      ${path.value !== '/' && html`<${OutageNotice} />`}
-      <${CurrentPage} key=${path.value} />
-      <${Toasts} />
-    </main>
-    <${DialogHost} />
-  </div>`;
+  return (
+    <div class="frame">
+      <header class="sidebar">
+        {/* biome-ignore lint/a11y/useValidAnchor: it is a link, but the router would take its fragment for a page. */}
+        <a class="skip-link button primary" href="#main" onClick={skip}>
+          Skip to content
+        </a>
+        <a class="brand" href="#/">
+          <Logo />
+          Archipelago
+        </a>
+        <Navigation />
+        <SessionBox />
+      </header>
+      <main id="main" ref={main} tabindex={-1} aria-label="Content">
+        <ConnectionNotice />
+        {path.value !== '/' && <OutageNotice />}
+        <CurrentPage key={path.value} />
+        <Toasts />
+      </main>
+      <DialogHost />
+    </div>
+  );
 }
 
 function Navigation() {
   const section = `/${path.value.split('/')[1]}`;
-  return html`<nav aria-label="Main">
-    ${PAGES.filter(isAllowed).map(
-      ({ path, link }) =>
-        link &&
-        html`<a href="#${path}" aria-current=${path === section ? 'page' : undefined}>
-          <${Icon} name=${link.icon} />${link.text}
-        </a>`,
-    )}
-  </nav>`;
+  return (
+    <nav aria-label="Main">
+      {PAGES.filter(isAllowed).map(
+        ({ path, link }) =>
+          link && (
+            <a href={`#${path}`} aria-current={path === section ? 'page' : undefined}>
+              <Icon name={link.icon} />
+              {link.text}
+            </a>
+          ),
+      )}
+    </nav>
+  );
 }
 
 function SessionBox() {
-  return html`<div class="session">
-    <p class="grow"><${Name} text=${session.value?.name ?? ''} /> <span class="role">${session.value?.role}</span></p>
-    <${Button} kind="quiet" icon=${isDark.value ? 'sun' : 'moon'} onClick=${switchTheme}
-      label="Switch to the ${isDark.value ? 'light' : 'dark'} theme" />
-    <${Button} kind="quiet" icon="leave" label="Sign out" onClick=${signOut} />
-  </div>`;
+  return (
+    <div class="session">
+      <p class="grow">
+        <Name text={session.value?.name ?? ''} /> <span class="role">{session.value?.role}</span>
+      </p>
+      <Button
+        kind="quiet"
+        icon={isDark.value ? 'sun' : 'moon'}
+        onClick={switchTheme}
+        label={`Switch to the ${isDark.value ? 'light' : 'dark'} theme`}
+      />
+      <Button kind="quiet" icon="leave" label="Sign out" onClick={signOut} />
+    </div>
+  );
 }
 
 function ConnectionNotice() {
   if (connection.value !== 'cut' || lastCut.value === null) return null;
   const { sinceMs, error } = lastCut.value;
-  return html`<div class="connection" role="alert">
-    <${Notice} tone="warning">
-      <strong>Connection lost. Reconnecting…</strong>
-      ${sinceMs !== null && ` This page shows the state at ${formatClock(sinceMs)}.`}
-      ${error instanceof ApiError && html`<p class="connection-cause"><${ErrorText} error=${error} /></p>`}
-    <//>
-  </div>`;
+  return (
+    <div class="connection" role="alert">
+      <Notice tone="warning">
+        <strong>Connection lost. Reconnecting…</strong>
+        {sinceMs !== null && ` This page shows the state at ${formatClock(sinceMs)}.`}
+        {error instanceof ApiError && (
+          <p class="connection-cause">
+            <ErrorText error={error} />
+          </p>
+        )}
+      </Notice>
+    </div>
+  );
 }
 
 /** Explains on other pages why their requests fail or wait. */
@@ -99,24 +124,39 @@ function OutageNotice() {
   const state = { connection: connection.value, isLagging: isLagging.value, cluster: cluster.value };
   const [{ tone, title, detail }] = assessHealth({ ...state, scrub: null, summary: null, nowMs: 0 });
   if (tone !== 'danger') return null;
-  return html`<div class="outage">
-    <${Notice} tone="danger"><strong>${title}:</strong> ${detail} <a href="#/">Show the next step</a><//>
-  </div>`;
+  return (
+    <div class="outage">
+      <Notice tone="danger">
+        <strong>{title}:</strong> {detail} <a href="#/">Show the next step</a>
+      </Notice>
+    </div>
+  );
 }
 
 function CurrentPage() {
   const [error, retry] = useErrorBoundary((thrown) => reportError(thrown));
-  if (error) return html`<${Page} title="This page has failed"><${ErrorNotice} error=${error} retry=${retry} /><//>`;
+  if (error)
+    return (
+      <Page title="This page has failed">
+        <ErrorNotice error={error} retry={retry} />
+      </Page>
+    );
   for (const page of PAGES) {
     const parameters = matchPath(page.path, path.value);
     if (parameters === null) continue;
-    if (isAllowed(page)) return html`<${page.view} ...${parameters} />`;
+    if (isAllowed(page)) return <page.view id={parameters['id'] ?? ''} />;
     return deadEnd('Not permitted', `The role ${session.value?.role} cannot open this page.`);
   }
   return deadEnd('Page not found', 'The dashboard has no page at this address.');
 }
 
 function deadEnd(title: string, reason: string) {
-  const action = html`<${Button} href="#/">Go to the overview<//>`;
-  return html`<${Page} title=${title}><${Card}><${Empty} icon="info" title=${reason} action=${action} /><//><//>`;
+  const action = <Button href="#/">Go to the overview</Button>;
+  return (
+    <Page title={title}>
+      <Card>
+        <Empty icon="info" title={reason} action={action} />
+      </Card>
+    </Page>
+  );
 }

@@ -4,11 +4,16 @@ import { Frame } from './frame.tsx';
 import { isRedeeming, redeemLink, SignInPage } from './pages/sign-in.tsx';
 import { session } from './session.ts';
 import { startStream } from './stream.ts';
-import { html, Loading } from './ui.ts';
+import { Loading } from './ui.ts';
 
 function App() {
-  if (isRedeeming.value) return html`<main class="sign-in"><${Loading}>Signing in…<//></main>`;
-  return session.value === null ? html`<${SignInPage} />` : html`<${Frame} key=${session.value.secret} />`;
+  if (isRedeeming.value)
+    return (
+      <main class="sign-in">
+        <Loading>Signing in…</Loading>
+      </main>
+    );
+  return session.value === null ? <SignInPage /> : <Frame key={session.value.secret} />;
 }
 
 function focusSearch(event: KeyboardEvent): void {
@@ -23,4 +28,4 @@ function focusSearch(event: KeyboardEvent): void {
 addEventListener('keydown', focusSearch);
 addEventListener('hashchange', () => void redeemLink());
 void redeemLink().then(startStream);
-render(html`<${App} />`, document.getElementById('app')!);
+render(<App />, document.getElementById('app')!);

@@ -1,8 +1,8 @@
 /** The pages of the dashboard, in the order of the navigation. */
 
+import type { FunctionComponent } from 'preact';
 import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.tsx';
-import type { View } from './html.ts';
 import { AccountsPage } from './pages/accounts/list.tsx';
 import { BackupsPage } from './pages/backups/list.tsx';
 import { EventsPage } from './pages/events.tsx';
@@ -18,9 +18,9 @@ import { FamilyPage } from './pages/volumes/family.tsx';
 import { VolumesPage } from './pages/volumes/list.tsx';
 
 export interface PageEntry {
-  /** A segment `:name` becomes a property of the view. */
+  /** A segment `:id` becomes a property of the view. */
   path: string;
-  view(parameters: never): View;
+  view: FunctionComponent<{ id: string }>;
   /** The entry in the navigation, if the page has one. */
   link?: { text: string; icon: IconName };
   /** The page is only for roles that may call this operation. */

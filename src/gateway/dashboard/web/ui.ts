@@ -10,4 +10,3 @@ export * from './components/states.tsx';
 export * from './components/table.tsx';
 export * from './components/text.tsx';
 export * from './components/toast.tsx';
-export * from './html.ts';

@@ -1,13 +1,13 @@
 /** Buttons, and menus of them. */
 import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useId, useRef } from 'preact/hooks';
 import { plainText } from '../format.ts';
-import { html, type View } from '../html.ts';
 import { Icon, type IconName } from './icon.tsx';
 import { toastError } from './toast.tsx';
 
 interface ButtonProps {
-  kind?: 'primary' | 'danger' | 'quiet';
+  kind?: 'primary' | 'danger' | 'quiet' | undefined;
   small?: boolean;
   icon?: IconName;
   /** The accessible name, if the text is missing or ambiguous. It must contain the text. */
@@ -17,15 +17,20 @@ interface ButtonProps {
   disabled?: boolean;
   /** While a returned promise is pending, the button ignores clicks. A rejection becomes a toast. */
   onClick?(): unknown;
-  children?: View;
+  children?: ComponentChildren;
 }
 
 export function Button({ kind, small, icon, label, href, disabled, onClick, children }: ButtonProps) {
   const isBusy = useSignal(false);
   const classes = ['button', kind, small && 'small', !children && 'square'].filter(Boolean).join(' ');
   const name = label && plainText(label);
-  const content = [icon && html`<${Icon} name=${icon} />`, children];
-  if (href !== undefined) return html`<a class=${classes} href=${href} aria-label=${name}>${content}</a>`;
+  const content = [icon && <Icon name={icon} />, children];
+  if (href !== undefined)
+    return (
+      <a class={classes} href={href} aria-label={name}>
+        {content}
+      </a>
+    );
   const click = async () => {
     if (isBusy.value || disabled) return;
     isBusy.value = true;
@@ -33,10 +38,18 @@ export function Button({ kind, small, icon, label, href, disabled, onClick, chil
     isBusy.value = false;
   };
   // The attribute `disabled` would drop the keyboard focus.
-  return html`<button
-    type="button" class=${classes} aria-label=${name} title=${children ? undefined : name}
-    aria-disabled=${disabled || isBusy.value || undefined} onClick=${click}
-  >${content}</button>`;
+  return (
+    <button
+      type="button"
+      class={classes}
+      aria-label={name}
+      title={children ? undefined : name}
+      aria-disabled={disabled || isBusy.value || undefined}
+      onClick={click}
+    >
+      {content}
+    </button>
+  );
 }
 
 async function run(action: (() => unknown) | undefined): Promise<void> {
@@ -56,7 +69,12 @@ export interface MenuItem {
 const MENU_GAP_PX = 4;
 
 /** A button that opens a list of actions. Without children it shows three dots. Items that are false are left out. */
-export function Menu(props: { label: string; items: readonly (MenuItem | false)[]; small?: boolean; children?: View }) {
+export function Menu(props: {
+  label: string;
+  items: readonly (MenuItem | false)[];
+  small?: boolean;
+  children?: ComponentChildren;
+}) {
   const id = useId();
   const button = useRef<HTMLButtonElement>(null);
   const list = useRef<HTMLDivElement>(null);
@@ -74,17 +92,29 @@ export function Menu(props: { label: string; items: readonly (MenuItem | false)[
     void run(item.onClick);
   };
   const classes = `button ${props.small ? 'small' : ''} ${props.children ? '' : 'quiet square'}`;
-  return html`<span>
-    <button type="button" class=${classes} ref=${button} popovertarget=${id} aria-label=${plainText(props.label)}
-      onClick=${open}>${props.children}<${Icon} name=${props.children ? 'down' : 'more'} /></button>
-    <div class="menu" id=${id} ref=${list} popover="auto" onKeyDown=${moveFocus} onFocusOut=${closeOnLeaving}>
-      ${items.map(
-        (item) =>
-          html`<button type="button" class=${item.danger && 'danger'}
-            onClick=${() => choose(item)}>${item.text}</button>`,
-      )}
-    </div>
-  </span>`;
+  return (
+    <span>
+      <button
+        type="button"
+        class={classes}
+        ref={button}
+        popovertarget={id}
+        aria-label={plainText(props.label)}
+        onClick={open}
+      >
+        {props.children}
+        <Icon name={props.children ? 'down' : 'more'} />
+      </button>
+      {/* biome-ignore lint/a11y/noStaticElementInteractions: the events bubble up from the buttons. */}
+      <div class="menu" id={id} ref={list} popover="auto" onKeyDown={moveFocus} onFocusOut={closeOnLeaving}>
+        {items.map((item) => (
+          <button type="button" class={item.danger ? 'danger' : undefined} onClick={() => choose(item)}>
+            {item.text}
+          </button>
+        ))}
+      </div>
+    </span>
+  );
 }
 
 /** Places the list below its button, or above it if there is no space, and within the window. */

@@ -1,10 +1,10 @@
 /** A live line chart over the last ten minutes, with its current values and the same data as a table. */
 import { signal, useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type UPlot from 'uplot';
 import { formatClock } from '../format.ts';
 import { groupSamples, HISTORY_MS, type Sample, stepOf } from '../history.ts';
-import { html, type View } from '../html.ts';
 import { isDark } from '../theme.ts';
 import { Button } from './button.tsx';
 import { Dialog, showDialog } from './dialog.tsx';
@@ -35,7 +35,7 @@ interface ChartProps<Value> {
   /** The last sample is not current. */
   stale?: boolean;
   /** The large figure above the chart. */
-  headline?: View;
+  headline?: ComponentChildren;
 }
 
 /** The page preloads the library, and evaluates it only for the first chart, so that other pages appear sooner. */
@@ -76,24 +76,33 @@ export function Chart<Value>(props: ChartProps<Value>) {
     (hovered.value !== null && plot.current?.data.map((line) => line[hovered.value!])) || [];
   const current = stale ? null : (samples.at(-1)?.value ?? null);
   const figures = pointedMs ? pointed : series.map(({ pick }) => (current === null ? null : pick(current)));
-  const table = html`<${Button} kind="quiet" small label="Table of ${title}"
-    onClick=${() => showTable(props)}>Table<//>`;
-  return html`<${Card} title=${title} actions=${table}>
-    <div class="chart">
-      <div class="chart-figures">
-        ${headline && html`<p class="figure">${headline}</p>`}
-        <dl class="legend">
-          ${series.map(
-            ({ label }, index) => html`<div>
-              <dt><span class="swatch series-${index}" />${label}</dt><dd>${format(figures[index] ?? null)}</dd>
-            </div>`,
-          )}
-        </dl>
+  const table = (
+    <Button kind="quiet" small label={`Table of ${title}`} onClick={() => showTable(props)}>
+      Table
+    </Button>
+  );
+  return (
+    <Card title={title} actions={table}>
+      <div class="chart">
+        <div class="chart-figures">
+          {headline && <p class="figure">{headline}</p>}
+          <dl class="legend">
+            {series.map(({ label }, index) => (
+              <div>
+                <dt>
+                  <span class={`swatch series-${index}`} />
+                  {label}
+                </dt>
+                <dd>{format(figures[index] ?? null)}</dd>
+              </div>
+            ))}
+          </dl>
+        </div>
+        <div class="plot" ref={box} role="img" aria-label={`${title} over time; the table has the figures`} />
+        {pointedMs && <span class="chart-time">{formatClock(pointedMs)}</span>}
       </div>
-      <div class="plot" ref=${box} role="img" aria-label="${title} over time; the table has the figures" />
-      ${pointedMs && html`<span class="chart-time">${formatClock(pointedMs)}</span>`}
-    </div>
-  <//>`;
+    </Card>
+  );
 }
 
 function plotData<Value>({ samples, series, peaks }: ChartProps<Value>): UPlot.AlignedData {
@@ -180,8 +189,15 @@ function showTable<Value>({ title, samples, series, format }: ChartProps<Value>)
       cell: (sample: Sample<Value>) => (sample.value === null ? 'no data' : format(pick(sample.value))),
     })),
   ];
-  showDialog(html`<${Dialog} title=${title}>
-    <${Table} label="${title}, newest first" columns=${columns} rows=${samples.toReversed()}
-      rowKey=${({ timeMs }: Sample<Value>) => String(timeMs)} empty="No samples have arrived yet." />
-  <//>`);
+  showDialog(
+    <Dialog title={title}>
+      <Table
+        label={`${title}, newest first`}
+        columns={columns}
+        rows={samples.toReversed()}
+        rowKey={({ timeMs }: Sample<Value>) => String(timeMs)}
+        empty="No samples have arrived yet."
+      />
+    </Dialog>,
+  );
 }

@@ -2,7 +2,6 @@
 import { useSignal } from '@preact/signals';
 import { setTimer } from '../clock.ts';
 import { plainText } from '../format.ts';
-import { html } from '../html.ts';
 import { Icon } from './icon.tsx';
 import { toast } from './toast.tsx';
 
@@ -19,11 +18,13 @@ export function CopyButton({ text, label }: { text: string; label: string }) {
       isCopied.value = false;
     });
   };
-  return html`<button type="button" class="button quiet small" onClick=${click}>
-    <${Icon} name=${isCopied.value ? 'check' : 'copy'} />
-    <span aria-live="polite">${isCopied.value ? 'Copied' : 'Copy'}</span>
-    <span class="visually-hidden"> ${plainText(label)}</span>
-  </button>`;
+  return (
+    <button type="button" class="button quiet small" onClick={click}>
+      <Icon name={isCopied.value ? 'check' : 'copy'} />
+      <span aria-live="polite">{isCopied.value ? 'Copied' : 'Copy'}</span>
+      <span class="visually-hidden"> {plainText(label)}</span>
+    </button>
+  );
 }
 
 async function copy(text: string, button: HTMLElement): Promise<boolean> {
@@ -44,10 +45,17 @@ async function copy(text: string, button: HTMLElement): Promise<boolean> {
 
 /** A command, a configuration or a secret, with a button that copies it. `caption` shows the label above it. */
 export function Snippet({ text, label, caption }: { text: string; label: string; caption?: boolean }) {
-  return html`<div>
-    ${caption && html`<p class="snippet-caption">${plainText(label)}</p>`}
-    <div class="snippet"><pre><code>${plainText(text)}</code></pre><${CopyButton} text=${text} label=${label} /></div>
-  </div>`;
+  return (
+    <div>
+      {caption && <p class="snippet-caption">{plainText(label)}</p>}
+      <div class="snippet">
+        <pre>
+          <code>{plainText(text)}</code>
+        </pre>
+        <CopyButton text={text} label={label} />
+      </div>
+    </div>
+  );
 }
 
 export function download(fileName: string, text: string, type = 'application/json'): void {

@@ -1,20 +1,20 @@
 /** Modal dialogs, one at a time. When the last one closes, the focus returns to the control that opened the first. */
 import { signal, useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { Fragment } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
 import { plainText } from '../format.ts';
-import { html, type View } from '../html.ts';
 import { Field } from './form.tsx';
 import { Icon } from './icon.tsx';
 import { ErrorNotice } from './states.tsx';
 import { toastError } from './toast.tsx';
 
-const current = signal<{ key: number; view: View } | null>(null);
+const current = signal<{ key: number; view: ComponentChildren } | null>(null);
 let lastKey = 0;
 let opener: Element | null = null;
 
 /** Shows a view whose root is a `Dialog` or a `FormDialog`. It replaces the open dialog. */
-export function showDialog(view: View): void {
+export function showDialog(view: ComponentChildren): void {
   if (current.peek() === null) opener = document.activeElement;
   current.value = { key: ++lastKey, view };
 }
@@ -31,10 +31,10 @@ export function DialogHost() {
     (target as HTMLElement | null)?.focus({ preventScroll: true });
     opener = null;
   }, [shown]);
-  return shown && html`<${Fragment} key=${shown.key}>${shown.view}<//>`;
+  return shown && <Fragment key={shown.key}>{shown.view}</Fragment>;
 }
 
-function Modal({ title, wide, children }: { title: string; wide?: boolean | undefined; children: View }) {
+function Modal({ title, wide, children }: { title: string; wide?: boolean | undefined; children: ComponentChildren }) {
   const id = useId();
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
@@ -42,23 +42,40 @@ function Modal({ title, wide, children }: { title: string; wide?: boolean | unde
     dialog.current!.querySelector('input')?.select();
   }, []);
   // The close button comes last, so that the first control of the content gets the focus.
-  return html`<dialog ref=${dialog} class=${wide && 'wide'} aria-labelledby=${id} onClose=${closeDialog}>
-    <h2 id=${id}>${plainText(title)}</h2>
-    ${children}
-    <button type="button" class="button quiet small square dialog-close" aria-label="Close dialog"
-      onClick=${closeDialog}>
-      <${Icon} name="close" />
-    </button>
-  </dialog>`;
+  return (
+    <dialog ref={dialog} class={wide ? 'wide' : undefined} aria-labelledby={id} onClose={closeDialog}>
+      <h2 id={id}>{plainText(title)}</h2>
+      {children}
+      <button
+        type="button"
+        class="button quiet small square dialog-close"
+        aria-label="Close dialog"
+        onClick={closeDialog}
+      >
+        <Icon name="close" />
+      </button>
+    </dialog>
+  );
 }
 
 /** A dialog that shows something. `actions` replace its "Done" button. */
-export function Dialog(props: { title: string; wide?: boolean; actions?: View; children: View }) {
-  const done = html`<button type="button" class="button primary" onClick=${closeDialog}>Done</button>`;
-  return html`<${Modal} title=${props.title} wide=${props.wide}>
-    <div class="stack">${props.children}</div>
-    <div class="dialog-actions">${props.actions ?? done}</div>
-  <//>`;
+export function Dialog(props: {
+  title: string;
+  wide?: boolean;
+  actions?: ComponentChildren;
+  children: ComponentChildren;
+}) {
+  const done = (
+    <button type="button" class="button primary" onClick={closeDialog}>
+      Done
+    </button>
+  );
+  return (
+    <Modal title={props.title} wide={props.wide}>
+      <div class="stack">{props.children}</div>
+      <div class="dialog-actions">{props.actions ?? done}</div>
+    </Modal>
+  );
 }
 
 /** The values of a form by the names of its controls. */
@@ -68,11 +85,11 @@ interface FormDialogProps {
   title: string;
   /** The text of the submit button: a verb. */
   action: string;
-  danger?: boolean;
+  danger?: boolean | undefined;
   wide?: boolean;
   /** The dialog closes when this resolves, unless it has shown another dialog. An error appears in the dialog. */
   onSubmit(values: FormValues): unknown;
-  children: View;
+  children: ComponentChildren;
 }
 
 export function FormDialog({ title, action, danger, wide, onSubmit, children }: FormDialogProps) {
@@ -94,23 +111,35 @@ export function FormDialog({ title, action, danger, wide, onSubmit, children }: 
     }
     isBusy.value = false;
   };
-  return html`<${Modal} title=${title} wide=${wide}>
-    <form onSubmit=${submit}>
-      <div class="stack">${children}${failure.value !== null && html`<${ErrorNotice} error=${failure.value} />`}</div>
-      <div class="dialog-actions">
-        <button type="button" class="button" onClick=${closeDialog}>${isBusy.value ? 'Close' : 'Cancel'}</button>
-        <button class="button primary ${danger ? 'danger' : ''}" aria-disabled=${isBusy.value || undefined}>
-          ${action}${isBusy.value && '…'}
-        </button>
-      </div>
-    </form>
-  <//>`;
+  return (
+    <Modal title={title} wide={wide}>
+      <form onSubmit={submit}>
+        <div class="stack">
+          {children}
+          {failure.value !== null && <ErrorNotice error={failure.value} />}
+        </div>
+        <div class="dialog-actions">
+          <button type="button" class="button" onClick={closeDialog}>
+            {isBusy.value ? 'Close' : 'Cancel'}
+          </button>
+          <button
+            type="submit"
+            class={`button primary ${danger ? 'danger' : ''}`}
+            aria-disabled={isBusy.value || undefined}
+          >
+            {action}
+            {isBusy.value && '…'}
+          </button>
+        </div>
+      </form>
+    </Modal>
+  );
 }
 
 interface Confirmation {
   title: string;
   /** The consequences. */
-  body: View;
+  body: ComponentChildren;
   action: string;
   danger?: boolean;
   /** A text that the user must type first. */
@@ -125,8 +154,10 @@ export function confirmAction({ title, body, action, danger, typed, run }: Confi
       throw new Error(`the text does not match: type ${typed} to confirm`);
     return run();
   };
-  showDialog(html`<${FormDialog} title=${title} action=${action} danger=${danger} onSubmit=${onSubmit}>
-    <div class="stack">${body}</div>
-    ${typed !== undefined && html`<${Field} name="confirmation" label="Type ${typed} to confirm" required />`}
-  <//>`);
+  showDialog(
+    <FormDialog title={title} action={action} danger={danger} onSubmit={onSubmit}>
+      <div class="stack">{body}</div>
+      {typed !== undefined && <Field name="confirmation" label={`Type ${typed} to confirm`} required />}
+    </FormDialog>,
+  );
 }

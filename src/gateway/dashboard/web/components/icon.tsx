@@ -1,5 +1,4 @@
 /** Line icons on a grid of 20 units. They are decoration: the text beside an icon carries the meaning. */
-import { html } from '../html.ts';
 
 const RING = 'M10 2.5a7.5 7.5 0 1 0 0 15 7.5 7.5 0 0 0 0-15z';
 
@@ -46,11 +45,19 @@ const PATHS = {
 export type IconName = keyof typeof PATHS;
 
 export function Icon({ name }: { name: IconName }) {
-  return html`<svg class="icon" viewBox="0 0 20 20" aria-hidden="true"><path d=${PATHS[name]} /></svg>`;
+  return (
+    <svg class="icon" viewBox="0 0 20 20" aria-hidden="true">
+      <path d={PATHS[name]} />
+    </svg>
+  );
 }
 
 export function Logo() {
-  return html`<svg class="logo" viewBox="0 0 32 32" aria-hidden="true">
-    <circle cx="11" cy="19" r="8" /><circle cx="22" cy="8.5" r="5" /><circle cx="26" cy="22" r="3.5" />
-  </svg>`;
+  return (
+    <svg class="logo" viewBox="0 0 32 32" aria-hidden="true">
+      <circle cx="11" cy="19" r="8" />
+      <circle cx="22" cy="8.5" r="5" />
+      <circle cx="26" cy="22" r="3.5" />
+    </svg>
+  );
 }

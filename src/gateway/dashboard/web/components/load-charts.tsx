@@ -1,7 +1,6 @@
 /** The charts of IOPS, throughput and latency, of the cluster or of one volume. */
 import { formatLatency, formatRate, formatThroughput } from '../format.ts';
 import type { Sample } from '../history.ts';
-import { html } from '../html.ts';
 import type { Rates } from '../views.ts';
 import { Chart } from './chart.tsx';
 
@@ -19,15 +18,37 @@ export function meanLatencyMs({ readIops, writeIops, readLatencyMs, writeLatency
 }
 
 /** `stale` means that the last sample is not current. */
-export function LoadCharts({ samples, stale }: { samples: readonly Sample<Rates>[]; stale?: boolean }) {
+export function LoadCharts({ samples, stale }: { samples: readonly Sample<Rates>[]; stale: boolean }) {
   const now = stale ? null : (samples.at(-1)?.value ?? null);
   const latencyMs = now && meanLatencyMs(now);
-  return html`<div class="charts">
-    <${Chart} title="IOPS" samples=${samples} stale=${stale} series=${IOPS} format=${formatRate}
-      headline=${formatRate(now && now.readIops + now.writeIops)} />
-    <${Chart} title="Throughput" samples=${samples} stale=${stale} series=${THROUGHPUT} format=${formatThroughput}
-      binary headline=${formatThroughput(now && now.readBytesPerSecond + now.writeBytesPerSecond)} />
-    <${Chart} title="Latency" samples=${samples} stale=${stale} series=${LATENCY} format=${formatLatency} peaks
-      headline=${[formatLatency(latencyMs), latencyMs !== null && html`<small> mean</small>`]} />
-  </div>`;
+  return (
+    <div class="charts">
+      <Chart
+        title="IOPS"
+        samples={samples}
+        stale={stale}
+        series={IOPS}
+        format={formatRate}
+        headline={formatRate(now && now.readIops + now.writeIops)}
+      />
+      <Chart
+        title="Throughput"
+        samples={samples}
+        stale={stale}
+        series={THROUGHPUT}
+        format={formatThroughput}
+        binary
+        headline={formatThroughput(now && now.readBytesPerSecond + now.writeBytesPerSecond)}
+      />
+      <Chart
+        title="Latency"
+        samples={samples}
+        stale={stale}
+        series={LATENCY}
+        format={formatLatency}
+        peaks
+        headline={[formatLatency(latencyMs), latencyMs !== null && <small> mean</small>]}
+      />
+    </div>
+  );
 }

@@ -1,15 +1,15 @@
 /** A data table with optional sorting, paging and selection. It adapts to the width of its container. */
 import { type Signal, signal, useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { setTimer } from '../clock.ts';
 import { plainText } from '../format.ts';
-import { html, type View } from '../html.ts';
 import { Icon } from './icon.tsx';
 import { Pager } from './pager.tsx';
 
 export interface Column<Row> {
   header: string;
-  cell(row: Row): View;
+  cell(row: Row): ComponentChildren;
   /**
    * - `main`: identifies the row, and takes the spare width. A `Name` in it is cut to fit.
    * - `text`: prose, which takes the spare width and wraps.
@@ -31,7 +31,7 @@ interface TableProps<Row> {
   rows: readonly Row[];
   rowKey(row: Row): string;
   /** Shown instead of a table without rows. */
-  empty?: View;
+  empty?: ComponentChildren;
   /** In a narrow table, each row becomes a block with a labelled line for each column. */
   stacked?: boolean;
   /** More rows than this are split into pages, after sorting. */
@@ -58,34 +58,54 @@ export function Table<Row>(props: TableProps<Row>) {
   const page = useMemo(() => signal(1), [order.value, rows.length]);
   if (rows.length === 0 && empty) return empty;
   const columns = props.columns.filter((column) => column !== false);
-  const classes = columns.map(({ kind, hide }) => [kind, hide && `hide-${hide}`].filter(Boolean).join(' '));
-  const checkbox = (name: string, keys: string[]) =>
-    html`<${Selector} label=${name} keys=${keys} selection=${selection} />`;
-  const renderRow = (row: Row) => html`<tr key=${rowKey(row)} class=${selection?.value.has(rowKey(row)) && 'selected'}>
-    ${selection && html`<td class="select">${checkbox(`Select ${rowName(row)}`, [rowKey(row)])}</td>`}
-    ${columns.map(
-      (column, index) => html`<td class=${classes[index]} data-label=${stacked ? column.header : undefined}>
-        ${column.cell(row)}
-      </td>`,
-    )}
-  </tr>`;
+  const classes = columns.map(classesOf);
+  const selectCell = (name: string, keys: string[]) =>
+    selection && (
+      <td class="select">
+        <Selector label={name} keys={keys} selection={selection} />
+      </td>
+    );
+  const renderRow = (row: Row) => (
+    <tr key={rowKey(row)} class={selection?.value.has(rowKey(row)) ? 'selected' : undefined}>
+      {selectCell(`Select ${rowName(row)}`, [rowKey(row)])}
+      {columns.map((column, index) => (
+        <td class={classes[index]} data-label={stacked ? column.header : undefined}>
+          {column.cell(row)}
+        </td>
+      ))}
+    </tr>
+  );
   const shown = sortRows(rows, columns, order.value).slice((page.value - 1) * pageRows, page.value * pageRows);
   const turn = (target: number) => {
     page.value = target;
   };
-  const pager =
-    rows.length > pageRows &&
-    html`<${Pager} label="Pages of ${plainText(label)}" page=${page.value} pageRows=${pageRows} total=${rows.length}
-      onTurn=${turn} />`;
-  return html`<${Scroller} label=${label}>
-    <table class=${stacked && 'stacked'} aria-label=${plainText(label)}>
-      <thead><tr>
-        ${selection && html`<td class="select">${checkbox('Select all', rows.map(rowKey))}</td>`}
-        ${columns.map((column, index) => html`<${Header} column=${column} classes=${classes[index]} order=${order} />`)}
-      </tr></thead>
-      <tbody>${shown.slice(0, limit).map(renderRow)}</tbody>
-    </table>
-  <//>${pager}`;
+  const pager = rows.length > pageRows && (
+    <Pager
+      label={`Pages of ${plainText(label)}`}
+      page={page.value}
+      pageRows={pageRows}
+      total={rows.length}
+      onTurn={turn}
+    />
+  );
+  return (
+    <>
+      <Scroller label={label}>
+        <table class={stacked ? 'stacked' : undefined} aria-label={plainText(label)}>
+          <thead>
+            <tr>
+              {selectCell('Select all', rows.map(rowKey))}
+              {columns.map((column) => (
+                <Header column={column} order={order} />
+              ))}
+            </tr>
+          </thead>
+          <tbody>{shown.slice(0, limit).map(renderRow)}</tbody>
+        </table>
+      </Scroller>
+      {pager}
+    </>
+  );
 }
 
 /** A new table paints its first rows before it renders the others, which takes most of the time. */
@@ -110,29 +130,30 @@ function sortRows<Row>(rows: readonly Row[], columns: Column<Row>[], order: Orde
   });
 }
 
-function Header<Row>({
-  column,
-  classes,
-  order,
-}: {
-  column: Column<Row>;
-  classes: string;
-  order: Signal<Order | null>;
-}) {
+function classesOf<Row>({ kind, hide }: Column<Row>): string {
+  return [kind, hide && `hide-${hide}`].filter(Boolean).join(' ');
+}
+
+function Header<Row>({ column, order }: { column: Column<Row>; order: Signal<Order | null> }) {
   const { header, kind, sortBy } = column;
   if (sortBy === undefined)
-    return html`<th scope="col" class=${classes}>
-      <span class=${kind === 'actions' && 'visually-hidden'}>${header}</span>
-    </th>`;
-  const own = order.value?.header === header ? order.value : null;
+    return (
+      <th scope="col" class={classesOf(column)}>
+        <span class={kind === 'actions' ? 'visually-hidden' : undefined}>{header}</span>
+      </th>
+    );
+  const own = order.value?.header === header ? order.value : undefined;
   const sort = () => {
     order.value = { header, isDescending: own ? !own.isDescending : kind === 'number' };
   };
-  return html`<th scope="col" class=${classes} aria-sort=${own && (own.isDescending ? 'descending' : 'ascending')}>
-    <button type="button" onClick=${sort}>
-      ${header}${own && html`<${Icon} name=${own.isDescending ? 'down' : 'up'} />`}
-    </button>
-  </th>`;
+  return (
+    <th scope="col" class={classesOf(column)} aria-sort={own && (own.isDescending ? 'descending' : 'ascending')}>
+      <button type="button" onClick={sort}>
+        {header}
+        {own && <Icon name={own.isDescending ? 'down' : 'up'} />}
+      </button>
+    </th>
+  );
 }
 
 function Selector({
@@ -151,12 +172,21 @@ function Selector({
     for (const key of keys) next[isAll ? 'delete' : 'add'](key);
     selection.value = next;
   };
-  return html`<label><input type="checkbox" aria-label=${plainText(label)} checked=${isAll}
-    indeterminate=${count > 0 && !isAll} onChange=${toggle} /></label>`;
+  return (
+    <label>
+      <input
+        type="checkbox"
+        aria-label={plainText(label)}
+        checked={isAll}
+        indeterminate={count > 0 && !isAll}
+        onChange={toggle}
+      />
+    </label>
+  );
 }
 
 /** Content that overflows scrolls here and not with the page. Only then is the box a tab stop. */
-function Scroller({ label, children }: { label: string; children: View }) {
+function Scroller({ label, children }: { label: string; children: ComponentChildren }) {
   const box = useRef<HTMLDivElement>(null);
   const overflows = useSignal(false);
   useEffect(() => {
@@ -168,6 +198,10 @@ function Scroller({ label, children }: { label: string; children: View }) {
     observer.observe(element.firstElementChild!);
     return () => observer.disconnect();
   }, []);
-  const focusable = overflows.value && { tabindex: 0, role: 'group', 'aria-label': plainText(label) };
-  return html`<div class="table" ref=${box} ...${focusable}>${children}</div>`;
+  const focusable = overflows.value && { tabindex: 0, role: 'group' as const, 'aria-label': plainText(label) };
+  return (
+    <div class="table" ref={box} {...focusable}>
+      {children}
+    </div>
+  );
 }

@@ -2,7 +2,6 @@
 import { signal } from '@preact/signals';
 import { setTimer } from '../clock.ts';
 import { plainText } from '../format.ts';
-import { html } from '../html.ts';
 import { Icon } from './icon.tsx';
 import { describeError } from './states.tsx';
 import type { Tone } from './text.tsx';
@@ -33,14 +32,17 @@ function dismiss(id: number): void {
 }
 
 export function Toasts() {
-  return html`<div class="toasts" role="status" aria-atomic="false">
-    ${toasts.value.map(
-      ({ id, tone, text }) => html`<div class="toast ${tone}" key=${id}>
-        <${Icon} name=${tone} /><span class="grow">${text}</span>
-        <button type="button" class="button quiet small square" aria-label="Dismiss" onClick=${() => dismiss(id)}>
-          <${Icon} name="close" />
-        </button>
-      </div>`,
-    )}
-  </div>`;
+  return (
+    <div class="toasts" role="status" aria-atomic="false">
+      {toasts.value.map(({ id, tone, text }) => (
+        <div class={`toast ${tone}`} key={id}>
+          <Icon name={tone} />
+          <span class="grow">{text}</span>
+          <button type="button" class="button quiet small square" aria-label="Dismiss" onClick={() => dismiss(id)}>
+            <Icon name="close" />
+          </button>
+        </div>
+      ))}
+    </div>
+  );
 }

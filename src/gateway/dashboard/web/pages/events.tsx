@@ -1,7 +1,7 @@
 /** What has changed in the cluster and, for admins, who has requested it. */
 import { query, setQuery } from '../router.ts';
 import { can } from '../session.ts';
-import { html, Page, Segments } from '../ui.ts';
+import { Page, Segments } from '../ui.ts';
 import { AuditLog } from './events/audit-log.tsx';
 import { EventLog } from './events/event-log.tsx';
 
@@ -17,8 +17,10 @@ export function EventsPage() {
       ? 'The changes in the cluster, as they happen.'
       : 'Who has requested a change, and whose requests were refused.';
   const select = (view: string | null) => setQuery({ view, kind: null });
-  const views = can('listAudit') && html`<${Segments} label="Log" options=${VIEWS} value=${view} onChange=${select} />`;
-  return html`<${Page} title="Events" description=${description} actions=${views}>
-    <${view === null ? EventLog : AuditLog} />
-  <//>`;
+  const views = can('listAudit') && <Segments label="Log" options={VIEWS} value={view} onChange={select} />;
+  return (
+    <Page title="Events" description={description} actions={views}>
+      {view === null ? <EventLog /> : <AuditLog />}
+    </Page>
+  );
 }

@@ -7,7 +7,6 @@ import {
   Card,
   type Column,
   Empty,
-  html,
   Loading,
   Name,
   Notice,
@@ -27,71 +26,103 @@ const FILTERS = [
   [true, 'Problems'],
 ] as const;
 
-const TITLE: Column<JobView> = { header: 'Job', kind: 'main', cell: (job) => html`<${Name} text=${jobTitle(job)} />` };
+const TITLE: Column<JobView> = { header: 'Job', kind: 'main', cell: (job) => <Name text={jobTitle(job)} /> };
 const ORIGIN: Column<JobView>[] = [
-  { header: 'Node', hide: 'medium', cell: ({ node }) => html`<${Name} text=${node} />` },
-  { header: 'Started by', hide: 'medium', cell: ({ caller }) => html`<${Name} text=${caller ?? 'the leader'} />` },
+  { header: 'Node', hide: 'medium', cell: ({ node }) => <Name text={node} /> },
+  { header: 'Started by', hide: 'medium', cell: ({ caller }) => <Name text={caller ?? 'the leader'} /> },
 ];
 
 function DetailsButton({ job }: { job: JobView }) {
-  const show = () => showDialog(html`<${JobDetails} job=${job} />`);
-  return html`<${Button} small kind="quiet" label="Details of ${jobTitle(job)}" onClick=${show}>Details<//>`;
+  const show = () => showDialog(<JobDetails job={job} />);
+  return (
+    <Button small kind="quiet" label={`Details of ${jobTitle(job)}`} onClick={show}>
+      Details
+    </Button>
+  );
 }
 
 const RUNNING: Column<JobView>[] = [
   TITLE,
-  { header: 'Progress', cell: (job) => html`<${JobProgress} job=${job} />` },
+  { header: 'Progress', cell: (job) => <JobProgress job={job} /> },
   ...ORIGIN,
-  { header: 'Started', hide: 'narrow', cell: ({ startedAt }) => html`<${Time} value=${startedAt} />` },
+  { header: 'Started', hide: 'narrow', cell: ({ startedAt }) => <Time value={startedAt} /> },
   {
     header: 'Actions',
     kind: 'actions',
-    cell: (job) => html`<span class="row nowrap"><${CancelButton} job=${job} /><${DetailsButton} job=${job} /></span>`,
+    cell: (job) => (
+      <span class="row nowrap">
+        <CancelButton job={job} />
+        <DetailsButton job={job} />
+      </span>
+    ),
   },
 ];
 
 const FINISHED: Column<JobView>[] = [
   TITLE,
-  { header: 'State', cell: (job) => html`<${JobState} job=${job} />` },
+  { header: 'State', cell: (job) => <JobState job={job} /> },
   ...ORIGIN,
-  { header: 'Finished', hide: 'narrow', cell: ({ finishedAt }) => html`<${Time} value=${finishedAt} />` },
+  { header: 'Finished', hide: 'narrow', cell: ({ finishedAt }) => <Time value={finishedAt} /> },
   { header: 'Duration', kind: 'number', hide: 'medium', cell: durationText },
-  { header: 'Actions', kind: 'actions', cell: (job) => html`<${DetailsButton} job=${job} />` },
+  { header: 'Actions', kind: 'actions', cell: (job) => <DetailsButton job={job} /> },
 ];
 
 const idOf = ({ id }: JobView) => id;
 
 export function JobsPage() {
-  return html`<${Page} title="Jobs" description="Long-running work on all nodes.">
-    <${MissingNodes} />
-    <${Running} />
-    <div class="columns"><${GarbageCollection} /><${Scrub} /></div>
-    <${Finished} />
-  <//>`;
+  return (
+    <Page title="Jobs" description="Long-running work on all nodes.">
+      <MissingNodes />
+      <Running />
+      <div class="columns">
+        <GarbageCollection />
+        <Scrub />
+      </div>
+      <Finished />
+    </Page>
+  );
 }
 
 function MissingNodes() {
   const missing = jobs.value?.missing ?? [];
   if (missing.length === 0) return null;
-  return html`<${Notice} tone="warning" action=${html`<${Button} small href="#/nodes">Show nodes<//>`}>
-    The jobs of ${formatList(missing)} are unknown: no response, or an older version. A node's jobs end when it stops.
-  <//>`;
+  return (
+    <Notice
+      tone="warning"
+      action={
+        <Button small href="#/nodes">
+          Show nodes
+        </Button>
+      }
+    >
+      The jobs of {formatList(missing)} are unknown: no response, or an older version. A node's jobs end when it stops.
+    </Notice>
+  );
 }
 
 function Running() {
-  const empty = html`<${Empty} title="No job is running">
-    Checks, clones of images, drains, imports and exports appear here while they run.
-  <//>`;
-  const table = ({ jobs: all }: JobList) =>
-    html`<${Table} label="Running jobs" stacked columns=${RUNNING} rowKey=${idOf} empty=${empty}
-      rows=${all.filter(({ state }) => state === 'running')} />`;
-  const unknown = html`<${Empty} title="The running jobs are unknown">
-    The list returns when the page has reconnected.
-  <//>`;
+  const empty = (
+    <Empty title="No job is running">
+      Checks, clones of images, drains, imports and exports appear here while they run.
+    </Empty>
+  );
+  const table = ({ jobs: all }: JobList) => (
+    <Table
+      label="Running jobs"
+      stacked
+      columns={RUNNING}
+      rowKey={idOf}
+      empty={empty}
+      rows={all.filter(({ state }) => state === 'running')}
+    />
+  );
+  const unknown = <Empty title="The running jobs are unknown">The list returns when the page has reconnected.</Empty>;
   const isCut = jobs.value !== null && connection.value !== 'live';
-  return html`<${Card} title="Running" flush>
-    ${isCut ? unknown : jobs.value === null ? html`<${Loading} />` : table(jobs.value)}
-  <//>`;
+  return (
+    <Card title="Running" flush>
+      {isCut ? unknown : jobs.value === null ? <Loading /> : table(jobs.value)}
+    </Card>
+  );
 }
 
 function Finished() {
@@ -102,16 +133,16 @@ function Finished() {
   const choose = (value: boolean) => {
     onlyProblems.value = value;
   };
-  const filter = html`<${Segments} label="Show" options=${FILTERS} value=${onlyProblems.value} onChange=${choose} />`;
+  const filter = <Segments label="Show" options={FILTERS} value={onlyProblems.value} onChange={choose} />;
   const emptyTitle = onlyProblems.value ? 'No recent job has failed or found damage' : 'No recent jobs';
-  const empty = html`<${Empty} title=${emptyTitle}>
-    A node keeps its finished jobs for a day, or until it restarts.
-  <//>`;
-  return html`<${Card} title="Finished" actions=${filter} flush>
-    ${
-      rows === undefined
-        ? html`<${Loading} />`
-        : html`<${Table} label="Finished jobs" columns=${FINISHED} rows=${rows} rowKey=${idOf} empty=${empty} />`
-    }
-  <//>`;
+  const empty = <Empty title={emptyTitle}>A node keeps its finished jobs for a day, or until it restarts.</Empty>;
+  return (
+    <Card title="Finished" actions={filter} flush>
+      {rows === undefined ? (
+        <Loading />
+      ) : (
+        <Table label="Finished jobs" columns={FINISHED} rows={rows} rowKey={idOf} empty={empty} />
+      )}
+    </Card>
+  );
 }

@@ -3,7 +3,7 @@ import { computed } from '@preact/signals';
 import { api } from '../api.ts';
 import { useResource } from '../resource.ts';
 import { cluster, connection, load, loadHistory } from '../stream.ts';
-import { Badge, html, LoadCharts, Page } from '../ui.ts';
+import { Badge, LoadCharts, Page } from '../ui.ts';
 import { Activity, RecentEvents } from './overview/activity.tsx';
 import { FirstSteps } from './overview/first-steps.tsx';
 import { Capacity, Health } from './overview/status.tsx';
@@ -34,32 +34,41 @@ export function OverviewPage() {
   const [tone, state] = CONNECTION_BADGES[connection.value];
   // `archipelago up` creates one volume.
   const isNew = summary.data !== undefined && summary.data.volumes + summary.data.snapshots <= 1 && isUnused.value;
-  const badge = html`<${Badge} tone=${tone}>${state}<//>`;
-  return html`<${Page} title="Overview" badges=${badge} actions=${html`<${Viewpoint} />`}>
-    <div class="overview">
-      <${Health} summary=${summary} scrub=${scrub} />
-      <${Capacity} summary=${summary.data} />
-    </div>
-    ${isNew && html`<${FirstSteps} />`}
-    <${Charts} />
-    <div class="overview">
-      <div class="overview-column"><${BusiestVolumes} /><${Nodes} /></div>
-      <div class="overview-column"><${Activity} /><${RecentEvents} /></div>
-    </div>
-  <//>`;
+  const badge = <Badge tone={tone}>{state}</Badge>;
+  return (
+    <Page title="Overview" badges={badge} actions={<Viewpoint />}>
+      <div class="overview">
+        <Health summary={summary} scrub={scrub} />
+        <Capacity summary={summary.data} />
+      </div>
+      {isNew && <FirstSteps />}
+      <Charts />
+      <div class="overview">
+        <div class="overview-column">
+          <BusiestVolumes />
+          <Nodes />
+        </div>
+        <div class="overview-column">
+          <Activity />
+          <RecentEvents />
+        </div>
+      </div>
+    </Page>
+  );
 }
 
 /** `archipelago dashboard` may move to another node, and the resource is loaded again with each connection. */
 function Viewpoint() {
   const { data } = useResource((signal) => api('identity', {}, signal), []);
   return (
-    data &&
-    html`<p class="muted small" title=${data.clusterId}>
-    Cluster ${data.clusterId.slice(0, 8)}, as seen from ${data.name}
-  </p>`
+    data && (
+      <p class="muted small" title={data.clusterId}>
+        Cluster {data.clusterId.slice(0, 8)}, as seen from {data.name}
+      </p>
+    )
   );
 }
 
 function Charts() {
-  return html`<${LoadCharts} samples=${loadHistory.value} stale=${load.value === null} />`;
+  return <LoadCharts samples={loadHistory.value} stale={load.value === null} />;
 }

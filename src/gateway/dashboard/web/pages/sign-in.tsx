@@ -1,10 +1,11 @@
 /** The page for a browser without a session, and the redemption of a one-time link. */
 import { signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { ApiError } from '../http.ts';
 import { replaceFragment } from '../router.ts';
 import { hasSessionEnded, signIn } from '../session.ts';
-import { ErrorNotice, Field, html, Logo, Notice, Snippet, type View } from '../ui.ts';
+import { ErrorNotice, Field, Logo, Notice, Snippet } from '../ui.ts';
 
 const isSigningIn = signal(false);
 const failure = signal<unknown>(null);
@@ -49,35 +50,55 @@ export function SignInPage() {
     };
   }, []);
   const notice =
-    failure.value === null
-      ? hasSessionEnded.value && html`<${Notice}>Your session has ended. Sign in again to continue.<//>`
-      : html`<${ErrorNotice} error=${failure.value} />`;
-  const takesLinks = document.getElementById('app')!.dataset['signIn'] === 'link';
-  return html`<main class="sign-in">
-    <p class="brand"><${Logo} />Archipelago</p>
-    <${takesLinks ? LinkHelp : TokenForm}><h1>Sign in</h1>${notice}<//>
-  </main>`;
+    failure.value === null ? (
+      hasSessionEnded.value && <Notice>Your session has ended. Sign in again to continue.</Notice>
+    ) : (
+      <ErrorNotice error={failure.value} />
+    );
+  const Method = document.getElementById('app')!.dataset['signIn'] === 'link' ? LinkHelp : TokenForm;
+  return (
+    <main class="sign-in">
+      <p class="brand">
+        <Logo />
+        Archipelago
+      </p>
+      <Method>
+        <h1>Sign in</h1>
+        {notice}
+      </Method>
+    </main>
+  );
 }
 
-function LinkHelp({ children }: { children: View }) {
-  return html`<div class="card card-body stack">
-    ${children}
-    <p>Press Enter in the terminal that runs <code>archipelago dashboard</code>, and open the link that it prints.</p>
-    <p class="muted">Each link works once. If the command has ended, start it again:</p>
-    <${Snippet} label="dashboard command" text="archipelago dashboard" />
-  </div>`;
+function LinkHelp({ children }: { children: ComponentChildren }) {
+  return (
+    <div class="card card-body stack">
+      {children}
+      <p>
+        Press Enter in the terminal that runs <code>archipelago dashboard</code>, and open the link that it prints.
+      </p>
+      <p class="muted">Each link works once. If the command has ended, start it again:</p>
+      <Snippet label="dashboard command" text="archipelago dashboard" />
+    </div>
+  );
 }
 
-function TokenForm({ children }: { children: View }) {
-  return html`<form class="card card-body stack" onSubmit=${submit}>
-      ${children}
-      <${Field} label="Token" name="token" type="password" required maxlength="4096" />
-      <button class="button primary" aria-disabled=${isSigningIn.value || undefined}>Sign in</button>
-    </form>
-    <div class="stack sign-in-help">
-      <p class="muted">No token? On a host of the cluster, this command opens the dashboard without one:</p>
-      <${Snippet} label="dashboard command" text="archipelago dashboard" />
-      <p class="muted">Or an admin creates one for you:</p>
-      <${Snippet} label="token command" text="archipelago token create NAME --role reader" />
-    </div>`;
+function TokenForm({ children }: { children: ComponentChildren }) {
+  return (
+    <>
+      <form class="card card-body stack" onSubmit={submit}>
+        {children}
+        <Field label="Token" name="token" type="password" required maxlength={4096} />
+        <button type="submit" class="button primary" aria-disabled={isSigningIn.value || undefined}>
+          Sign in
+        </button>
+      </form>
+      <div class="stack sign-in-help">
+        <p class="muted">No token? On a host of the cluster, this command opens the dashboard without one:</p>
+        <Snippet label="dashboard command" text="archipelago dashboard" />
+        <p class="muted">Or an admin creates one for you:</p>
+        <Snippet label="token command" text="archipelago token create NAME --role reader" />
+      </div>
+    </>
+  );
 }

@@ -16,7 +16,6 @@ import {
   Empty,
   ErrorNotice,
   Field,
-  html,
   Loaded,
   Loading,
   Meter,
@@ -24,6 +23,7 @@ import {
   Notice,
   Page,
   Segments,
+  type Stat,
   Stats,
   Table,
   Time,
@@ -56,31 +56,61 @@ export function SpacePage() {
     isFresh.current = isMeasuring.value = false;
   };
   const { data, error } = store;
-  const button = html`<${Button} icon="refresh" onClick=${measure}>
-    ${isMeasuring.value ? 'Measuring…' : 'Measure again'}
-  <//>`;
-  return html`<${Page} title="Space" actions=${data && button}
-    description=${data && html`Measured <${Time} value=${data.measuredAt} />.`}>
-    ${error !== null && html`<${ErrorNotice} error=${error} retry=${measure} />`}
-    ${data === undefined && error === null && html`<${Card}><${ScanProgress} /><//>`}
-    ${data && html`<${StoreCard} store=${data} /><${ConsumersCard} measuredAt=${data.measuredAt} />`}
-  <//>`;
+  const button = (
+    <Button icon="refresh" onClick={measure}>
+      {isMeasuring.value ? 'Measuring…' : 'Measure again'}
+    </Button>
+  );
+  return (
+    <Page
+      title="Space"
+      actions={data && button}
+      description={
+        data && (
+          <>
+            Measured <Time value={data.measuredAt} />.
+          </>
+        )
+      }
+    >
+      {error !== null && <ErrorNotice error={error} retry={measure} />}
+      {data === undefined && error === null && (
+        <Card>
+          <ScanProgress />
+        </Card>
+      )}
+      {data && (
+        <>
+          <StoreCard store={data} />
+          <ConsumersCard measuredAt={data.measuredAt} />
+        </>
+      )}
+    </Page>
+  );
 }
 
 function ScanProgress() {
   const progress = jobs.value?.jobs.find(({ kind, state }) => kind === 'usage' && state === 'running')?.progress;
   const total = progress?.total ? ` of ${formatCount(progress.total)}` : '';
-  return html`<${Loading}>Measuring the store…<//>
-    ${
-      progress &&
-      html`<${Meter} progress label="Progress of the scan" value=${progress.done} max=${progress.total} />
-        <p class="muted small">${formatCount(progress.done)}${total} ${progress.unit}</p>`
-    }`;
+  return (
+    <>
+      <Loading>Measuring the store…</Loading>
+      {progress && (
+        <>
+          <Meter progress label="Progress of the scan" value={progress.done} max={progress.total} />
+          <p class="muted small">
+            {formatCount(progress.done)}
+            {total} {progress.unit}
+          </p>
+        </>
+      )}
+    </>
+  );
 }
 
 function StoreCard({ store }: { store: StoreUsageView }) {
   const { totalBytes, usedBytes, availableBytes, note, accuracy } = store;
-  const items = [
+  const items: (Stat | false)[] = [
     ['Total', formatBytes(totalBytes), 'the sum of the others'],
     ['Exclusive', formatBytes(store.exclusiveBytes), 'one volume or snapshot uses it'],
     ['Shared', formatBytes(store.sharedBytes), 'counted once'],
@@ -91,20 +121,35 @@ function StoreCard({ store }: { store: StoreUsageView }) {
   const otherBytes = Math.max(0, usedBytes - totalBytes);
   const capacityBytes = availableBytes === null ? null : totalBytes + otherBytes + availableBytes;
   const collect = can('collect') && store.unreferencedBytes > 0 && accuracy !== 'upper-bound';
-  return html`<${Card} title="Store" actions=${collect && html`<${Button} small href="#/jobs">Collect garbage<//>`}>
-    ${note && html`<${Notice} tone=${accuracy === 'outdated' ? 'info' : 'warning'}>${sentence(note)}<//>`}
-    <${Stats} items=${items} />
-    ${
-      capacityBytes !== null &&
-      html`<${Meter} label="Share of the capacity that this cluster uses" value=${totalBytes} extra=${otherBytes}
-          max=${capacityBytes} />
-        <p class="muted small">
-          ${`This cluster uses ${formatPercent(totalBytes / capacityBytes)} of ${formatBytes(capacityBytes)}. `}
-          ${`Other data in the same file system or pools takes ${formatBytes(otherBytes)}, `}
-          ${`and ${formatBytes(availableBytes)} is free.`}
-        </p>`
-    }
-  <//>`;
+  return (
+    <Card
+      title="Store"
+      actions={
+        collect && (
+          <Button small href="#/jobs">
+            Collect garbage
+          </Button>
+        )
+      }
+    >
+      {note && <Notice tone={accuracy === 'outdated' ? 'info' : 'warning'}>{sentence(note)}</Notice>}
+      <Stats items={items} />
+      {capacityBytes !== null && (
+        <>
+          <Meter
+            label="Share of the capacity that this cluster uses"
+            value={totalBytes}
+            extra={otherBytes}
+            max={capacityBytes}
+          />
+          <p class="muted small">
+            This cluster uses {formatPercent(totalBytes / capacityBytes)} of {formatBytes(capacityBytes)}. Other data in
+            the same file system or pools takes {formatBytes(otherBytes)}, and {formatBytes(availableBytes)} is free.
+          </p>
+        </>
+      )}
+    </Card>
+  );
 }
 
 function ConsumersCard({ measuredAt }: { measuredAt: string }) {
@@ -130,22 +175,48 @@ function ConsumersCard({ measuredAt }: { measuredAt: string }) {
     by === ''
       ? 'Exclusive space is what removing a volume or snapshot frees.'
       : 'Exclusive space is what removing all volumes and snapshots of a row frees. Objects are not included.';
-  const views = html`<${Segments} label="Group by" options=${VIEWS} value=${key === null ? by : 'label:'}
-    onChange=${(by: string) => setQuery({ by })} />`;
-  return html`<${Card} flush title="Largest consumers" description=${description} actions=${views}>
-    ${
-      key !== null &&
-      html`<div class="toolbar"><form class="row nowrap" onSubmit=${submit}>
-        <${Field} bare key=${key} label="Label key" placeholder="Label key" name="key" initial=${key} required
-          maxlength="63" />
-        <button class="button">Group</button>
-      </form></div>`
-    }
-    <${Loaded} resource=${rows}>${(data: Row[] | null) =>
-      data === null
-        ? html`<${Empty} icon="search" title="Enter a label key">Each of its values gets a row.<//>`
-        : html`<${UsageTable} rows=${data} by=${by} />`}<//>
-  <//>`;
+  const views = (
+    <Segments
+      label="Group by"
+      options={VIEWS}
+      value={key === null ? by : 'label:'}
+      onChange={(by) => setQuery({ by })}
+    />
+  );
+  return (
+    <Card flush title="Largest consumers" description={description} actions={views}>
+      {key !== null && (
+        <div class="toolbar">
+          <form class="row nowrap" onSubmit={submit}>
+            <Field
+              bare
+              key={key}
+              label="Label key"
+              placeholder="Label key"
+              name="key"
+              initial={key}
+              required
+              maxlength={63}
+            />
+            <button type="submit" class="button">
+              Group
+            </button>
+          </form>
+        </div>
+      )}
+      <Loaded resource={rows}>
+        {(data) =>
+          data === null ? (
+            <Empty icon="search" title="Enter a label key">
+              Each of its values gets a row.
+            </Empty>
+          ) : (
+            <UsageTable rows={data} by={by} />
+          )
+        }
+      </Loaded>
+    </Card>
+  );
 }
 
 function UsageTable({ rows, by }: { rows: Row[]; by: string }) {
@@ -167,35 +238,55 @@ function UsageTable({ rows, by }: { rows: Row[]; by: string }) {
       header: 'Exclusive and shared',
       hide: 'medium',
       cell: ({ name, exclusiveBytes, sharedBytes }) =>
-        exclusiveBytes !== null &&
-        html`<${Meter} label="Exclusive space of ${name ?? 'the rest'}, compared with the largest row"
-          value=${exclusiveBytes} extra=${sharedBytes} max=${largest} />`,
+        exclusiveBytes !== null && (
+          <Meter
+            label={`Exclusive space of ${name ?? 'the rest'}, compared with the largest row`}
+            value={exclusiveBytes}
+            extra={sharedBytes ?? 0}
+            max={largest}
+          />
+        ),
     },
   ];
-  const toVolumes = html`<${Button} href="#/volumes">Go to volumes<//>`;
-  const empty = html`<${Empty} icon="volume" title="No volumes yet" action=${toVolumes}>
-    A volume takes space only for the data that is written to it.
-  <//>`;
-  return html`<${Table} label="Largest consumers" columns=${columns} rows=${rows} empty=${empty}
-      rowKey=${(row: Row) => ('id' in row ? row.id : JSON.stringify(row.name))} />
-    ${
-      rows.length === ROWS &&
-      html`<p class="card-footer muted small">
-        <span>These ${ROWS} rows have the most exclusive space. <code>archipelago volume du</code> lists all.</span>
-      </p>`
-    }`;
+  const toVolumes = <Button href="#/volumes">Go to volumes</Button>;
+  const empty = (
+    <Empty icon="volume" title="No volumes yet" action={toVolumes}>
+      A volume takes space only for the data that is written to it.
+    </Empty>
+  );
+  return (
+    <>
+      <Table
+        label="Largest consumers"
+        columns={columns}
+        rows={rows}
+        empty={empty}
+        rowKey={(row) => ('id' in row ? row.id : JSON.stringify(row.name))}
+      />
+      {rows.length === ROWS && (
+        <p class="card-footer muted small">
+          <span>
+            These {ROWS} rows have the most exclusive space. <code>archipelago volume du</code> lists all.
+          </span>
+        </p>
+      )}
+    </>
+  );
 }
 
 function nameCell(row: Row, by: string) {
-  if ('id' in row)
-    return html`<${Name} text=${row.name} href=${row.kind === 'import' ? undefined : `#/volumes/${row.id}`} />`;
-  if (row.name === null)
-    return html`<span class="muted">${by === 'account' ? 'No account' : 'Without this label'}</span>`;
+  if ('id' in row) return <Name text={row.name} href={row.kind === 'import' ? undefined : `#/volumes/${row.id}`} />;
+  if (row.name === null) return <span class="muted">{by === 'account' ? 'No account' : 'Without this label'}</span>;
   const filter = by === 'account' ? { account: row.name } : { label: `${by.slice('label:'.length)}=${row.name}` };
-  return html`<${Name} text=${row.name === '' ? '""' : row.name} href="#/volumes?${new URLSearchParams(filter)}" />`;
+  return <Name text={row.name === '' ? '""' : row.name} href={`#/volumes?${new URLSearchParams(filter)}`} />;
 }
 
 function exclusiveCell({ accuracy, exclusiveBytes, note }: Row) {
-  if (accuracy === 'unknown') return html`<span title=${sentence(note!)}><${Badge} tone="danger">Unreadable<//></span>`;
+  if (accuracy === 'unknown')
+    return (
+      <span title={sentence(note!)}>
+        <Badge tone="danger">Unreadable</Badge>
+      </span>
+    );
   return `${{ exact: '', outdated: 'about ', 'upper-bound': 'at most ' }[accuracy]}${formatBytes(exclusiveBytes)}`;
 }

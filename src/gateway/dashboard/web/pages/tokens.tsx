@@ -15,9 +15,9 @@ import {
   Empty,
   Facts,
   Field,
+  type FieldOption,
   FormDialog,
   type FormValues,
-  html,
   Loaded,
   Name,
   Notice,
@@ -68,22 +68,40 @@ export function TokensPage() {
     refreshOn: 'token.',
     everyMs: REFRESH_MS,
   });
-  const create = html`<${Button} kind="primary" icon="plus" onClick=${() => showCreate(tokens.reload)}>
-    Create token
-  <//>`;
-  const empty = html`<${Empty} icon="token" title="No tokens yet">
-    Create one for each person or program that connects over the network.
-  <//>`;
-  const table = (rows: TokenView[]) =>
-    html`<${Table} label="Tokens" stacked columns=${columnsWith(tokens.reload)} rows=${rows}
-      rowKey=${({ name }: TokenView) => name} empty=${empty} />`;
-  return html`<${Page} title="Tokens" actions=${create}
-    description="A token admits a person or a program to the dashboard and the admin API of every node.">
-    <${Card} flush><${Loaded} resource=${tokens}>${table}<//><//>
-    <${Card} title="Roles">
-      <${Facts} items=${Object.values(ROLES).map(({ title, details }) => [title, details])} />
-    <//>
-  <//>`;
+  const create = (
+    <Button kind="primary" icon="plus" onClick={() => showCreate(tokens.reload)}>
+      Create token
+    </Button>
+  );
+  const empty = (
+    <Empty icon="token" title="No tokens yet">
+      Create one for each person or program that connects over the network.
+    </Empty>
+  );
+  const table = (rows: TokenView[]) => (
+    <Table
+      label="Tokens"
+      stacked
+      columns={columnsWith(tokens.reload)}
+      rows={rows}
+      rowKey={({ name }) => name}
+      empty={empty}
+    />
+  );
+  return (
+    <Page
+      title="Tokens"
+      actions={create}
+      description="A token admits a person or a program to the dashboard and the admin API of every node."
+    >
+      <Card flush>
+        <Loaded resource={tokens}>{table}</Loaded>
+      </Card>
+      <Card title="Roles">
+        <Facts items={Object.values(ROLES).map(({ title, details }) => [title, details])} />
+      </Card>
+    </Page>
+  );
 }
 
 function columnsWith(reload: () => void): Column<TokenView>[] {
@@ -91,15 +109,18 @@ function columnsWith(reload: () => void): Column<TokenView>[] {
     {
       header: 'Name',
       kind: 'main',
-      cell: (token) => html`<span class="row nowrap">
-        <${Name} text=${token.name} />${isOwn(token) && html`<${Badge} tone="info">This session<//>`}
-      </span>`,
+      cell: (token) => (
+        <span class="row nowrap">
+          <Name text={token.name} />
+          {isOwn(token) && <Badge tone="info">This session</Badge>}
+        </span>
+      ),
       sortBy: ({ name }) => name,
     },
     { header: 'Role', cell: ({ role }) => ROLES[role].title, sortBy: ({ role }) => role },
     {
       header: 'Created',
-      cell: ({ createdAt }) => html`<${Time} value=${createdAt} />`,
+      cell: ({ createdAt }) => <Time value={createdAt} />,
       sortBy: ({ createdAt }) => createdAt,
     },
     { header: 'Expires', cell: expiry, sortBy: ({ expiresAt }) => expiresAt ?? 'never' },
@@ -109,7 +130,11 @@ function columnsWith(reload: () => void): Column<TokenView>[] {
       cell(token) {
         const action = token.expired ? 'Remove' : 'Revoke';
         const click = () => confirmRevoke(token, action, reload);
-        return html`<${Button} small label="${action} ${token.name}" onClick=${click}>${action}<//>`;
+        return (
+          <Button small label={`${action} ${token.name}`} onClick={click}>
+            {action}
+          </Button>
+        );
       },
     },
   ];
@@ -117,8 +142,14 @@ function columnsWith(reload: () => void): Column<TokenView>[] {
 
 function expiry({ expiresAt, expired }: TokenView) {
   if (expiresAt === null) return 'Never';
-  const time = html`<${Time} value=${expiresAt} />`;
-  return expired ? html`<${Status} tone="warning"><span>Expired ${time}</span><//>` : time;
+  const time = <Time value={expiresAt} />;
+  return expired ? (
+    <Status tone="warning">
+      <span>Expired {time}</span>
+    </Status>
+  ) : (
+    time
+  );
 }
 
 function showCreate(reload: () => void): void {
@@ -127,26 +158,40 @@ function showCreate(reload: () => void): void {
     showSecret(await api('createToken', { body }));
     reload();
   };
-  const roles = Object.entries(ROLES).map(([role, { title, summary }]) => [role, `${title}: ${summary}`]);
-  showDialog(html`<${FormDialog} title="Create a token" action="Create" onSubmit=${submit}>
-    <${Field} label="Name" name="name" required maxlength="64"
-      hint="The audit log shows this name. Use letters, digits and . _ @ -" />
-    <${Field} label="Role" name="role" options=${roles} initial="reader" />
-    <${Field} label="Expires" name="days" options=${LIFETIMES} initial="90" />
-  <//>`);
+  const roles: FieldOption[] = Object.entries(ROLES).map(([role, { title, summary }]) => [
+    role,
+    `${title}: ${summary}`,
+  ]);
+  showDialog(
+    <FormDialog title="Create a token" action="Create" onSubmit={submit}>
+      <Field
+        label="Name"
+        name="name"
+        required
+        maxlength={64}
+        hint="The audit log shows this name. Use letters, digits and . _ @ -"
+      />
+      <Field label="Role" name="role" options={roles} initial="reader" />
+      <Field label="Expires" name="days" options={LIFETIMES} initial="90" />
+    </FormDialog>,
+  );
 }
 
 function showSecret({ name, role, expiresAt, token }: TokenView & { token: string }): void {
   const validity = expiresAt === null ? 'does not expire' : `expires on ${formatDateTime(expiresAt)}`;
-  showDialog(html`<${Dialog} title="Created the token ${name}" wide>
-    <${Notice} tone="warning">Copy the token now. The cluster keeps only its hash, and cannot show it again.<//>
-    <${Snippet} label="Token" text=${token} />
-    <p>It has the ${role} role and ${validity}.</p>
-    <p class="muted">
-      It works at each node that has <code>http.listen</code>${' '}
-      set: on the sign-in page, as a bearer token, and as <code>ARCHIPELAGO_TOKEN</code> for the CLI.
-    </p>
-  <//>`);
+  showDialog(
+    <Dialog title={`Created the token ${name}`} wide>
+      <Notice tone="warning">Copy the token now. The cluster keeps only its hash, and cannot show it again.</Notice>
+      <Snippet label="Token" text={token} />
+      <p>
+        It has the {role} role and {validity}.
+      </p>
+      <p class="muted">
+        It works at each node that has <code>http.listen</code> set: on the sign-in page, as a bearer token, and as{' '}
+        <code>ARCHIPELAGO_TOKEN</code> for the CLI.
+      </p>
+    </Dialog>,
+  );
 }
 
 function confirmRevoke(token: TokenView, action: string, reload: () => void): void {
@@ -156,8 +201,12 @@ function confirmRevoke(token: TokenView, action: string, reload: () => void): vo
     : 'Programs that use this token lose access at once, and its dashboard sessions end.';
   confirmAction({
     title: `${action} ${name}?`,
-    body: html`<p>${consequence}</p>
-      ${isOwn(token) && html`<${Notice} tone="warning">This is your own token: you will be signed out.<//>`}`,
+    body: (
+      <>
+        <p>{consequence}</p>
+        {isOwn(token) && <Notice tone="warning">This is your own token: you will be signed out.</Notice>}
+      </>
+    ),
     action,
     danger: true,
     async run() {

@@ -15,19 +15,19 @@ import {
   Field,
   FormDialog,
   type FormValues,
-  html,
   Loaded,
   Name,
   Page,
   Search,
+  type Stat,
   Stats,
+  StrongName,
   showDialog,
   Table,
   Time,
   toast,
 } from '../ui.ts';
 import type { EventView } from '../views.ts';
-import { strongName } from './volumes/changing.tsx';
 
 const ROWS = 200;
 const HOUR_MS = 3_600_000;
@@ -40,19 +40,31 @@ const entriesText = (count: number) => plural(count, 'entry', 'entries');
 export function TrashPage() {
   const status = useResource((signal) => api('trashStatus', {}, signal), [], { refreshOn });
   const trash = status.data;
-  const actions = trash && [
-    can('setTrashRetention') && html`<${Button} onClick=${() => editRetention(trash)}>Change retention<//>`,
-    can('emptyTrash') &&
-      trash.entries > 0 &&
-      html`<${Button} icon="remove" onClick=${() => confirmEmpty(trash)}>Empty trash<//>`,
-  ];
-  const content = (view: TrashView) => html`
-    <${TotalsCard} key="${view.entries}/${view.allocatedBytes}" trash=${view} />
-    <${EntriesCard} trash=${view} />`;
-  return html`<${Page} title="Trash" actions=${actions}
-    description="Removed volumes and snapshots keep their data here until they expire.">
-    <${Loaded} resource=${status}>${content}<//>
-  <//>`;
+  const actions = trash && (
+    <>
+      {can('setTrashRetention') && <Button onClick={() => editRetention(trash)}>Change retention</Button>}
+      {can('emptyTrash') && trash.entries > 0 && (
+        <Button icon="remove" onClick={() => confirmEmpty(trash)}>
+          Empty trash
+        </Button>
+      )}
+    </>
+  );
+  const content = (view: TrashView) => (
+    <>
+      <TotalsCard key={`${view.entries}/${view.allocatedBytes}`} trash={view} />
+      <EntriesCard trash={view} />
+    </>
+  );
+  return (
+    <Page
+      title="Trash"
+      actions={actions}
+      description="Removed volumes and snapshots keep their data here until they expire."
+    >
+      <Loaded resource={status}>{content}</Loaded>
+    </Page>
+  );
 }
 
 /** A measurement reads all maps, so it starts only on request. */
@@ -61,17 +73,28 @@ function TotalsCard({ trash: { retentionMs, entries, allocatedBytes } }: { trash
   const measure = async () => {
     measured.value = await api('trashUsage');
   };
-  const freed = measured.value
+  const [freed, note] = measured.value
     ? [formatBytes(measured.value.reclaimableBytes), measured.value.note ?? 'measured']
     : [formatBytes(allocatedBytes), 'at most; shared blocks stay'];
-  const items = [
+  const items: (Stat | false)[] = [
     ['Retention', retentionText(retentionMs), retentionMs === 0 ? 'removals are permanent' : 'for later removals'],
     ['Entries', formatCount(entries), 'volumes and snapshots'],
-    entries > 0 && ['Emptying frees', ...freed],
+    entries > 0 && ['Emptying frees', freed, note],
   ];
-  return html`<${Card} title="Status" actions=${entries > 0 && html`<${Button} small onClick=${measure}>Measure<//>`}>
-    <${Stats} items=${items} />
-  <//>`;
+  return (
+    <Card
+      title="Status"
+      actions={
+        entries > 0 && (
+          <Button small onClick={measure}>
+            Measure
+          </Button>
+        )
+      }
+    >
+      <Stats items={items} />
+    </Card>
+  );
 }
 
 function EntriesCard({ trash }: { trash: TrashView }) {
@@ -82,38 +105,59 @@ function EntriesCard({ trash }: { trash: TrashView }) {
     search.value = text;
   };
   const emptyTitle = trash.entries > 0 ? 'No matching entries' : 'The trash is empty';
-  const empty = html`<${Empty} icon="remove" title=${emptyTitle} />`;
-  const table = (rows: TrashEntryView[]) =>
-    html`<${Table} label="Trash" stacked columns=${[...COLUMNS, can('restoreFromTrash') && ACTIONS]} rows=${rows}
-      rowKey=${({ id }: TrashEntryView) => id} empty=${empty} />`;
-  return html`<${Card} flush title="Entries"
-    description=${entries.data?.length === ROWS && `The last ${ROWS} removals. Search to find earlier ones.`}
-    actions=${html`<${Search} label="Search the trash" value=${search.value} onChange=${setSearch} />`}>
-    <${Loaded} resource=${entries}>${table}<//>
-  <//>`;
+  const empty = <Empty icon="remove" title={emptyTitle} />;
+  const table = (rows: TrashEntryView[]) => (
+    <Table
+      label="Trash"
+      stacked
+      columns={[...COLUMNS, can('restoreFromTrash') && ACTIONS]}
+      rows={rows}
+      rowKey={({ id }) => id}
+      empty={empty}
+    />
+  );
+  return (
+    <Card
+      flush
+      title="Entries"
+      description={entries.data?.length === ROWS && `The last ${ROWS} removals. Search to find earlier ones.`}
+      actions={<Search label="Search the trash" value={search.value} onChange={setSearch} />}
+    >
+      <Loaded resource={entries}>{table}</Loaded>
+    </Card>
+  );
 }
 
 const COLUMNS: readonly Column<TrashEntryView>[] = [
   {
     header: 'Name',
     kind: 'main',
-    cell: ({ name, kind }) => html`<span class="row nowrap">
-      <${Name} text=${name} />${kind === 'snapshot' && html`<${Badge}>Snapshot<//>`}
-    </span>`,
+    cell: ({ name, kind }) => (
+      <span class="row nowrap">
+        <Name text={name} />
+        {kind === 'snapshot' && <Badge>Snapshot</Badge>}
+      </span>
+    ),
   },
   { header: 'Id', kind: 'number', cell: ({ id }) => id },
   { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size) },
-  { header: 'Removed', cell: ({ removedAt }) => html`<${Time} value=${removedAt} />` },
-  { header: 'Expires', cell: ({ expiresAt }) => (expiresAt === null ? 'Never' : html`<${Time} value=${expiresAt} />`) },
+  { header: 'Removed', cell: ({ removedAt }) => <Time value={removedAt} /> },
+  { header: 'Expires', cell: ({ expiresAt }) => (expiresAt === null ? 'Never' : <Time value={expiresAt} />) },
 ];
 
 const ACTIONS: Column<TrashEntryView> = {
   header: 'Actions',
   kind: 'actions',
-  cell: (entry) => html`<span class="row nowrap">
-    <${Button} small label="Restore ${entry.name}" onClick=${() => showRestore(entry)}>Restore<//>
-    <${Button} small label="Purge ${entry.name}" onClick=${() => confirmPurge(entry)}>Purge<//>
-  </span>`,
+  cell: (entry) => (
+    <span class="row nowrap">
+      <Button small label={`Restore ${entry.name}`} onClick={() => showRestore(entry)}>
+        Restore
+      </Button>
+      <Button small label={`Purge ${entry.name}`} onClick={() => confirmPurge(entry)}>
+        Purge
+      </Button>
+    </span>
+  ),
 };
 
 function showRestore(entry: TrashEntryView): void {
@@ -121,18 +165,31 @@ function showRestore(entry: TrashEntryView): void {
     await api('restoreFromTrash', { name: `id:${entry.id}`, body: { name } });
     toast(`Restored ${entry.kind} ${name}.`);
   };
-  showDialog(html`<${FormDialog} title="Restore the ${entry.kind}" action="Restore" onSubmit=${submit}>
-    <p>${strongName(entry)} returns with the data and the labels that it had at ${formatDateTime(entry.removedAt)}.</p>
-    <${Field} name="name" label="Name" initial=${entry.name} required
-      hint="It must be free: a restore never overwrites." />
-  <//>`);
+  showDialog(
+    <FormDialog title={`Restore the ${entry.kind}`} action="Restore" onSubmit={submit}>
+      <p>
+        <StrongName text={entry.name} /> returns with the data and the labels that it had at{' '}
+        {formatDateTime(entry.removedAt)}.
+      </p>
+      <Field
+        name="name"
+        label="Name"
+        initial={entry.name}
+        required
+        hint="It must be free: a restore never overwrites."
+      />
+    </FormDialog>,
+  );
 }
 
 function confirmPurge(entry: TrashEntryView): void {
   confirmAction({
     title: `Purge the ${entry.kind}?`,
-    body: html`<p>This destroys ${strongName(entry)} (${formatBytes(entry.size)}) and its data.
-      It cannot be undone.</p>`,
+    body: (
+      <p>
+        This destroys <StrongName text={entry.name} /> ({formatBytes(entry.size)}) and its data. It cannot be undone.
+      </p>
+    ),
     action: 'Purge',
     danger: true,
     async run() {
@@ -145,7 +202,7 @@ function confirmPurge(entry: TrashEntryView): void {
 function confirmEmpty({ entries }: TrashView): void {
   confirmAction({
     title: 'Empty the trash?',
-    body: html`<p>This destroys everything in the trash, currently ${entriesText(entries)}. It cannot be undone.</p>`,
+    body: <p>This destroys everything in the trash, currently {entriesText(entries)}. It cannot be undone.</p>,
     action: 'Empty trash',
     danger: true,
     typed: 'empty',
@@ -159,9 +216,15 @@ function editRetention({ retentionMs }: TrashView): void {
     toast('Saved the retention.');
   };
   const choicesMs = [...new Set([...RETENTIONS_MS, retentionMs])].sort((a, b) => a - b);
-  showDialog(html`<${FormDialog} title="Change the retention" action="Save" onSubmit=${submit}>
-    <${Field} name="retention" label="Retention" initial=${String(retentionMs)}
-      options=${choicesMs.map((choiceMs) => [String(choiceMs), retentionText(choiceMs)])}
-      hint="It applies to later removals. Entries that are in the trash keep their expiry." />
-  <//>`);
+  showDialog(
+    <FormDialog title="Change the retention" action="Save" onSubmit={submit}>
+      <Field
+        name="retention"
+        label="Retention"
+        initial={String(retentionMs)}
+        options={choicesMs.map((choiceMs) => [String(choiceMs), retentionText(choiceMs)])}
+        hint="It applies to later removals. Entries that are in the trash keep their expiry."
+      />
+    </FormDialog>,
+  );
 }

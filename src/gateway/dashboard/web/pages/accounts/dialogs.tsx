@@ -7,9 +7,9 @@ import {
   confirmAction,
   Dialog,
   Field,
+  type FieldOption,
   FormDialog,
   type FormValues,
-  html,
   Notice,
   Snippet,
   showDialog,
@@ -18,7 +18,7 @@ import {
 
 type Changed = () => Promise<unknown>;
 
-const RIGHTS = [
+const RIGHTS: FieldOption[] = [
   ['owner', 'Owner: full access to the account'],
   ['member', 'Member: only what ACLs, policies and shares grant'],
   ['operator', 'Operator: access to all accounts'],
@@ -35,47 +35,69 @@ export function addUser(existing: AccountView | null, changed: Changed): void {
     await changed();
   };
   const title = existing === null ? 'Create an account' : `Add a user to ${existing.account}`;
-  showDialog(html`<${FormDialog} title=${title} action=${existing === null ? 'Create' : 'Add'} onSubmit=${onSubmit}>
-    ${
-      existing === null &&
-      html`<${Field} label="Account" name="account" required maxlength="64"
-        hint="Letters, digits, dots, hyphens and underscores." />`
-    }
-    <${Field} label="User" name="user" required initial=${existing?.users ? '' : 'admin'} />
-    <${Field} label="Rights" name="rights" options=${RIGHTS} />
-    ${
-      existing?.users === 0 &&
-      html`<${Checkbox} name="reuse" required label="Take over the objects and volumes of this account"
-        hint="Its temporary URL keys are deleted." />`
-    }
-  <//>`);
+  showDialog(
+    <FormDialog title={title} action={existing === null ? 'Create' : 'Add'} onSubmit={onSubmit}>
+      {existing === null && (
+        <Field
+          label="Account"
+          name="account"
+          required
+          maxlength={64}
+          hint="Letters, digits, dots, hyphens and underscores."
+        />
+      )}
+      <Field label="User" name="user" required initial={existing?.users ? '' : 'admin'} />
+      <Field label="Rights" name="rights" options={RIGHTS} />
+      {existing?.users === 0 && (
+        <Checkbox
+          name="reuse"
+          required
+          label="Take over the objects and volumes of this account"
+          hint="Its temporary URL keys are deleted."
+        />
+      )}
+    </FormDialog>,
+  );
 }
 
 function showKey(view: KeyView): void {
-  showDialog(html`<${Dialog} wide title="Keys of ${fullName(view)}">
-    <${Notice} tone="warning">Copy the Swift key now. It is shown only once.<//>
-    <${Snippet} caption label="Swift user" text=${fullName(view)} />
-    <${Snippet} caption label="Swift key" text=${view.key} />
-    ${view.authUrl === null ? noGateway() : html`<${Snippet} caption label="Swift auth URL" text=${view.authUrl} />`}
-    ${view.s3 && s3Snippets(view.s3)}
-  <//>`);
+  showDialog(
+    <Dialog wide title={`Keys of ${fullName(view)}`}>
+      <Notice tone="warning">Copy the Swift key now. It is shown only once.</Notice>
+      <Snippet caption label="Swift user" text={fullName(view)} />
+      <Snippet caption label="Swift key" text={view.key} />
+      {view.authUrl === null ? noGateway() : <Snippet caption label="Swift auth URL" text={view.authUrl} />}
+      {view.s3 && s3Snippets(view.s3)}
+    </Dialog>,
+  );
 }
 
 export async function showS3Keys({ account, user }: UserView): Promise<void> {
   const view = await api('issueS3Keys', { account, user });
-  showDialog(html`<${Dialog} wide title="S3 keys of ${fullName(view)}">
-    ${view.s3.endpoint === null && noGateway()}${s3Snippets(view.s3)}
-  <//>`);
+  showDialog(
+    <Dialog wide title={`S3 keys of ${fullName(view)}`}>
+      {view.s3.endpoint === null && noGateway()}
+      {s3Snippets(view.s3)}
+    </Dialog>,
+  );
 }
 
 function s3Snippets({ accessKey, secretKey, endpoint }: S3KeysView) {
-  return html`<${Snippet} caption label="S3 access key" text=${accessKey} />
-    <${Snippet} caption label="S3 secret key" text=${secretKey} />
-    ${endpoint !== null && html`<${Snippet} caption label="S3 endpoint" text=${endpoint} />`}`;
+  return (
+    <>
+      <Snippet caption label="S3 access key" text={accessKey} />
+      <Snippet caption label="S3 secret key" text={secretKey} />
+      {endpoint !== null && <Snippet caption label="S3 endpoint" text={endpoint} />}
+    </>
+  );
 }
 
 function noGateway() {
-  return html`<${Notice}>This node has no object gateway. Set <code>objects.listen</code> in its node.toml.<//>`;
+  return (
+    <Notice>
+      This node has no object gateway. Set <code>objects.listen</code> in its node.toml.
+    </Notice>
+  );
 }
 
 export function replaceKey({ account, user }: UserView, changed: Changed): void {
@@ -117,13 +139,24 @@ export async function editQuota({ account }: AccountView, changed: Changed): Pro
     toast(`Changed the quota of ${account}.`);
     await changed();
   };
-  showDialog(html`<${FormDialog} title="Quota of ${account}" action="Save" onSubmit=${onSubmit}>
-    <p class="muted">A quota limits objects, not volumes. An empty field means no limit.</p>
-    <${Field} label="Size" name="bytes" initial=${quotaBytes === null ? '' : exactSize(quotaBytes)}
-      hint="Such as 500G or 2T. In use: ${formatBytes(usedBytes)}." />
-    <${Field} label="Objects" name="objects" inputmode="numeric" initial=${String(quotaObjects ?? '')}
-      hint="In use: ${plural(usedObjects, 'object')}." />
-  <//>`);
+  showDialog(
+    <FormDialog title={`Quota of ${account}`} action="Save" onSubmit={onSubmit}>
+      <p class="muted">A quota limits objects, not volumes. An empty field means no limit.</p>
+      <Field
+        label="Size"
+        name="bytes"
+        initial={quotaBytes === null ? '' : exactSize(quotaBytes)}
+        hint={`Such as 500G or 2T. In use: ${formatBytes(usedBytes)}.`}
+      />
+      <Field
+        label="Objects"
+        name="objects"
+        inputmode="numeric"
+        initial={String(quotaObjects ?? '')}
+        hint={`In use: ${plural(usedObjects, 'object')}.`}
+      />
+    </FormDialog>,
+  );
 }
 
 function parseLimit(text: string, parse: (text: string) => number | null, rule: string): number | null {
@@ -145,8 +178,14 @@ export function purgeAccount({ account, users, objects, bytes }: AccountView, ch
   const stored = objects === null ? 'all objects' : `${plural(objects, 'object')} (${formatBytes(bytes)})`;
   confirmAction({
     title: `Purge ${account}?`,
-    body: html`<p>This deletes ${plural(users, 'user')} and ${stored} for good. Volumes stay, without the account.</p>
-      <p class="muted">Keep this tab open until it has finished. If it is interrupted, purge the account again.</p>`,
+    body: (
+      <>
+        <p>
+          This deletes {plural(users, 'user')} and {stored} for good. Volumes stay, without the account.
+        </p>
+        <p class="muted">Keep this tab open until it has finished. If it is interrupted, purge the account again.</p>
+      </>
+    ),
     action: 'Purge',
     danger: true,
     typed: account,

@@ -11,7 +11,6 @@ import {
   Card,
   type Column,
   Empty,
-  html,
   Loaded,
   Menu,
   Name,
@@ -44,18 +43,30 @@ export function AccountsPage() {
     [],
     { refreshOn: 'user.', everyMs: REFRESH_MS },
   );
-  const create =
-    can('addUser') &&
-    html`<${Button} kind="primary" icon="plus" onClick=${() => addUser(null, resource.reload)}>Create account<//>`;
-  const empty = html`<${Card}><${Empty} icon="account" title="No accounts yet">
-    An account stores objects through S3 and Swift, and can own volumes.
-    ${can('addUser') ? ' Create one to get its keys.' : ' An admin can create one.'}
-  <//><//>`;
-  return html`<${Page} title="Accounts" actions=${create}
-    description="The tenants of the object gateway, with their quotas and users.">
-    <${Loaded} resource=${resource}>${(data: Accounts) =>
-      data.accounts.length === 0 ? empty : html`<${Lists} ...${data} changed=${resource.reload} />`}<//>
-  <//>`;
+  const create = can('addUser') && (
+    <Button kind="primary" icon="plus" onClick={() => addUser(null, resource.reload)}>
+      Create account
+    </Button>
+  );
+  const empty = (
+    <Card>
+      <Empty icon="account" title="No accounts yet">
+        An account stores objects through S3 and Swift, and can own volumes.
+        {can('addUser') ? ' Create one to get its keys.' : ' An admin can create one.'}
+      </Empty>
+    </Card>
+  );
+  return (
+    <Page
+      title="Accounts"
+      actions={create}
+      description="The tenants of the object gateway, with their quotas and users."
+    >
+      <Loaded resource={resource}>
+        {(data) => (data.accounts.length === 0 ? empty : <Lists {...data} changed={resource.reload} />)}
+      </Loaded>
+    </Page>
+  );
 }
 
 function Lists({ accounts, users, changed }: Accounts & { changed: Changed }) {
@@ -67,34 +78,47 @@ function Lists({ accounts, users, changed }: Accounts & { changed: Changed }) {
   const setSearch = (text: string) => {
     search.value = text;
   };
-  const clear = html`<${Button} onClick=${() => setSearch('')}>Clear the search<//>`;
-  return html`${
-    accounts.some(({ objects }) => objects === null) &&
-    html`<${Notice} tone="warning">The object index does not respond, so usage and quotas are unknown.<//>`
-  }
-    <${Card} flush>
-      <div class="toolbar">
-        <${Search} label="Search accounts and users" value=${search.value} onChange=${setSearch} />
-        <${Button} href="#/space?by=account" icon="space">Space of volumes<//>
-      </div>
-      <${Table} stacked label="Accounts" columns=${accountColumns(changed)} rows=${shownAccounts.slice(0, ROWS)}
-        rowKey=${({ account }: AccountView) => account}
-        empty=${html`<${Empty} icon="search" title="No account matches" action=${clear} />`} />
-      ${footer(shownAccounts.length, 'accounts')}
-    <//>
-    ${
-      shownUsers.length > 0 &&
-      html`<${Card} flush title="Users">
-        <${Table} label="Users" columns=${userColumns(users, changed)} rows=${shownUsers.slice(0, ROWS)}
-          rowKey=${fullName} />
-        ${footer(shownUsers.length, 'users')}
-      <//>`
-    }`;
+  const clear = <Button onClick={() => setSearch('')}>Clear the search</Button>;
+  return (
+    <>
+      {accounts.some(({ objects }) => objects === null) && (
+        <Notice tone="warning">The object index does not respond, so usage and quotas are unknown.</Notice>
+      )}
+      <Card flush>
+        <div class="toolbar">
+          <Search label="Search accounts and users" value={search.value} onChange={setSearch} />
+          <Button href="#/space?by=account" icon="space">
+            Space of volumes
+          </Button>
+        </div>
+        <Table
+          stacked
+          label="Accounts"
+          columns={accountColumns(changed)}
+          rows={shownAccounts.slice(0, ROWS)}
+          rowKey={({ account }) => account}
+          empty={<Empty icon="search" title="No account matches" action={clear} />}
+        />
+        {footer(shownAccounts.length, 'accounts')}
+      </Card>
+      {shownUsers.length > 0 && (
+        <Card flush title="Users">
+          <Table
+            label="Users"
+            columns={userColumns(users, changed)}
+            rows={shownUsers.slice(0, ROWS)}
+            rowKey={fullName}
+          />
+          {footer(shownUsers.length, 'users')}
+        </Card>
+      )}
+    </>
+  );
 }
 
 function footer(count: number, nouns: string) {
   const text = `The first ${ROWS} of ${formatCount(count)} ${nouns}. Search to find the others.`;
-  return count > ROWS && html`<p class="card-footer muted small">${text}</p>`;
+  return count > ROWS && <p class="card-footer muted small">{text}</p>;
 }
 
 function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
@@ -104,9 +128,9 @@ function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
     can('purgeAccount') && { text: 'Purge', danger: true, onClick: () => purgeAccount(view, changed) },
   ];
   const volumes = ({ account, volumes }: AccountView) =>
-    volumes === 0 ? '0' : html`<a href="#/volumes?${new URLSearchParams({ account })}">${formatCount(volumes)}</a>`;
+    volumes === 0 ? '0' : <a href={`#/volumes?${new URLSearchParams({ account })}`}>{formatCount(volumes)}</a>;
   return [
-    { header: 'Account', kind: 'main', cell: ({ account }) => html`<${Name} text=${account} />` },
+    { header: 'Account', kind: 'main', cell: ({ account }) => <Name text={account} /> },
     { header: 'Users', kind: 'number', cell: ({ users }) => formatCount(users) },
     { header: 'Volumes', kind: 'number', cell: volumes },
     { header: 'Objects', kind: 'number', cell: ({ usedObjects }) => formatCount(usedObjects) },
@@ -115,7 +139,7 @@ function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
     can('addUser') && {
       header: 'Actions',
       kind: 'actions',
-      cell: (view) => html`<${Menu} small label="Actions for ${view.account}" items=${actions(view)} />`,
+      cell: (view) => <Menu small label={`Actions for ${view.account}`} items={actions(view)} />,
     },
   ];
 }
@@ -126,13 +150,19 @@ function quotaCell({ usedBytes, usedObjects, quotaBytes, quotaObjects }: Account
     if (quota === null) return null;
     const fraction = quota === 0 ? 1 : used / quota;
     const tone = fraction >= 1 ? 'danger' : fraction >= NEARLY_FULL ? 'warning' : 'neutral';
-    return html`<${Badge} tone=${tone}>${formatPercent(fraction)} of ${text}<//>`;
+    return (
+      <Badge tone={tone}>
+        {formatPercent(fraction)} of {text}
+      </Badge>
+    );
   };
-  if (quotaBytes === null && quotaObjects === null) return html`<span class="muted">None</span>`;
-  return html`<span class="row">
-    ${limit(usedBytes, quotaBytes, formatBytes(quotaBytes))}
-    ${limit(usedObjects, quotaObjects, `${formatCount(quotaObjects)} objects`)}
-  </span>`;
+  if (quotaBytes === null && quotaObjects === null) return <span class="muted">None</span>;
+  return (
+    <span class="row">
+      {limit(usedBytes, quotaBytes, formatBytes(quotaBytes))}
+      {limit(usedObjects, quotaObjects, `${formatCount(quotaObjects)} objects`)}
+    </span>
+  );
 }
 
 function userColumns(users: readonly UserView[], changed: Changed): (Column<UserView> | false)[] {
@@ -143,13 +173,13 @@ function userColumns(users: readonly UserView[], changed: Changed): (Column<User
     can('removeUser') && { text: 'Remove', danger: true, onClick: () => removeUser(view, isLast(view), changed) },
   ];
   return [
-    { header: 'User', kind: 'main', cell: (view) => html`<${Name} text=${fullName(view)} />` },
+    { header: 'User', kind: 'main', cell: (view) => <Name text={fullName(view)} /> },
     { header: 'Rights', cell: ({ operator, member }) => (operator ? 'Operator' : member ? 'Member' : 'Owner') },
-    { header: 'Key changed', hide: 'narrow', cell: ({ keyChangedAt }) => html`<${Time} value=${keyChangedAt} />` },
+    { header: 'Key changed', hide: 'narrow', cell: ({ keyChangedAt }) => <Time value={keyChangedAt} /> },
     can('changeKey') && {
       header: 'Actions',
       kind: 'actions',
-      cell: (view) => html`<${Menu} small label="Actions for ${fullName(view)}" items=${actions(view)} />`,
+      cell: (view) => <Menu small label={`Actions for ${fullName(view)}`} items={actions(view)} />,
     },
   ];
 }

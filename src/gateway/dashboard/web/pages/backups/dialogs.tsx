@@ -3,12 +3,12 @@ import type { BackupView } from '../../../../../api/backup-views.ts';
 import { startJob } from '../../api.ts';
 import { formatDateTime, plainText } from '../../format.ts';
 import { setQuery } from '../../router.ts';
-import { confirmAction, Field, FormDialog, type FormValues, html, showDialog } from '../../ui.ts';
+import { confirmAction, Field, FormDialog, type FormValues, showDialog } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { JobDetails } from '../jobs/details.tsx';
 import { AccountField } from '../volumes/fields.tsx';
 
-const showJob = (job: JobView) => showDialog(html`<${JobDetails} job=${job} />`);
+const showJob = (job: JobView) => showDialog(<JobDetails job={job} />);
 
 export const titleOf = ({ volume, snapshotAt }: BackupView) =>
   `The backup of ${plainText(volume)} from ${formatDateTime(snapshotAt)}`;
@@ -19,11 +19,18 @@ export function showCreate(initialTarget: string): void {
     setQuery({ target: target.trim() });
     showJob(job);
   };
-  showDialog(html`<${FormDialog} title="Create a backup" action="Back up" onSubmit=${submit}>
-    <${Field} label="Volume or snapshot" name="volume" required hint="A volume can stay in use." />
-    <${Field} label="Target" name="target" required initial=${initialTarget}
-      hint="s3://BUCKET/PREFIX, or a directory on the node. The node uses its own S3 credentials." />
-  <//>`);
+  showDialog(
+    <FormDialog title="Create a backup" action="Back up" onSubmit={submit}>
+      <Field label="Volume or snapshot" name="volume" required hint="A volume can stay in use." />
+      <Field
+        label="Target"
+        name="target"
+        required
+        initial={initialTarget}
+        hint="s3://BUCKET/PREFIX, or a directory on the node. The node uses its own S3 credentials."
+      />
+    </FormDialog>,
+  );
 }
 
 export function showRestore(target: string, backup: BackupView): void {
@@ -31,11 +38,13 @@ export function showRestore(target: string, backup: BackupView): void {
     const body = { target, id: backup.id, name, account: account?.trim() || undefined };
     showJob(await startJob('restoreBackup', { body }));
   };
-  showDialog(html`<${FormDialog} title="Restore a backup" action="Restore" onSubmit=${submit}>
-    <p>${titleOf(backup)} becomes a new volume. No existing volume changes.</p>
-    <${Field} label="Name" name="name" required initial="${backup.volume}-restored" />
-    <${AccountField} fallback="none" />
-  <//>`);
+  showDialog(
+    <FormDialog title="Restore a backup" action="Restore" onSubmit={submit}>
+      <p>{titleOf(backup)} becomes a new volume. No existing volume changes.</p>
+      <Field label="Name" name="name" required initial={`${backup.volume}-restored`} />
+      <AccountField fallback="none" />
+    </FormDialog>,
+  );
 }
 
 /** Verifies all backups if `ids` is empty. */
@@ -46,7 +55,7 @@ export async function verify(target: string, ids: string[]): Promise<void> {
 export function confirmRemoval(target: string, id: string, title: string): void {
   confirmAction({
     title: `Remove backup ${id}?`,
-    body: html`<p>${title} is removed permanently. All other backups stay complete.</p>`,
+    body: <p>{title} is removed permanently. All other backups stay complete.</p>,
     action: 'Remove',
     danger: true,
     run: async () => showJob(await startJob('removeBackups', { body: { target, ids: [id] } })),

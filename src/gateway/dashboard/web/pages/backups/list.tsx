@@ -12,7 +12,6 @@ import {
   type Column,
   Empty,
   Field,
-  html,
   Loaded,
   Menu,
   Name,
@@ -38,23 +37,51 @@ export function BackupsPage() {
     setQuery({ target: String(new FormData(event.target as HTMLFormElement).get('target')).trim() });
   };
   const running = backupJobs().filter(({ state }) => state === 'running');
-  const create = html`<${Button} kind="primary" icon="plus" onClick=${() => showCreate(target)}>Create backup<//>`;
-  const choose = html`<${Empty} icon="backup" title="Choose a target">
-    A target has everything that a restore needs, so you can also open that of another cluster.
-  <//>`;
-  return html`<${Page} title="Backups" actions=${create}
-    description="Incremental copies of volumes, in an S3 bucket or a directory outside the cluster.">
-    <form class="row nowrap" onSubmit=${open}>
-      <div class="grow">
-        <${Field} bare key=${target} label="Target" name="target" list="targets" initial=${target}
-          placeholder="s3://BUCKET/PREFIX, or a directory on the node" />
-      </div>
-      <datalist id="targets">${targets.map((each) => html`<option value=${each} />`)}</datalist>
-      <button class="button">Open</button>
-    </form>
-    ${running.map((job) => html`<${Card} key=${job.id}><${JobSummary} job=${job} /><//>`)}
-    <${Card} flush>${target === '' ? choose : html`<${Backups} key=${target} target=${target} />`}<//>
-  <//>`;
+  const create = (
+    <Button kind="primary" icon="plus" onClick={() => showCreate(target)}>
+      Create backup
+    </Button>
+  );
+  const choose = (
+    <Empty icon="backup" title="Choose a target">
+      A target has everything that a restore needs, so you can also open that of another cluster.
+    </Empty>
+  );
+  return (
+    <Page
+      title="Backups"
+      actions={create}
+      description="Incremental copies of volumes, in an S3 bucket or a directory outside the cluster."
+    >
+      <form class="row nowrap" onSubmit={open}>
+        <div class="grow">
+          <Field
+            bare
+            key={target}
+            label="Target"
+            name="target"
+            list="targets"
+            initial={target}
+            placeholder="s3://BUCKET/PREFIX, or a directory on the node"
+          />
+        </div>
+        <datalist id="targets">
+          {targets.map((each) => (
+            <option value={each} />
+          ))}
+        </datalist>
+        <button type="submit" class="button">
+          Open
+        </button>
+      </form>
+      {running.map((job) => (
+        <Card key={job.id}>
+          <JobSummary job={job} />
+        </Card>
+      ))}
+      <Card flush>{target === '' ? choose : <Backups key={target} target={target} />}</Card>
+    </Page>
+  );
 }
 
 function Backups({ target }: { target: string }) {
@@ -74,50 +101,77 @@ function Backups({ target }: { target: string }) {
       [id, volume, schedule?.name, snapshotAt].some((field) => field?.toLowerCase().includes(text)),
     );
     const title = text === '' ? 'No backups in this target' : 'No backup matches';
-    const empty = html`<${Empty} icon="backup" title=${title} />`;
+    const empty = <Empty icon="backup" title={title} />;
     const cut = `These are the newest ${MAX_ROWS} of ${formatCount(matches.length)}. Search for a volume or a date.`;
-    return html`<div class="toolbar">
-        <${Search} label="Search backups" value=${search.value} onChange=${setSearch} />
-        <${Button} icon="refresh" onClick=${list.reload}>Refresh<//>
-        <${Button} disabled=${backups.length === 0} onClick=${() => verify(target, [])}>Verify all<//>
-      </div>
-      ${unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(target, entry))}
-      <${Table} label="Backups" stacked columns=${columnsOf(target)} rows=${matches.slice(-MAX_ROWS).reverse()}
-        rowKey=${({ id }: BackupView) => id} empty=${empty} />
-      ${matches.length > MAX_ROWS && html`<${Notice}>${cut}<//>`}`;
+    return (
+      <>
+        <div class="toolbar">
+          <Search label="Search backups" value={search.value} onChange={setSearch} />
+          <Button icon="refresh" onClick={list.reload}>
+            Refresh
+          </Button>
+          <Button disabled={backups.length === 0} onClick={() => verify(target, [])}>
+            Verify all
+          </Button>
+        </div>
+        {unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(target, entry))}
+        <Table
+          label="Backups"
+          stacked
+          columns={columnsOf(target)}
+          rows={matches.slice(-MAX_ROWS).reverse()}
+          rowKey={({ id }) => id}
+          empty={empty}
+        />
+        {matches.length > MAX_ROWS && <Notice>{cut}</Notice>}
+      </>
+    );
   };
-  return html`<${Loaded} resource=${list}>${content}<//>`;
+  return <Loaded resource={list}>{content}</Loaded>;
 }
 
 function unreadableNotice(target: string, { id, problem }: BackupList['unreadable'][number]) {
   const remove = () => confirmRemoval(target, id, 'The unreadable backup');
-  const action = html`<${Button} small label="Remove ${id}" onClick=${remove}>Remove<//>`;
-  return html`<${Notice} tone="warning" action=${action}><${Name} wrap text="Unreadable: ${problem}" /><//>`;
+  const action = (
+    <Button small label={`Remove ${id}`} onClick={remove}>
+      Remove
+    </Button>
+  );
+  return (
+    <Notice tone="warning" action={action}>
+      <Name wrap text={`Unreadable: ${problem}`} />
+    </Notice>
+  );
 }
 
 function columnsOf(target: string): Column<BackupView>[] {
-  const actions = (backup: BackupView) =>
-    html`<${Menu} small label="Actions for backup ${backup.id}" items=${[
-      { text: 'Restore', onClick: () => showRestore(target, backup) },
-      { text: 'Verify', onClick: () => verify(target, [backup.id]) },
-      { text: 'Remove', danger: true, onClick: () => confirmRemoval(target, backup.id, titleOf(backup)) },
-    ]} />`;
+  const actions = (backup: BackupView) => (
+    <Menu
+      small
+      label={`Actions for backup ${backup.id}`}
+      items={[
+        { text: 'Restore', onClick: () => showRestore(target, backup) },
+        { text: 'Verify', onClick: () => verify(target, [backup.id]) },
+        { text: 'Remove', danger: true, onClick: () => confirmRemoval(target, backup.id, titleOf(backup)) },
+      ]}
+    />
+  );
   return [
     {
       header: 'Volume',
       kind: 'main',
-      cell: ({ volume }) => html`<${Name} text=${volume} />`,
+      cell: ({ volume }) => <Name text={volume} />,
       sortBy: ({ volume }) => volume,
     },
     {
       header: 'Point in time',
-      cell: ({ snapshotAt }) => html`<${Time} exact value=${snapshotAt} />`,
+      cell: ({ snapshotAt }) => <Time exact value={snapshotAt} />,
       sortBy: ({ snapshotAt }) => snapshotAt,
     },
     { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size), sortBy: ({ size }) => size },
     { header: 'Data', kind: 'number', hide: 'medium', cell: ({ dataBytes }) => formatBytes(dataBytes) },
-    { header: 'Schedule', cell: ({ schedule }) => html`<${Name} text=${schedule?.name ?? '–'} />` },
-    { header: 'Id', hide: 'medium', cell: ({ id }) => html`<span class="mono">${id}</span>` },
+    { header: 'Schedule', cell: ({ schedule }) => <Name text={schedule?.name ?? '–'} /> },
+    { header: 'Id', hide: 'medium', cell: ({ id }) => <span class="mono">{id}</span> },
     { header: 'Actions', kind: 'actions', cell: actions },
   ];
 }

@@ -4,7 +4,7 @@ import type { AuditEntry, AuditView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { formatList, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
-import { Card, type Column, Empty, html, Loaded, Name, Notice, Status, Table, Time } from '../../ui.ts';
+import { Card, type Column, Empty, Loaded, Name, Notice, Status, StrongName, Table, Time } from '../../ui.ts';
 import { DownloadButton, Footer, NoMatch, PAGE_ROWS, readFilter, Toolbar } from './log-parts.tsx';
 
 const MAX_ENTRIES = 1000;
@@ -18,18 +18,22 @@ const KINDS = [
 ] as const;
 
 const COLUMNS: Column<AuditEntry>[] = [
-  { header: 'Request', kind: 'text', cell: (entry) => html`<${Request} entry=${entry} />` },
-  { header: 'Time', cell: ({ time }) => html`<${Time} exact value=${time} />` },
+  { header: 'Request', kind: 'text', cell: (entry) => <Request entry={entry} /> },
+  { header: 'Time', cell: ({ time }) => <Time exact value={time} /> },
   {
     header: 'Caller',
     cell: ({ caller, role }) =>
-      caller === null
-        ? html`<span class="muted">Not authenticated</span>`
-        : html`<span class="nowrap"><${Name} text=${caller} /> <span class="muted">(${role})</span></span>`,
+      caller === null ? (
+        <span class="muted">Not authenticated</span>
+      ) : (
+        <span class="nowrap">
+          <Name text={caller} /> <span class="muted">({role})</span>
+        </span>
+      ),
   },
   { header: 'From', hide: 'medium', cell: ({ from }) => from },
   { header: 'Node', hide: 'medium', cell: ({ node }) => node },
-  { header: 'Outcome', cell: (entry) => html`<${Outcome} entry=${entry} />` },
+  { header: 'Outcome', cell: (entry) => <Outcome entry={entry} /> },
 ];
 
 export function AuditLog() {
@@ -44,34 +48,54 @@ export function AuditLog() {
   const renderLog = ({ entries, missing, suppressed }: AuditView) => {
     const found = entries.filter(matches);
     const rows = found.slice(0, rowLimit.value);
-    const empty = filter.isActive
-      ? html`<${NoMatch} />`
-      : html`<${Empty} icon="event" title="No requests yet">Each node lists the requests since its start.<//>`;
+    const empty = filter.isActive ? (
+      <NoMatch />
+    ) : (
+      <Empty icon="event" title="No requests yet">
+        Each node lists the requests since its start.
+      </Empty>
+    );
     const gaps = [
       missing.length > 0 && `No response from ${formatList(missing)}: the requests made there are not listed.`,
       suppressed > 0 && `The rate limit of the log has left out ${plural(suppressed, 'request')}.`,
     ].filter((gap) => gap !== false);
-    return html`${gaps.length > 0 && html`<${Notice} tone="warning">${gaps.join(' ')}<//>`}
-      <${Table} stacked label="Audit log" columns=${COLUMNS} rows=${rows} empty=${empty}
-        rowKey=${({ node, requestId }: AuditEntry) => `${node} ${requestId}`} />
-      ${rows.length > 0 && html`<${Footer} shown=${rows.length} total=${found.length} showMore=${showMore} />`}`;
+    return (
+      <>
+        {gaps.length > 0 && <Notice tone="warning">{gaps.join(' ')}</Notice>}
+        <Table
+          stacked
+          label="Audit log"
+          columns={COLUMNS}
+          rows={rows}
+          empty={empty}
+          rowKey={({ node, requestId }) => `${node} ${requestId}`}
+        />
+        {rows.length > 0 && <Footer shown={rows.length} total={found.length} showMore={showMore} />}
+      </>
+    );
   };
-  return html`<${Card} flush>
-    <${Toolbar} searchLabel="Search the audit log" kinds=${KINDS} filter=${filter}>
-      <${DownloadButton} name="audit" rows=${async () => (await load()).entries.filter(matches)} />
-    <//>
-    <${Loaded} resource=${audit}>${renderLog}<//>
-  <//>`;
+  return (
+    <Card flush>
+      <Toolbar searchLabel="Search the audit log" kinds={KINDS} filter={filter}>
+        <DownloadButton name="audit" rows={async () => (await load()).entries.filter(matches)} />
+      </Toolbar>
+      <Loaded resource={audit}>{renderLog}</Loaded>
+    </Card>
+  );
 }
 
 function Request({ entry: { operation, target } }: { entry: AuditEntry }) {
-  const name = target !== null && html`<strong><${Name} wrap text=${target} /></strong>`;
-  return html`<${Name} wrap text=${operation} /> ${name}`;
+  const name = target !== null && <StrongName text={target} />;
+  return (
+    <>
+      <Name wrap text={operation} /> {name}
+    </>
+  );
 }
 
 function Outcome({ entry: { kind, status } }: { entry: AuditEntry }) {
-  if (status === null) return html`<${Status} tone="neutral">Unknown<//>`;
-  if (kind === 'refusal') return html`<${Status} tone="danger">Refused (${status})<//>`;
-  if (status >= 400) return html`<${Status} tone="warning">Failed (${status})<//>`;
-  return html`<${Status} tone="good">${status === 202 ? 'Started' : 'Done'}<//>`;
+  if (status === null) return <Status tone="neutral">Unknown</Status>;
+  if (kind === 'refusal') return <Status tone="danger">Refused ({status})</Status>;
+  if (status >= 400) return <Status tone="warning">Failed ({status})</Status>;
+  return <Status tone="good">{status === 202 ? 'Started' : 'Done'}</Status>;
 }

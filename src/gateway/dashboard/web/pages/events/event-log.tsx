@@ -6,7 +6,7 @@ import { plainText } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { onEvent } from '../../stream.ts';
-import { Badge, Button, Card, type Column, Empty, html, Loaded, Table, Time, type Tone } from '../../ui.ts';
+import { Badge, Button, Card, type Column, Empty, Loaded, Table, Time, type Tone } from '../../ui.ts';
 import type { EventView } from '../../views.ts';
 import { DownloadButton, Footer, NoMatch, PAGE_ROWS, readFilter, Toolbar } from './log-parts.tsx';
 
@@ -41,10 +41,10 @@ const KINDS = [
 const KIND_OPTIONS = KINDS.map(([value, text]) => [value, text] as const);
 
 const COLUMNS: Column<EventView>[] = [
-  { header: 'Time', cell: ({ time }) => html`<${Time} exact value=${time} />` },
+  { header: 'Time', cell: ({ time }) => <Time exact value={time} /> },
   { header: 'Event', kind: 'text', cell: ({ message }) => plainText(message) },
-  { header: 'Type', hide: 'narrow', cell: ({ type }) => html`<${Badge} tone=${TONES[type]}>${type}<//>` },
-  { header: 'Volume', kind: 'actions', hide: 'medium', cell: (event) => html`<${Subject} event=${event} />` },
+  { header: 'Type', hide: 'narrow', cell: ({ type }) => <Badge tone={TONES[type]}>{type}</Badge> },
+  { header: 'Volume', kind: 'actions', hide: 'medium', cell: (event) => <Subject event={event} /> },
 ];
 
 export function EventLog() {
@@ -70,33 +70,44 @@ export function EventLog() {
     const paused = pausedAt.value;
     const found = all.filter((event) => (paused === null || !isAfter(event, paused)) && matches(event));
     const rows = found.slice(0, rowLimit.value);
-    const empty = filter.isActive ? html`<${NoMatch} />` : html`<${NoEvents} />`;
+    const empty = filter.isActive ? <NoMatch /> : <NoEvents />;
     const total = more && wanted < MAX_EVENTS ? null : found.length;
-    return html`<${Table} stacked label="Events" columns=${COLUMNS} rows=${rows} empty=${empty}
-        rowKey=${({ id }: EventView) => id} />
-      ${rows.length > 0 && html`<${Footer} shown=${rows.length} total=${total} showMore=${showMore} />`}`;
+    return (
+      <>
+        <Table stacked label="Events" columns={COLUMNS} rows={rows} empty={empty} rowKey={({ id }) => id} />
+        {rows.length > 0 && <Footer shown={rows.length} total={total} showMore={showMore} />}
+      </>
+    );
   };
-  return html`<${Card} flush>
-    <${Toolbar} searchLabel="Search events" kinds=${KIND_OPTIONS} filter=${filter}>
-      <${Button} onClick=${togglePause}>${pausedAt.value === null ? 'Pause' : 'Resume'}<//>
-      <${DownloadButton} name="events" rows=${async () => (await loadHistory(MAX_EVENTS)).events.filter(matches)} />
-    <//>
-    <${Loaded} resource=${history}>${renderLog}<//>
-  <//>`;
+  return (
+    <Card flush>
+      <Toolbar searchLabel="Search events" kinds={KIND_OPTIONS} filter={filter}>
+        <Button onClick={togglePause}>{pausedAt.value === null ? 'Pause' : 'Resume'}</Button>
+        <DownloadButton name="events" rows={async () => (await loadHistory(MAX_EVENTS)).events.filter(matches)} />
+      </Toolbar>
+      <Loaded resource={history}>{renderLog}</Loaded>
+    </Card>
+  );
 }
 
 function Subject({ event: { type, volumes } }: { event: EventView }) {
   const [volume] = volumes;
   if (volume === undefined || !type.startsWith('volume.') || type === 'volume.removed') return null;
   const label = `Show volume ${volume.name}`;
-  return html`<${Button} kind="quiet" small label=${label} href="#/volumes/${volume.id}">Show volume<//>`;
+  return (
+    <Button kind="quiet" small label={label} href={`#/volumes/${volume.id}`}>
+      Show volume
+    </Button>
+  );
 }
 
 function NoEvents() {
-  const action = can('createVolume') && html`<${Button} href="#/volumes">Go to the volumes<//>`;
-  return html`<${Empty} icon="event" title="No events yet" action=${action}>
-    Changes appear here as they happen. The history starts again when all nodes have restarted at once.
-  <//>`;
+  const action = can('createVolume') && <Button href="#/volumes">Go to the volumes</Button>;
+  return (
+    <Empty icon="event" title="No events yet" action={action}>
+      Changes appear here as they happen. The history starts again when all nodes have restarted at once.
+    </Empty>
+  );
 }
 
 /** Returns the events that the stream has delivered since the page was opened, oldest first. */

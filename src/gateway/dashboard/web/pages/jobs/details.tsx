@@ -1,4 +1,5 @@
 /** The dialog with the facts and the result of one job. */
+
 import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { formatBytes, formatCount, formatDuration, plainText, plural } from '../../format.ts';
@@ -11,13 +12,12 @@ import {
   Dialog,
   describeError,
   download,
+  type Fact,
   Facts,
-  html,
   Loaded,
   Name,
   Notice,
   Time,
-  type View,
 } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
@@ -26,13 +26,13 @@ import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
 const MAX_PROBLEMS = 20;
 
 interface Outcome {
-  facts: [string, View][];
+  facts: Fact[];
   problems?: readonly string[];
   /** The next step if there are problems. */
   advice?: string;
 }
 
-const warningFact = (warning: string): [string, View] => ['Warning', plainText(warning)];
+const warningFact = (warning: string): Fact => ['Warning', plainText(warning)];
 
 const OUTCOMES = new Map<string, (result: never) => Outcome>([
   [
@@ -43,18 +43,18 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
       advice: 'Revert the volume to an intact snapshot, or restore it from a backup.',
     }),
   ],
-  ['hash', ({ hash }: Output<'hashSnapshot'>) => ({ facts: [['Hash', html`<span class="mono">${hash}</span>`]] })],
+  ['hash', ({ hash }: Output<'hashSnapshot'>) => ({ facts: [['Hash', <span class="mono">{hash}</span>]] })],
   [
     'clone',
     ({ id, name, warnings }: Output<'cloneFile'>) => ({
-      facts: [['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`], ...warnings.map(warningFact)],
+      facts: [['Volume', <Name text={name} href={`#/volumes/${id}`} />], ...warnings.map(warningFact)],
     }),
   ],
   [
     'backup-create',
     ({ id, readBytes, transferredBytes, warnings }: Output<'createBackup'>) => ({
       facts: [
-        ['Backup', html`<span class="mono">${id}</span>`],
+        ['Backup', <span class="mono">{id}</span>],
         ['Read', formatBytes(readBytes)],
         ['Transferred', formatBytes(transferredBytes)],
         ...warnings.map(warningFact),
@@ -64,7 +64,7 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
   [
     'backup-restore',
     ({ id, name }: Output<'restoreBackup'>) => ({
-      facts: [['Volume', html`<${Name} text=${name} href="#/volumes/${id}" />`]],
+      facts: [['Volume', <Name text={name} href={`#/volumes/${id}`} />]],
     }),
   ],
   [
@@ -125,26 +125,40 @@ export function JobDetails({ job: opened }: { job: JobView }) {
     [id, hasResult],
   );
   const save = () => download(`${id}.json`, JSON.stringify(result.data, null, 2));
-  const actions = html`${result.data != null && html`<${Button} icon="download" onClick=${save}>Download result<//>`}
-    <${Button} kind="primary" onClick=${closeDialog}>Close<//>`;
-  const showResult = (value: unknown) => html`<${Result} job=${job} value=${value} />`;
+  const actions = (
+    <>
+      {result.data != null && (
+        <Button icon="download" onClick={save}>
+          Download result
+        </Button>
+      )}
+      <Button kind="primary" onClick={closeDialog}>
+        Close
+      </Button>
+    </>
+  );
+  const showResult = (value: unknown) => <Result job={job} value={value} />;
   const isRunning = job.state === 'running';
-  return html`<${Dialog} title=${kindTitle(job)} actions=${actions} wide>
-    ${job.error && html`<${Notice} tone=${job.state === 'failed' ? 'danger' : 'info'}>${describeError(job.error)}<//>`}
-    <${Facts} items=${[
-      job.target !== null && ['Target', html`<${Name} wrap text=${job.target} />`],
-      ['State', html`<${JobState} job=${job} />`],
-      isRunning && ['Progress', html`<${JobProgress} job=${job} />`],
-      job.error !== null && job.progress !== null && ['Stopped at', progressText(job)],
-      ['Started by', job.caller === null ? 'the leader' : html`<${Name} wrap text=${job.caller} />`],
-      ['Started', html`<${Time} exact value=${job.startedAt} />`],
-      !isRunning && ['Duration', durationText(job)],
-      ['Node', job.node],
-      ['Id', html`<span class="mono">${id}</span>`],
-    ]} />
-    ${job.state === 'done' && !hasResult && html`<p class="muted">The result needs the role ${job.role}.</p>`}
-    ${hasResult && html`<${Loaded} resource=${result}>${showResult}<//>`}
-  <//>`;
+  return (
+    <Dialog title={kindTitle(job)} actions={actions} wide>
+      {job.error && <Notice tone={job.state === 'failed' ? 'danger' : 'info'}>{describeError(job.error)}</Notice>}
+      <Facts
+        items={[
+          job.target !== null && ['Target', <Name wrap text={job.target} />],
+          ['State', <JobState job={job} />],
+          isRunning && ['Progress', <JobProgress job={job} />],
+          job.error !== null && job.progress !== null && ['Stopped at', progressText(job)],
+          ['Started by', job.caller === null ? 'the leader' : <Name wrap text={job.caller} />],
+          ['Started', <Time exact value={job.startedAt} />],
+          !isRunning && ['Duration', durationText(job)],
+          ['Node', job.node],
+          ['Id', <span class="mono">{id}</span>],
+        ]}
+      />
+      {job.state === 'done' && !hasResult && <p class="muted">The result needs the role {job.role}.</p>}
+      {hasResult && <Loaded resource={result}>{showResult}</Loaded>}
+    </Dialog>
+  );
 }
 
 function Result({ job, value }: { job: JobView; value: unknown }) {
@@ -152,13 +166,22 @@ function Result({ job, value }: { job: JobView; value: unknown }) {
   if (outcome === undefined) return null;
   const { facts, problems = [], advice } = outcome;
   const more = problems.length - MAX_PROBLEMS;
-  return html`<${Facts} items=${facts} />
-    ${
-      problems.length > 0 &&
-      html`<${Notice} tone="warning">${advice}<//>
-      <ul class="small" aria-label="Problems">
-        ${problems.slice(0, MAX_PROBLEMS).map((problem) => html`<li><${Name} wrap text=${problem} /></li>`)}
-        ${more > 0 && html`<li class="muted">The download lists ${formatCount(more)} more.</li>`}
-      </ul>`
-    }`;
+  return (
+    <>
+      <Facts items={facts} />
+      {problems.length > 0 && (
+        <>
+          <Notice tone="warning">{advice}</Notice>
+          <ul class="small" aria-label="Problems">
+            {problems.slice(0, MAX_PROBLEMS).map((problem) => (
+              <li>
+                <Name wrap text={problem} />
+              </li>
+            ))}
+            {more > 0 && <li class="muted">The download lists {formatCount(more)} more.</li>}
+          </ul>
+        </>
+      )}
+    </>
+  );
 }

@@ -4,7 +4,7 @@ import { api } from '../../api.ts';
 import { formatBytes, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
-import { Button, Card, describeError, Facts, html, Loaded, Status, Time, toast } from '../../ui.ts';
+import { Button, Card, describeError, Facts, Loaded, Status, Time, toast } from '../../ui.ts';
 
 export function GarbageCollection() {
   const status = useResource((signal) => api('collectionStatus', {}, signal), [], { refreshOn: 'gc.' });
@@ -13,16 +13,25 @@ export function GarbageCollection() {
     toast('Garbage collection has started.');
     await status.reload();
   };
-  const action = can('collect') && html`<${Button} small onClick=${start}>Start garbage collection<//>`;
-  const facts = ({ last, freedBytes, cycles }: GcView) =>
-    html`<${Facts} items=${[
-      ['Last cycle', last === null ? 'None yet' : html`<${Time} value=${last.finishedAt} />`],
-      last !== null && ['Result', last.error ? describeError(last.error) : `Freed ${formatBytes(last.freedBytes)}`],
-      cycles > 0 && ['In total', `Freed ${formatBytes(freedBytes)} in ${plural(cycles, 'cycle')}`],
-    ]} />`;
-  return html`<${Card} title="Garbage collection" description="Frees the space of removed data." actions=${action}>
-    <${Loaded} resource=${status}>${facts}<//>
-  <//>`;
+  const action = can('collect') && (
+    <Button small onClick={start}>
+      Start garbage collection
+    </Button>
+  );
+  const facts = ({ last, freedBytes, cycles }: GcView) => (
+    <Facts
+      items={[
+        ['Last cycle', last === null ? 'None yet' : <Time value={last.finishedAt} />],
+        last !== null && ['Result', last.error ? describeError(last.error) : `Freed ${formatBytes(last.freedBytes)}`],
+        cycles > 0 && ['In total', `Freed ${formatBytes(freedBytes)} in ${plural(cycles, 'cycle')}`],
+      ]}
+    />
+  );
+  return (
+    <Card title="Garbage collection" description="Frees the space of removed data." actions={action}>
+      <Loaded resource={status}>{facts}</Loaded>
+    </Card>
+  );
 }
 
 export function Scrub() {
@@ -32,21 +41,36 @@ export function Scrub() {
     toast(joined ? 'A scrub is already running.' : 'The scrub has started.');
     await status.reload();
   };
-  const action = can('startScrub') && html`<${Button} small onClick=${start}>Start scrub<//>`;
-  const facts = ({ running, last, nextAt }: ScrubView) =>
-    html`<${Facts} items=${[
-      ['Last scrub', last === null ? 'None yet' : html`<${Time} value=${last.finishedAt} />`],
-      last !== null && ['Result', scrubResult(last)],
-      running?.error != null && ['Stalled', describeError(running.error)],
-      ['Next scrub', running ? 'Running now' : nextAt ? html`<${Time} value=${nextAt} />` : 'Not scheduled'],
-    ]} />`;
-  return html`<${Card} title="Scrub" description="Verifies objects and hashed snapshots." actions=${action}>
-    <${Loaded} resource=${status}>${facts}<//>
-  <//>`;
+  const action = can('startScrub') && (
+    <Button small onClick={start}>
+      Start scrub
+    </Button>
+  );
+  const facts = ({ running, last, nextAt }: ScrubView) => (
+    <Facts
+      items={[
+        ['Last scrub', last === null ? 'None yet' : <Time value={last.finishedAt} />],
+        last !== null && ['Result', scrubResult(last)],
+        running?.error != null && ['Stalled', describeError(running.error)],
+        ['Next scrub', running ? 'Running now' : nextAt ? <Time value={nextAt} /> : 'Not scheduled'],
+      ]}
+    />
+  );
+  return (
+    <Card title="Scrub" description="Verifies objects and hashed snapshots." actions={action}>
+      <Loaded resource={status}>{facts}</Loaded>
+    </Card>
+  );
 }
 
 function scrubResult({ ok, bytes, damagedCount }: NonNullable<ScrubView['last']>) {
-  if (ok) return html`<${Status} tone="good">No damage in ${formatBytes(bytes)}<//>`;
-  return html`<${Status} tone="warning">${plural(damagedCount, 'damaged item')}<//>
-    <div class="muted small"><code>archipelago scrub status</code> lists them.</div>`;
+  if (ok) return <Status tone="good">No damage in {formatBytes(bytes)}</Status>;
+  return (
+    <>
+      <Status tone="warning">{plural(damagedCount, 'damaged item')}</Status>
+      <div class="muted small">
+        <code>archipelago scrub status</code> lists them.
+      </div>
+    </>
+  );
 }

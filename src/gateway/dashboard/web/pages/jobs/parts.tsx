@@ -2,7 +2,7 @@
 import { api } from '../../api.ts';
 import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { can, hasRole } from '../../session.ts';
-import { Button, confirmAction, describeError, html, Meter, Name, Status, toast } from '../../ui.ts';
+import { Button, confirmAction, describeError, Meter, Name, Status, StrongName, toast } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 
 /** The title of each kind, and what its cancellation leaves behind. */
@@ -32,10 +32,10 @@ export const kindTitle = ({ kind }: JobView) => KINDS.get(kind)?.[0] ?? kind;
 export const jobTitle = (job: JobView) => (job.target === null ? kindTitle(job) : `${kindTitle(job)} of ${job.target}`);
 
 export function JobState({ job: { state, ok, cancelledBy } }: { job: JobView }) {
-  if (state === 'running') return html`<${Status} tone="info">${cancelledBy === null ? 'Running' : 'Cancelling'}<//>`;
-  if (state === 'failed') return html`<${Status} tone="danger">Failed<//>`;
-  if (state === 'cancelled') return html`<${Status} tone="neutral">Cancelled<//>`;
-  return ok === false ? html`<${Status} tone="warning">Found damage<//>` : html`<${Status} tone="good">Done<//>`;
+  if (state === 'running') return <Status tone="info">{cancelledBy === null ? 'Running' : 'Cancelling'}</Status>;
+  if (state === 'failed') return <Status tone="danger">Failed</Status>;
+  if (state === 'cancelled') return <Status tone="neutral">Cancelled</Status>;
+  return ok === false ? <Status tone="warning">Found damage</Status> : <Status tone="good">Done</Status>;
 }
 
 export function progressText({ progress }: JobView): string {
@@ -48,24 +48,37 @@ export function progressText({ progress }: JobView): string {
 
 export function JobProgress({ job }: { job: JobView }) {
   const { progress, cancelledBy } = job;
-  return html`<div>
-    <${Meter} progress label=${jobTitle(job)} value=${progress?.done ?? 0} max=${progress?.total || null} />
-    <span class="muted small nowrap">${cancelledBy === null ? progressText(job) : 'Cancelling…'}</span>
-  </div>`;
+  return (
+    <div>
+      <Meter progress label={jobTitle(job)} value={progress?.done ?? 0} max={progress?.total || null} />
+      <span class="muted small nowrap">{cancelledBy === null ? progressText(job) : 'Cancelling…'}</span>
+    </div>
+  );
 }
 
 const mayCancel = (job: JobView) => job.cancellable && can('cancelJob') && hasRole(job.role);
 
 export function CancelButton({ job }: { job: JobView }) {
   if (!mayCancel(job)) return null;
-  return html`<${Button} small label="Cancel ${jobTitle(job)}" onClick=${() => confirmCancellation(job)}>Cancel<//>`;
+  return (
+    <Button small label={`Cancel ${jobTitle(job)}`} onClick={() => confirmCancellation(job)}>
+      Cancel
+    </Button>
+  );
 }
 
 function confirmCancellation(job: JobView): void {
   const consequence = KINDS.get(job.kind)?.[1] ?? 'The job stops at its next safe point.';
   confirmAction({
     title: 'Stop this job?',
-    body: html`<p><strong><${Name} wrap text=${jobTitle(job)} /></strong></p><p>${consequence}</p>`,
+    body: (
+      <>
+        <p>
+          <StrongName text={jobTitle(job)} />
+        </p>
+        <p>{consequence}</p>
+      </>
+    ),
     action: 'Stop job',
     danger: true,
     async run() {
@@ -79,8 +92,13 @@ function confirmCancellation(job: JobView): void {
 }
 
 export function JobSummary({ job }: { job: JobView }) {
-  return html`<div class="row spread nowrap">
-      <${Name} text=${jobTitle(job)} href="#/jobs" /><${CancelButton} job=${job} />
-    </div>
-    <${JobProgress} job=${job} />`;
+  return (
+    <>
+      <div class="row spread nowrap">
+        <Name text={jobTitle(job)} href="#/jobs" />
+        <CancelButton job={job} />
+      </div>
+      <JobProgress job={job} />
+    </>
+  );
 }

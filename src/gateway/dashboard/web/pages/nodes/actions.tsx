@@ -2,16 +2,20 @@
 import type { NodeView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { plural } from '../../format.ts';
-import { confirmAction, html, Notice, toast } from '../../ui.ts';
+import { confirmAction, Notice, toast } from '../../ui.ts';
 
 export function confirmDrain({ name, volumes }: NodeView): void {
   confirmAction({
     title: `Drain ${name}?`,
-    body: html`<p>
-        ${name} owns ${plural(volumes, 'volume')}. It hands those with clients over to other nodes,
-        and releases the rest.
-      </p>
-      <p>Its clients stay attached. A client that starts to write through it later can move a volume back.</p>`,
+    body: (
+      <>
+        <p>
+          {name} owns {plural(volumes, 'volume')}. It hands those with clients over to other nodes, and releases the
+          rest.
+        </p>
+        <p>Its clients stay attached. A client that starts to write through it later can move a volume back.</p>
+      </>
+    ),
     action: 'Drain',
     async run() {
       await api('drainNode', { body: { node: name } });
@@ -23,7 +27,7 @@ export function confirmDrain({ name, volumes }: NodeView): void {
 export function confirmTransfer({ name }: NodeView): void {
   confirmAction({
     title: `Make ${name} the leader?`,
-    body: html`<p>The Raft leadership moves to ${name}. The owners of volumes do not change.</p>`,
+    body: <p>The Raft leadership moves to {name}. The owners of volumes do not change.</p>,
     action: 'Make leader',
     async run() {
       const { to, term } = await api('transferLeader', { body: { to: name } });
@@ -34,15 +38,23 @@ export function confirmTransfer({ name }: NodeView): void {
 
 export function confirmRemove({ name, up, volumes }: NodeView): void {
   const force = !up && volumes > 0;
-  const effect = up
-    ? html`<p>It must have no clients. It is drained first, and its daemon then stops.</p>`
-    : force &&
-      html`<${Notice} tone="warning">
-        It is down, and owns ${plural(volumes, 'volume')}. Other nodes will recover its volumes as after a crash.
-      <//>`;
+  const effect = up ? (
+    <p>It must have no clients. It is drained first, and its daemon then stops.</p>
+  ) : (
+    force && (
+      <Notice tone="warning">
+        It is down, and owns {plural(volumes, 'volume')}. Other nodes will recover its volumes as after a crash.
+      </Notice>
+    )
+  );
   confirmAction({
     title: `Remove ${name}?`,
-    body: html`<p>${name} leaves the cluster permanently, and its name cannot be used again.</p>${effect}`,
+    body: (
+      <>
+        <p>{name} leaves the cluster permanently, and its name cannot be used again.</p>
+        {effect}
+      </>
+    ),
     action: 'Remove',
     danger: true,
     typed: name,
@@ -57,7 +69,7 @@ export function confirmRemove({ name, up, volumes }: NodeView): void {
 export function confirmFinishUpgrade(): void {
   confirmAction({
     title: 'Finish the upgrade?',
-    body: html`<p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>`,
+    body: <p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>,
     action: 'Finish the upgrade',
     danger: true,
     async run() {

@@ -11,9 +11,9 @@ import {
   Dialog,
   Empty,
   Field,
+  type FieldOption,
   FormDialog,
   type FormValues,
-  html,
   Loaded,
   Snippet,
   showDialog,
@@ -23,7 +23,7 @@ import {
 } from '../../ui.ts';
 
 const HOUR_MS = 3_600_000;
-const LIFETIMES = [
+const LIFETIMES: FieldOption[] = [
   [String(HOUR_MS / 6), '10 minutes'],
   [String(HOUR_MS), '1 hour'],
   [String(24 * HOUR_MS), '1 day'],
@@ -41,20 +41,30 @@ export function showInvite(): void {
     created.value++;
     showToken(invitation);
   };
-  showDialog(html`<${FormDialog} title="Invite a node" action="Create invitation" onSubmit=${onSubmit}>
-    <p>An invitation lets one new node join. Its token contains a secret: treat it like a password.</p>
-    <${Field} label="Valid for" name="lifetime" options=${LIFETIMES} initial=${String(HOUR_MS)} />
-  <//>`);
+  showDialog(
+    <FormDialog title="Invite a node" action="Create invitation" onSubmit={onSubmit}>
+      <p>An invitation lets one new node join. Its token contains a secret: treat it like a password.</p>
+      <Field label="Valid for" name="lifetime" options={LIFETIMES} initial={String(HOUR_MS)} />
+    </FormDialog>,
+  );
 }
 
 function showToken({ token, expiresAt }: InvitationView): void {
-  showDialog(html`<${Dialog} title="Join the new node" wide>
-    <p>The token is shown only now. It is valid for one use, until <${Time} value=${expiresAt} exact />.</p>
-    <${Field} label="Token" rows="3" readonly value=${token} />
-    <div class="row"><${CopyButton} label="token" text=${token} /></div>
-    <p>Save it as the file <code>token</code> on the new host. Run this there, with the node's name and address:</p>
-    <${Snippet} label="Join command" text="archipelago cluster join - --name NAME --listen ADDRESS < token" />
-  <//>`);
+  showDialog(
+    <Dialog title="Join the new node" wide>
+      <p>
+        The token is shown only now. It is valid for one use, until <Time value={expiresAt} exact />.
+      </p>
+      <Field label="Token" rows={3} readonly value={token} />
+      <div class="row">
+        <CopyButton label="token" text={token} />
+      </div>
+      <p>
+        Save it as the file <code>token</code> on the new host. Run this there, with the node's name and address:
+      </p>
+      <Snippet label="Join command" text="archipelago cluster join - --name NAME --listen ADDRESS < token" />
+    </Dialog>,
+  );
 }
 
 export function Invitations() {
@@ -69,20 +79,24 @@ export function Invitations() {
     await invitations.reload();
   };
   const columns: Column<OpenInvitation>[] = [
-    { header: 'Invitation', kind: 'main', cell: ({ id }) => html`<span class="mono">${id}</span>` },
-    { header: 'Expires', kind: 'text', cell: ({ expiresAt }) => html`<${Time} value=${expiresAt} />` },
+    { header: 'Invitation', kind: 'main', cell: ({ id }) => <span class="mono">{id}</span> },
+    { header: 'Expires', kind: 'text', cell: ({ expiresAt }) => <Time value={expiresAt} /> },
     {
       header: 'Actions',
       kind: 'actions',
-      cell: ({ id }) => html`<${Button} small label="Revoke ${id}" onClick=${() => revoke(id)}>Revoke<//>`,
+      cell: ({ id }) => (
+        <Button small label={`Revoke ${id}`} onClick={() => revoke(id)}>
+          Revoke
+        </Button>
+      ),
     },
   ];
-  const empty = html`<${Empty} title="No pending invitations">To add or replace a node, invite it.<//>`;
-  return html`<${Card} title="Invitations" flush>
-    <${Loaded} resource=${invitations}>
-      ${(rows: OpenInvitation[]) =>
-        html`<${Table} label="Invitations" columns=${columns} rows=${rows} rowKey=${({ id }: OpenInvitation) => id}
-          empty=${empty} />`}
-    <//>
-  <//>`;
+  const empty = <Empty title="No pending invitations">To add or replace a node, invite it.</Empty>;
+  return (
+    <Card title="Invitations" flush>
+      <Loaded resource={invitations}>
+        {(rows) => <Table label="Invitations" columns={columns} rows={rows} rowKey={({ id }) => id} empty={empty} />}
+      </Loaded>
+    </Card>
+  );
 }

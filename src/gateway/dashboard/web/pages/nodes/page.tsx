@@ -5,7 +5,7 @@ import { formatCount, plural } from '../../format.ts';
 import { zoneFinding } from '../../health.ts';
 import { can } from '../../session.ts';
 import { cluster, connection } from '../../stream.ts';
-import { Button, Empty, html, Loading, Notice, Page, Search } from '../../ui.ts';
+import { Button, Empty, Loading, Notice, Page, Search } from '../../ui.ts';
 import { confirmFinishUpgrade } from './actions.tsx';
 import { Invitations, showInvite } from './invitations.tsx';
 import { byImportance, searchNodes } from './selection.ts';
@@ -13,15 +13,24 @@ import { Members, PAGE_NODES, Performance } from './tables.tsx';
 
 export function NodesPage() {
   const view = cluster.value;
-  if (view === null) return html`<${Page} title="Nodes"><${Loading} /><//>`;
-  const invite =
-    can('invite') &&
-    html`<${Button} kind="primary" icon="plus" disabled=${!view.quorum} onClick=${showInvite}>Invite a node<//>`;
-  return html`<${Page} title="Nodes" description=${summarize(view)} actions=${invite}>
-    ${connection.value === 'live' && html`<${Advice} view=${view} />`}
-    <${NodeTables} view=${view} />
-    ${can('listInvitations') && view.quorum && html`<${Invitations} />`}
-  <//>`;
+  if (view === null)
+    return (
+      <Page title="Nodes">
+        <Loading />
+      </Page>
+    );
+  const invite = can('invite') && (
+    <Button kind="primary" icon="plus" disabled={!view.quorum} onClick={showInvite}>
+      Invite a node
+    </Button>
+  );
+  return (
+    <Page title="Nodes" description={summarize(view)} actions={invite}>
+      {connection.value === 'live' && <Advice view={view} />}
+      <NodeTables view={view} />
+      {can('listInvitations') && view.quorum && <Invitations />}
+    </Page>
+  );
 }
 
 function NodeTables({ view }: { view: ClusterView }) {
@@ -31,15 +40,23 @@ function NodeTables({ view }: { view: ClusterView }) {
   };
   const isLarge = view.nodes.length > PAGE_NODES;
   const rows = isLarge ? byImportance(searchNodes(view.nodes, search.value)) : view.nodes;
-  return [
-    isLarge &&
-      html`<div class="toolbar" role="search">
-        <${Search} label="Search names, zones, roles and versions" value=${search.value} onChange=${setSearch} />
-      </div>`,
-    rows.length === 0
-      ? html`<${Empty} icon="search" title="No node matches" />`
-      : html`<${Members} view=${view} rows=${rows} /><${Performance} view=${view} rows=${rows} />`,
-  ];
+  return (
+    <>
+      {isLarge && (
+        <search class="toolbar">
+          <Search label="Search names, zones, roles and versions" value={search.value} onChange={setSearch} />
+        </search>
+      )}
+      {rows.length === 0 ? (
+        <Empty icon="search" title="No node matches" />
+      ) : (
+        <>
+          <Members view={view} rows={rows} />
+          <Performance view={view} rows={rows} />
+        </>
+      )}
+    </>
+  );
 }
 
 function summarize({ nodes, leader, term, quorum, level }: ClusterView): string {
@@ -57,17 +74,28 @@ function Advice({ view }: { view: ClusterView }) {
   const down = nodes.filter(({ up }) => !up).length;
   const zone = zoneFinding(view);
   const isUniform = nodes.every(({ version }) => version === nodes[0]?.version);
-  const finish =
-    isUniform && can('finishUpgrade') && html`<${Button} small onClick=${confirmFinishUpgrade}>Finish the upgrade<//>`;
-  return [
-    down > 0 &&
-      html`<${Notice} tone="warning">
-        Restart each node that is down. If one is permanently lost, invite a replacement first, then remove it.
-      <//>`,
-    zone && html`<${Notice} tone="warning">${zone.title}: ${zone.detail} ${zone.step}<//>`,
-    level < latestLevel &&
-      html`<${Notice} action=${finish}>
-        Feature level ${latestLevel} is available${isUniform ? '' : ' once all nodes run the new version'}.
-      <//>`,
-  ];
+  const finish = isUniform && can('finishUpgrade') && (
+    <Button small onClick={confirmFinishUpgrade}>
+      Finish the upgrade
+    </Button>
+  );
+  return (
+    <>
+      {down > 0 && (
+        <Notice tone="warning">
+          Restart each node that is down. If one is permanently lost, invite a replacement first, then remove it.
+        </Notice>
+      )}
+      {zone && (
+        <Notice tone="warning">
+          {zone.title}: {zone.detail} {zone.step}
+        </Notice>
+      )}
+      {level < latestLevel && (
+        <Notice action={finish}>
+          Feature level {latestLevel} is available{isUniform ? '' : ' once all nodes run the new version'}.
+        </Notice>
+      )}
+    </>
+  );
 }

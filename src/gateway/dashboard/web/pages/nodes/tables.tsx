@@ -5,7 +5,7 @@ import { formatCount, formatLatency, formatList, formatRate, formatThroughput } 
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { connection, jobs, load } from '../../stream.ts';
-import { Badge, Card, type Column, html, Menu, Name, Status, Table } from '../../ui.ts';
+import { Badge, Card, type Column, Menu, Name, Status, Table } from '../../ui.ts';
 import { confirmDrain, confirmRemove, confirmTransfer } from './actions.tsx';
 
 const DIAGNOSTICS_EVERY_MS = 5000;
@@ -23,28 +23,29 @@ const nameOf = ({ name }: NodeView) => name;
 const NAME: Column<NodeView> = {
   header: 'Node',
   kind: 'main',
-  cell: ({ name }) => html`<${Name} text=${name} />`,
+  cell: ({ name }) => <Name text={name} />,
   sortBy: nameOf,
 };
 
 function NodeState({ node: { name, up, lease } }: { node: NodeView }) {
-  if (connection.value !== 'live') return html`<${Status} tone="neutral">Unknown<//>`;
-  if (!up) return html`<${Status} tone="danger">Down<//>`;
-  if (!lease) return html`<${Status} tone="warning">No lease<//>`;
+  if (connection.value !== 'live') return <Status tone="neutral">Unknown</Status>;
+  if (!up) return <Status tone="danger">Down</Status>;
+  if (!lease) return <Status tone="warning">No lease</Status>;
   const isDraining = jobs.value?.jobs.some(
     ({ kind, target, state }) => kind === 'drain' && target === name && state === 'running',
   );
-  return isDraining ? html`<${Status} tone="info">Draining<//>` : html`<${Status} tone="good">Up<//>`;
+  return isDraining ? <Status tone="info">Draining</Status> : <Status tone="good">Up</Status>;
 }
 
 export function Members({ view, rows }: TableProps) {
   const leader = view.quorum ? view.leader : null;
   const role = ({ name, role }: NodeView) =>
-    name === leader ? html`<${Badge} tone="info">Leader<//>` : role === 'voter' ? 'Voter' : 'Learner';
-  const volumes = ({ name, volumes }: NodeView) =>
-    html`<a href="#/volumes?owner=${encodeURIComponent(name)}" aria-label="${formatCount(volumes)} owned by ${name}">
-      ${formatCount(volumes)}
-    </a>`;
+    name === leader ? <Badge tone="info">Leader</Badge> : role === 'voter' ? 'Voter' : 'Learner';
+  const volumes = ({ name, volumes }: NodeView) => (
+    <a href={`#/volumes?owner=${encodeURIComponent(name)}`} aria-label={`${formatCount(volumes)} owned by ${name}`}>
+      {formatCount(volumes)}
+    </a>
+  );
   const clients = ({ clients }: NodeView) =>
     clients ? `${formatCount(clients.attached)} of ${formatCount(clients.limit)}` : '–';
   const actions = (node: NodeView) => {
@@ -54,14 +55,14 @@ export function Members({ view, rows }: TableProps) {
       mayLead && can('transferLeader') && { text: 'Make leader', onClick: () => confirmTransfer(node) },
       can('removeNode') && { text: 'Remove', danger: true, onClick: () => confirmRemove(node) },
     ];
-    return html`<${Menu} small label="Actions for ${node.name}" items=${items} />`;
+    return <Menu small label={`Actions for ${node.name}`} items={items} />;
   };
   const hasZones = view.nodes.some(({ zone }) => zone !== undefined);
   // Each action needs a quorum, and another node.
   const hasActions = view.quorum && view.nodes.length > 1 && (can('drainNode') || can('removeNode'));
   const columns: (Column<NodeView> | false)[] = [
     NAME,
-    { header: 'State', cell: (node) => html`<${NodeState} node=${node} />`, sortBy: ({ up, lease }) => +up + +lease },
+    { header: 'State', cell: (node) => <NodeState node={node} />, sortBy: ({ up, lease }) => +up + +lease },
     { header: 'Role', cell: role },
     hasZones && { header: 'Zone', cell: ({ zone }) => zone ?? '–', sortBy: ({ zone }) => zone ?? null },
     { header: 'Version', cell: ({ version }) => version || '–', sortBy: ({ version }) => version },
@@ -69,9 +70,11 @@ export function Members({ view, rows }: TableProps) {
     { header: 'Clients', kind: 'number', cell: clients, sortBy: ({ clients }) => clients?.attached ?? null },
     hasActions && { header: 'Actions', kind: 'actions', cell: actions },
   ];
-  return html`<${Card} title="Members" flush>
-    <${Table} label="Members" stacked columns=${columns} rows=${rows} rowKey=${nameOf} pageRows=${PAGE_NODES} />
-  <//>`;
+  return (
+    <Card title="Members" flush>
+      <Table label="Members" stacked columns={columns} rows={rows} rowKey={nameOf} pageRows={PAGE_NODES} />
+    </Card>
+  );
 }
 
 /** A sortable column of a figure that a node may not have reported. */
@@ -107,13 +110,15 @@ export function Performance({ view, rows }: TableProps) {
   // The responding node comes first.
   const origin = measured[0]?.name ?? 'the node that serves this page';
   const missing = load.value?.missing ?? [];
-  return html`<${Card} title="Performance" description="The I/O of the clients that are attached to each node." flush>
-    <${Table} label="Performance" stacked columns=${columns} rows=${ordered} rowKey=${nameOf} pageRows=${PAGE_NODES} />
-    <p class="card-footer">
-      ${missing.length > 0 && `No load report from ${formatList(missing)}. `}
-      Round trips are measured from ${origin}. Log sync is the median of the latest syncs of the Raft log.
-    </p>
-  <//>`;
+  return (
+    <Card title="Performance" description="The I/O of the clients that are attached to each node." flush>
+      <Table label="Performance" stacked columns={columns} rows={ordered} rowKey={nameOf} pageRows={PAGE_NODES} />
+      <p class="card-footer">
+        {missing.length > 0 && `No load report from ${formatList(missing)}. `}Round trips are measured from {origin}.
+        Log sync is the median of the latest syncs of the Raft log.
+      </p>
+    </Card>
+  );
 }
 
 function medianSyncMs({ logSyncsMs }: NodeDiagnostics): number | null {

@@ -3,7 +3,7 @@
 import { nowMs } from '../../clock.ts';
 import { formatList, plainText, plural } from '../../format.ts';
 import { connection, events, jobs, load } from '../../stream.ts';
-import { Badge, Button, Card, html, Icon, Loading, Name, Time } from '../../ui.ts';
+import { Badge, Button, Card, Icon, Loading, Name, Time } from '../../ui.ts';
 import type { EventView } from '../../views.ts';
 import { JobSummary } from '../jobs/parts.tsx';
 
@@ -30,43 +30,75 @@ export function Activity() {
     isKnown && running.length + moves.length + missing.length === 0 && 'No job is running, and no volume is moving.',
     isKnown && missing.length > 0 && `The jobs of ${formatList(missing)} are unknown.`,
   ].filter((note) => note !== false);
-  const actions = html`<${Button} kind="quiet" small href="#/jobs">All jobs<//>`;
-  return html`<${Card} title="Activity" actions=${actions} flush>
-    <ul class="list">
-      ${moves.slice(0, MAX_MOVES).map((event) => html`<${Move} key=${event.id} event=${event} />`)}
-      ${isKnown && running.slice(0, MAX_JOBS).map((job) => html`<li key=${job.id}><${JobSummary} job=${job} /></li>`)}
-      ${notes.length > 0 && html`<li class="muted">${notes.join(' ')}</li>`}
-    </ul>
-  <//>`;
+  const actions = (
+    <Button kind="quiet" small href="#/jobs">
+      All jobs
+    </Button>
+  );
+  return (
+    <Card title="Activity" actions={actions} flush>
+      <ul class="list">
+        {moves.slice(0, MAX_MOVES).map((event) => (
+          <Move key={event.id} event={event} />
+        ))}
+        {isKnown &&
+          running.slice(0, MAX_JOBS).map((job) => (
+            <li key={job.id}>
+              <JobSummary job={job} />
+            </li>
+          ))}
+        {notes.length > 0 && <li class="muted">{notes.join(' ')}</li>}
+      </ul>
+    </Card>
+  );
 }
 
 function Move({ event: { type, time, volumes, nodes } }: { event: EventView }) {
   const [to, from] = nodes;
   const isTakeover = type === 'volume.takenOver';
-  return html`<li class="move">
-    <div class="row spread nowrap">
-      <${Name} text=${volumes[0]!.name} href="#/volumes/${volumes[0]!.id}" />
-      <${Badge} tone=${isTakeover ? 'warning' : 'info'}>${isTakeover ? 'Taken over' : 'Migrated'}<//>
-    </div>
-    <div class="row spread nowrap muted small">
-      <span class="row nowrap">
-        ${from && html`<span class="visually-hidden">from </span><${Name} text=${from} />`}
-        <${Icon} name="right" /><span class="visually-hidden"> to </span><${Name} text=${to} />
-      </span>
-      <${Time} value=${time} />
-    </div>
-  </li>`;
+  return (
+    <li class="move">
+      <div class="row spread nowrap">
+        <Name text={volumes[0]!.name} href={`#/volumes/${volumes[0]!.id}`} />
+        <Badge tone={isTakeover ? 'warning' : 'info'}>{isTakeover ? 'Taken over' : 'Migrated'}</Badge>
+      </div>
+      <div class="row spread nowrap muted small">
+        <span class="row nowrap">
+          {from && (
+            <>
+              <span class="visually-hidden">from </span>
+              <Name text={from} />
+            </>
+          )}
+          <Icon name="right" />
+          <span class="visually-hidden"> to </span>
+          {to && <Name text={to} />}
+        </span>
+        <Time value={time} />
+      </div>
+    </li>
+  );
 }
 
 export function RecentEvents() {
-  const actions = html`<${Button} kind="quiet" small href="#/events">All events<//>`;
-  const item = ({ id, message, time }: EventView) => html`<li key=${id} class="recent-event">
-    <span title=${plainText(message)}>${plainText(message)}</span> <${Time} value=${time} />
-  </li>`;
-  const list = html`<ul class="list">
-    ${events.value?.length ? events.value.slice(0, MAX_EVENTS).map(item) : html`<li class="muted">No events yet.</li>`}
-  </ul>`;
-  return html`<${Card} title="Recent events" actions=${actions} flush>
-    ${events.value === null ? html`<${Loading} />` : list}
-  <//>`;
+  const actions = (
+    <Button kind="quiet" small href="#/events">
+      All events
+    </Button>
+  );
+  const item = ({ id, message, time }: EventView) => (
+    <li key={id} class="recent-event">
+      <span title={plainText(message)}>{plainText(message)}</span> <Time value={time} />
+    </li>
+  );
+  const list = (
+    <ul class="list">
+      {events.value?.length ? events.value.slice(0, MAX_EVENTS).map(item) : <li class="muted">No events yet.</li>}
+    </ul>
+  );
+  return (
+    <Card title="Recent events" actions={actions} flush>
+      {events.value === null ? <Loading /> : list}
+    </Card>
+  );
 }

@@ -4,10 +4,10 @@ import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { assessHealth, type Finding, isStoreScarce } from '../../health.ts';
 import type { Resource } from '../../resource.ts';
 import { cluster, connection, isLagging } from '../../stream.ts';
-import { Card, html, Icon, Meter, Snippet, Stats, Status, Time } from '../../ui.ts';
+import { Card, Icon, Meter, Snippet, Stats, Status, Time } from '../../ui.ts';
 import { tick } from '../../visibility.ts';
 
-const settled = <Data>({ data, error }: Resource<Data>) => data ?? (error === null ? undefined : null);
+const settled = <Data,>({ data, error }: Resource<Data>) => data ?? (error === null ? undefined : null);
 
 export function Health({ summary, scrub }: { summary: Resource<SummaryView>; scrub: Resource<ScrubView> }) {
   const [first, ...others] = assessHealth({
@@ -18,48 +18,82 @@ export function Health({ summary, scrub }: { summary: Resource<SummaryView>; scr
     scrub: settled(scrub),
     nowMs: tick.value,
   });
-  return html`<section class="card health ${first.tone}" aria-label="Health">
-    <div class="health-main">
-      <${Icon} name=${first.tone} />
-      <div class="stack grow">
-        <p class="health-sentence" aria-live="polite" aria-atomic="true">
-          <strong>${first.title}:</strong> ${first.detail}
-        </p>
-        <${NextStep} finding=${first} />
+  return (
+    <section class={`card health ${first.tone}`} aria-label="Health">
+      <div class="health-main">
+        <Icon name={first.tone} />
+        <div class="stack grow">
+          <p class="health-sentence" aria-live="polite" aria-atomic="true">
+            <strong>{first.title}:</strong> {first.detail}
+          </p>
+          <NextStep finding={first} />
+        </div>
       </div>
-    </div>
-    ${others.map(
-      (finding) => html`<div class="health-other stack">
-        <p><${Status} tone=${finding.tone}>${finding.title}:<//> ${finding.detail}</p>
-        <${NextStep} finding=${finding} />
-      </div>`,
-    )}
-    <div class="health-figures"><${Figures} summary=${summary.data} scrub=${scrub.data} /></div>
-  </section>`;
+      {others.map((finding) => (
+        <div class="health-other stack">
+          <p>
+            <Status tone={finding.tone}>{finding.title}:</Status> {finding.detail}
+          </p>
+          <NextStep finding={finding} />
+        </div>
+      ))}
+      <div class="health-figures">
+        <Figures summary={summary.data} scrub={scrub.data} />
+      </div>
+    </section>
+  );
 }
 
 function NextStep({ finding: { step, command, link } }: { finding: Finding }) {
-  return [
-    step && html`<p>${step} ${link && html`<a href=${link.href}>${link.text}</a>`}</p>`,
-    command && html`<${Snippet} text=${command} label="command" />`,
-  ];
+  return (
+    <>
+      {step && (
+        <p>
+          {step} {link && <a href={link.href}>{link.text}</a>}
+        </p>
+      )}
+      {command && <Snippet text={command} label="command" />}
+    </>
+  );
 }
 
-const atLeast = (count: number | undefined) => (count ? html`${formatCount(count)}<small> or more</small>` : '–');
+const atLeast = (count: number | undefined) =>
+  count ? (
+    <>
+      {formatCount(count)}
+      <small> or more</small>
+    </>
+  ) : (
+    '–'
+  );
 
 function Figures({ summary, scrub }: { summary: SummaryView | undefined; scrub: ScrubView | undefined }) {
   const nodes = connection.value === 'live' ? cluster.value?.nodes : undefined;
   const up = nodes?.filter((node) => node.up).length;
   const clients = nodes?.reduce((sum, node) => sum + (node.clients?.attached ?? 0), 0);
   const isPartial = nodes?.some((node) => node.clients === undefined);
-  const lastScrub = scrub?.last ? html`<${Time} value=${scrub.last.finishedAt} />` : 'None yet';
-  return html`<${Stats} items=${[
-    ['Nodes up', nodes ? html`${up}<small> of ${nodes.length}</small>` : '–'],
-    ['Volumes', formatCount(summary?.volumes)],
-    ['Snapshots', formatCount(summary?.snapshots)],
-    ['Clients', isPartial ? atLeast(clients) : formatCount(clients)],
-    ['Last scrub', scrub === undefined ? '–' : scrub.running ? 'Running' : lastScrub],
-  ]} />`;
+  const lastScrub = scrub?.last ? <Time value={scrub.last.finishedAt} /> : 'None yet';
+  return (
+    <Stats
+      items={[
+        [
+          'Nodes up',
+          nodes ? (
+            <>
+              {up}
+              <small> of {nodes.length}</small>
+            </>
+          ) : (
+            '–'
+          ),
+        ],
+        ['Volumes', formatCount(summary?.volumes)],
+        ['Snapshots', formatCount(summary?.snapshots)],
+        ['Clients', isPartial ? atLeast(clients) : formatCount(clients)],
+        ['Last scrub', scrub === undefined ? '–' : scrub.running ? 'Running' : lastScrub],
+      ]}
+    />
+  );
 }
 
 export function Capacity({ summary }: { summary: SummaryView | undefined }) {
@@ -68,22 +102,40 @@ export function Capacity({ summary }: { summary: SummaryView | undefined }) {
   const totalBytes = store === null || store.availableBytes === null ? null : store.usedBytes + store.availableBytes;
   const level = store && totalBytes ? { value: store.usedBytes, max: totalBytes } : null;
   const tone = store && isStoreScarce(store) ? (store.availableBytes === 0 ? 'danger' : 'warning') : 'info';
-  const share = totalBytes ? html`<small> of ${formatBytes(totalBytes)} used</small>` : html`<small> used</small>`;
-  const details = html`<a class="button quiet small" href="#/space" aria-label="Details of the space">Details</a>`;
-  return html`<${Card} title="Capacity" actions=${details}>
-    <div class="capacity">
-      <p class="figure">${formatBytes(store?.usedBytes)}${share}</p>
-      ${
-        level &&
-        html`<div class="row nowrap muted small">
-          <${Meter} label="Used space" ...${level} tone=${tone} />${formatPercent(level.value / level.max)}
-        </div>`
-      }
-      <dl>
-        <div><dt>Available</dt><dd>${formatBytes(store?.availableBytes)}</dd></div>
-        <div><dt>Provisioned</dt><dd>${formatBytes(summary?.provisionedBytes)}</dd></div>
-        <div><dt>Store</dt><dd title=${store?.location}>${cluster.value?.store.kind ?? '–'}</dd></div>
-      </dl>
-    </div>
-  <//>`;
+  const share = totalBytes ? <small> of {formatBytes(totalBytes)} used</small> : <small> used</small>;
+  const details = (
+    <a class="button quiet small" href="#/space" aria-label="Details of the space">
+      Details
+    </a>
+  );
+  return (
+    <Card title="Capacity" actions={details}>
+      <div class="capacity">
+        <p class="figure">
+          {formatBytes(store?.usedBytes)}
+          {share}
+        </p>
+        {level && (
+          <div class="row nowrap muted small">
+            <Meter label="Used space" {...level} tone={tone} />
+            {formatPercent(level.value / level.max)}
+          </div>
+        )}
+        <dl>
+          <div>
+            <dt>Available</dt>
+            <dd>{formatBytes(store?.availableBytes)}</dd>
+          </div>
+          <div>
+            <dt>Provisioned</dt>
+            <dd>{formatBytes(summary?.provisionedBytes)}</dd>
+          </div>
+          <div>
+            <dt>Store</dt>
+            <dd title={store?.location}>{cluster.value?.store.kind ?? '–'}</dd>
+          </div>
+        </dl>
+      </div>
+    </Card>
+  );
 }

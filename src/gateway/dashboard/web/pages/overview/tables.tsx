@@ -2,7 +2,7 @@
 import type { NodeView, Rates, VolumeRates } from '../../../../../api/admin.ts';
 import { formatCount, formatLatency, formatList, formatRate, formatThroughput, plural } from '../../format.ts';
 import { cluster, connection, load } from '../../stream.ts';
-import { Badge, Button, Card, type Column, Empty, html, meanLatencyMs, Name, Status, Table } from '../../ui.ts';
+import { Badge, Button, Card, type Column, Empty, meanLatencyMs, Name, Status, Table } from '../../ui.ts';
 import { byImportance } from '../nodes/selection.ts';
 
 const MAX_VOLUMES = 6;
@@ -26,8 +26,8 @@ function rateColumns<Row>(ratesOf: (row: Row) => Rates | undefined): Column<Row>
 }
 
 const VOLUME_COLUMNS: Column<VolumeRates>[] = [
-  { header: 'Volume', kind: 'main', cell: ({ id, name }) => html`<${Name} text=${name} href="#/volumes/${id}" />` },
-  { header: 'Owner', cell: ({ owner }) => html`<${Name} text=${owner ?? '–'} />` },
+  { header: 'Volume', kind: 'main', cell: ({ id, name }) => <Name text={name} href={`#/volumes/${id}`} /> },
+  { header: 'Owner', cell: ({ owner }) => <Name text={owner ?? '–'} /> },
   { header: 'Clients', kind: 'number', hide: 'narrow', cell: ({ clients }) => formatCount(clients) },
   ...rateColumns((volume: VolumeRates) => volume),
 ];
@@ -35,42 +35,56 @@ const VOLUME_COLUMNS: Column<VolumeRates>[] = [
 export function BusiestVolumes() {
   const view = load.value;
   const empty =
-    view === null || view.missing.length > 0
-      ? html`<${Empty} title=${view === null && connection.value !== 'cut' ? 'Measuring…' : 'No load is known'} />`
-      : html`<${Empty} icon="volume" title="No client is attached">
-          The page of each volume has the commands that connect QEMU, libvirt or a host to it.
-        <//>`;
-  const actions = html`<${Button} kind="quiet" small href="#/volumes">All volumes<//>`;
-  return html`<${Card} title="Busiest volumes" actions=${actions} flush>
-    <${Table} label="Busiest volumes" columns=${VOLUME_COLUMNS} rows=${view?.volumes.slice(0, MAX_VOLUMES) ?? []}
-      rowKey=${({ id }: VolumeRates) => id} empty=${empty} />
-    ${
-      view !== null &&
-      view.missing.length > 0 &&
-      html`<p class="card-footer">The load figures lack the clients of ${formatList(view.missing)}.</p>`
-    }
-  <//>`;
+    view === null || view.missing.length > 0 ? (
+      <Empty title={view === null && connection.value !== 'cut' ? 'Measuring…' : 'No load is known'} />
+    ) : (
+      <Empty icon="volume" title="No client is attached">
+        The page of each volume has the commands that connect QEMU, libvirt or a host to it.
+      </Empty>
+    );
+  const actions = (
+    <Button kind="quiet" small href="#/volumes">
+      All volumes
+    </Button>
+  );
+  return (
+    <Card title="Busiest volumes" actions={actions} flush>
+      <Table
+        label="Busiest volumes"
+        columns={VOLUME_COLUMNS}
+        rows={view?.volumes.slice(0, MAX_VOLUMES) ?? []}
+        rowKey={({ id }) => id}
+        empty={empty}
+      />
+      {view !== null && view.missing.length > 0 && (
+        <p class="card-footer">The load figures lack the clients of {formatList(view.missing)}.</p>
+      )}
+    </Card>
+  );
 }
 
 function nodeState({ up, lease }: NodeView) {
-  if (connection.value !== 'live') return html`<${Status} tone="neutral">Unknown<//>`;
-  if (!up) return html`<${Status} tone="danger">Down<//>`;
-  return lease ? html`<${Status} tone="good">Up<//>` : html`<${Status} tone="warning">No lease<//>`;
+  if (connection.value !== 'live') return <Status tone="neutral">Unknown</Status>;
+  if (!up) return <Status tone="danger">Down</Status>;
+  return lease ? <Status tone="good">Up</Status> : <Status tone="warning">No lease</Status>;
 }
 
 export function Nodes() {
   const { nodes = [], leader, quorum } = cluster.value ?? {};
   const rates = new Map(load.value?.nodes.map((node) => [node.name, node]));
   const role = ({ name, role, up }: NodeView) =>
-    name === leader && quorum && up
-      ? html`<${Badge} tone="info">Leader<//>`
-      : role === 'learner' && html`<${Badge}>Learner<//>`;
+    name === leader && quorum && up ? <Badge tone="info">Leader</Badge> : role === 'learner' && <Badge>Learner</Badge>;
   const [iops, throughput, latency] = rateColumns(({ name }: NodeView) => rates.get(name));
   const columns: Column<NodeView>[] = [
     {
       header: 'Node',
       kind: 'main',
-      cell: (node) => html`<div class="row"><${Name} text=${node.name} />${role(node)}</div>`,
+      cell: (node) => (
+        <div class="row">
+          <Name text={node.name} />
+          {role(node)}
+        </div>
+      ),
     },
     { header: 'State', cell: nodeState },
     { header: 'Volumes', kind: 'number', cell: ({ volumes }) => formatCount(volumes) },
@@ -80,10 +94,21 @@ export function Nodes() {
   ];
   const omitted = nodes.length - MAX_NODES;
   const rows = omitted > 0 ? byImportance(nodes) : nodes;
-  const actions = html`<${Button} kind="quiet" small href="#/nodes">All nodes<//>`;
-  return html`<${Card} title="Nodes" actions=${actions} flush>
-    <${Table} label="Nodes" columns=${columns} rows=${rows.slice(0, MAX_NODES)} rowKey=${({ name }: NodeView) => name}
-      empty=${html`<${Empty} title="The nodes are unknown" />`} />
-    ${omitted > 0 && html`<p class="card-footer">And ${plural(omitted, 'more node')}.</p>`}
-  <//>`;
+  const actions = (
+    <Button kind="quiet" small href="#/nodes">
+      All nodes
+    </Button>
+  );
+  return (
+    <Card title="Nodes" actions={actions} flush>
+      <Table
+        label="Nodes"
+        columns={columns}
+        rows={rows.slice(0, MAX_NODES)}
+        rowKey={({ name }) => name}
+        empty={<Empty title="The nodes are unknown" />}
+      />
+      {omitted > 0 && <p class="card-footer">And {plural(omitted, 'more node')}.</p>}
+    </Card>
+  );
 }

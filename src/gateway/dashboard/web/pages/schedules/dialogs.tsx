@@ -3,15 +3,32 @@ import type { ScheduleView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { formatList, plural } from '../../format.ts';
 import { can } from '../../session.ts';
-import { Checkbox, confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
+import { Checkbox, confirmAction, Field, FormDialog, type FormValues, showDialog, toast } from '../../ui.ts';
 
 export const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
 
 function SettingFields({ cron, keep }: Pick<ScheduleView, 'cron' | 'keep'>) {
-  return html`<${Field} label="Cron expression" name="cron" required initial=${cron}
-      hint="Minute, hour, day, month and weekday, in UTC; or @hourly, @daily, @weekly or @monthly." />
-    <${Field} label="Keep" name="keep" type="number" min="1" max="1000" required initial=${String(keep)}
-      hint="The number for each volume. A run permanently removes older ones that this schedule has created." />`;
+  return (
+    <>
+      <Field
+        label="Cron expression"
+        name="cron"
+        required
+        initial={cron}
+        hint="Minute, hour, day, month and weekday, in UTC; or @hourly, @daily, @weekly or @monthly."
+      />
+      <Field
+        label="Keep"
+        name="keep"
+        type="number"
+        min={1}
+        max={1000}
+        required
+        initial={String(keep)}
+        hint="The number for each volume. A run permanently removes older ones that this schedule has created."
+      />
+    </>
+  );
 }
 
 export function showCreate(): void {
@@ -30,14 +47,21 @@ export function showCreate(): void {
     if (uncheckedNodes.length > 0)
       toast(`The target could not be checked on ${formatList(uncheckedNodes)}.`, 'warning');
   };
-  const target = html`<${Field} label="Backup target" name="target"
-    hint="s3://BUCKET/PREFIX, or a directory that all hosts share. Leave it empty to take snapshots." />`;
-  showDialog(html`<${FormDialog} title="Create a schedule" action="Create" onSubmit=${submit}>
-    <${Field} label="Name" name="name" required maxlength="63" hint="Use letters, digits and . _ -" />
-    <${Field} label="Label" name="label" required hint="KEY=VALUE. Each run covers the volumes that have it then." />
-    <${SettingFields} cron="0 2 * * *" keep=${7} />
-    ${can('createBackup') && target}
-  <//>`);
+  const target = (
+    <Field
+      label="Backup target"
+      name="target"
+      hint="s3://BUCKET/PREFIX, or a directory that all hosts share. Leave it empty to take snapshots."
+    />
+  );
+  showDialog(
+    <FormDialog title="Create a schedule" action="Create" onSubmit={submit}>
+      <Field label="Name" name="name" required maxlength={63} hint="Use letters, digits and . _ -" />
+      <Field label="Label" name="label" required hint="KEY=VALUE. Each run covers the volumes that have it then." />
+      <SettingFields cron="0 2 * * *" keep={7} />
+      {can('createBackup') && target}
+    </FormDialog>,
+  );
 }
 
 export function showEdit({ name, cron, keep, pruningSuspended }: ScheduleView): void {
@@ -48,12 +72,19 @@ export function showEdit({ name, cron, keep, pruningSuspended }: ScheduleView): 
     await api('updateSchedule', { name, body: isKeepChanged || resume ? { cron, keep: Number(newKeep) } : { cron } });
     toast(`Updated ${name}.`);
   };
-  const resumeField = html`<${Checkbox} name="resume" label="Resume pruning"
-    hint="A recovery has suspended it. Check Keep, and protect the snapshots that you need first." />`;
-  showDialog(html`<${FormDialog} title="Edit ${name}" action="Save" onSubmit=${submit}>
-    <${SettingFields} cron=${cron} keep=${keep} />
-    ${pruningSuspended && resumeField}
-  <//>`);
+  const resumeField = (
+    <Checkbox
+      name="resume"
+      label="Resume pruning"
+      hint="A recovery has suspended it. Check Keep, and protect the snapshots that you need first."
+    />
+  );
+  showDialog(
+    <FormDialog title={`Edit ${name}`} action="Save" onSubmit={submit}>
+      <SettingFields cron={cron} keep={keep} />
+      {pruningSuspended && resumeField}
+    </FormDialog>,
+  );
 }
 
 export function confirmRun(schedule: ScheduleView): void {
@@ -63,7 +94,7 @@ export function confirmRun(schedule: ScheduleView): void {
     : `like any other: it keeps ${plural(keep, nounOf(schedule))} of each volume`;
   confirmAction({
     title: `Run ${name} now?`,
-    body: html`<p>The run prunes ${effect}.</p>`,
+    body: <p>The run prunes {effect}.</p>,
     action: 'Run',
     run: () => api('runSchedule', { name }),
   });
@@ -73,7 +104,7 @@ export function confirmRemoval(schedule: ScheduleView): void {
   const { name } = schedule;
   confirmAction({
     title: `Remove ${name}?`,
-    body: html`<p>Its ${nounOf(schedule)}s stay. No other schedule prunes them, not even one of the same name.</p>`,
+    body: <p>Its {nounOf(schedule)}s stay. No other schedule prunes them, not even one of the same name.</p>,
     action: 'Remove',
     danger: true,
     async run() {

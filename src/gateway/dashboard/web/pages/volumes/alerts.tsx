@@ -3,7 +3,7 @@ import type { VolumeInfoView } from '../../../../../api/admin.ts';
 import { formatBytes, formatList, plainText, sentence } from '../../format.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
-import { Button, html, Notice, Time } from '../../ui.ts';
+import { Button, Notice, Time } from '../../ui.ts';
 import { tick } from '../../visibility.ts';
 import { checkVolume, migrations } from './changing.tsx';
 import { acceptVolume } from './destroying.tsx';
@@ -15,48 +15,77 @@ const RECENT_MS = 60_000;
 export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
   const { kind, labels, lostWritesAt, hold, unfencedBytes } = volume;
   const doubt = labels[DOUBT_LABEL];
-  const check = can('checkVolume') && html`<${Button} small onClick=${() => checkVolume(volume)}>Check<//>`;
-  const accept = can('acceptVolume') && html`<${Button} small onClick=${() => acceptVolume(volume)}>Accept<//>`;
-  return [
-    doubt !== undefined &&
-      html`<${Notice} tone="danger">
-        <p>
-          <strong>This ${kind} is doubtful, and is not served.</strong> A recovery could not verify it:
-          ${` ${plainText(doubt)}`}. Check it; then ${accept ? 'accept' : 'ask an admin to accept'} it as it is,
-          or remove it.
-        </p>
-        ${check && html`<div class="row notice-actions">${check}${accept}</div>`}
-      <//>`,
-    lostWritesAt !== null &&
-      html`<${Notice} tone="warning">
-        <p>
-          <strong>The store's disk has lost writes to this volume</strong> (<${Time} value=${lostWritesAt} exact />).
-          Examine that disk with dmesg and smartctl. Then check the file system in the volume, or revert it to an
-          earlier snapshot.
-        </p>
-      <//>`,
-    unfencedBytes !== undefined &&
-      html`<${Notice}>
-        The owner is fencing a previous owner: at most ${formatBytes(unfencedBytes)} left. I/O continues, and a snapshot
-        waits until fencing has ended.
-      <//>`,
-    hold.fenced.length > 0 &&
-      html`<${Notice} tone="warning">
-        The lock of ${formatList(hold.fenced)} was broken. Clients there cannot write until the volume is opened there
-        again with <code>archipelago volume open</code>.
-      <//>`,
-    html`<div role="status" class="ownership-notice"><${OwnershipNotice} volume=${volume} /></div>`,
-  ];
+  const check = can('checkVolume') && (
+    <Button small onClick={() => checkVolume(volume)}>
+      Check
+    </Button>
+  );
+  const accept = can('acceptVolume') && (
+    <Button small onClick={() => acceptVolume(volume)}>
+      Accept
+    </Button>
+  );
+  return (
+    <>
+      {doubt !== undefined && (
+        <Notice tone="danger">
+          <p>
+            <strong>This {kind} is doubtful, and is not served.</strong> A recovery could not verify it:{' '}
+            {plainText(doubt)}. Check it; then {accept ? 'accept' : 'ask an admin to accept'} it as it is, or remove it.
+          </p>
+          {check && (
+            <div class="row notice-actions">
+              {check}
+              {accept}
+            </div>
+          )}
+        </Notice>
+      )}
+      {lostWritesAt !== null && (
+        <Notice tone="warning">
+          <p>
+            <strong>The store's disk has lost writes to this volume</strong> (<Time value={lostWritesAt} exact />
+            ). Examine that disk with dmesg and smartctl. Then check the file system in the volume, or revert it to an
+            earlier snapshot.
+          </p>
+        </Notice>
+      )}
+      {unfencedBytes !== undefined && (
+        <Notice>
+          The owner is fencing a previous owner: at most {formatBytes(unfencedBytes)} left. I/O continues, and a
+          snapshot waits until fencing has ended.
+        </Notice>
+      )}
+      {hold.fenced.length > 0 && (
+        <Notice tone="warning">
+          The lock of {formatList(hold.fenced)} was broken. Clients there cannot write until the volume is opened there
+          again with <code>archipelago volume open</code>.
+        </Notice>
+      )}
+      <div role="status" class="ownership-notice">
+        <OwnershipNotice volume={volume} />
+      </div>
+    </>
+  );
 }
 
 function OwnershipNotice({ volume: { id, owner } }: { volume: VolumeInfoView }) {
   const destination = migrations.value.get(id);
-  if (destination !== undefined) return html`<${Notice}>Migrating to ${destination}…<//>`;
+  if (destination !== undefined) return <Notice>Migrating to {destination}…</Notice>;
   if (cluster.value?.nodes.some(({ name, up }) => name === owner?.node && !up))
-    return html`<${Notice} tone="warning" action=${html`<${Button} small href="#/nodes">Show nodes<//>`}>
-      The owner, ${owner?.node}, does not respond. I/O waits until its lease has expired and another node takes over.
-    <//>`;
+    return (
+      <Notice
+        tone="warning"
+        action={
+          <Button small href="#/nodes">
+            Show nodes
+          </Button>
+        }
+      >
+        The owner, {owner?.node}, does not respond. I/O waits until its lease has expired and another node takes over.
+      </Notice>
+    );
   const move = events.value?.find(({ type, volumes }) => /\.(migrated|takenOver)$/.test(type) && volumes[0]?.id === id);
   if (move === undefined || tick.value - Date.parse(move.time) > RECENT_MS) return null;
-  return html`<${Notice} tone=${move.type === 'volume.migrated' ? 'info' : 'warning'}>${sentence(move.message)}<//>`;
+  return <Notice tone={move.type === 'volume.migrated' ? 'info' : 'warning'}>{sentence(move.message)}</Notice>;
 }

@@ -1,6 +1,6 @@
 /** The marks of a volume's kind and state. */
 import type { VolumeState } from '../../../../../api/admin.ts';
-import { Badge, html, type Tone } from '../../ui.ts';
+import { Badge, type Tone } from '../../ui.ts';
 
 const MARKED: Partial<Record<VolumeState, readonly [Tone, string]>> = {
   doubtful: ['danger', 'Doubtful'],
@@ -10,5 +10,5 @@ const MARKED: Partial<Record<VolumeState, readonly [Tone, string]>> = {
 };
 
 export function stateBadges(states: readonly VolumeState[]) {
-  return states.map((state) => MARKED[state] && html`<${Badge} tone=${MARKED[state][0]}>${MARKED[state][1]}<//>`);
+  return states.map((state) => MARKED[state] && <Badge tone={MARKED[state][0]}>{MARKED[state][1]}</Badge>);
 }

@@ -1,5 +1,6 @@
 /** Actions on several volumes, with a result for each. */
 import { type Signal, signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { api } from '../../api.ts';
 import { formatCount, formatList, plainText, plural, sentence } from '../../format.ts';
@@ -14,7 +15,6 @@ import {
   Field,
   FormDialog,
   type FormValues,
-  html,
   Meter,
   Name,
   Notice,
@@ -22,7 +22,6 @@ import {
   showDialog,
   Table,
   toast,
-  type View,
 } from '../../ui.ts';
 import { migrate } from './changing.tsx';
 import { timeSuffix } from './creating.tsx';
@@ -89,7 +88,7 @@ async function runBulk(targets: readonly Target[], action: BulkAction): Promise<
       (error) => report(target, 'failed', describeError(error)),
     );
   };
-  showDialog(html`<${BulkResults} title=${action.title} run=${run} />`);
+  showDialog(<BulkResults title={action.title} run={run} />);
   const queue = targets.values();
   const work = async () => {
     for (const target of queue) await applyTo(target);
@@ -102,10 +101,10 @@ async function runBulk(targets: readonly Target[], action: BulkAction): Promise<
 }
 
 const RESULT_COLUMNS: Column<Result>[] = [
-  { header: 'Name', kind: 'main', cell: ({ target }) => html`<${Name} text=${target.name} />` },
+  { header: 'Name', kind: 'main', cell: ({ target }) => <Name text={target.name} /> },
   {
     header: 'Result',
-    cell: ({ outcome }) => html`<${Status} tone=${OUTCOMES[outcome][0]}>${OUTCOMES[outcome][1]}<//>`,
+    cell: ({ outcome }) => <Status tone={OUTCOMES[outcome][0]}>{OUTCOMES[outcome][1]}</Status>,
   },
   { header: 'Detail', kind: 'text', cell: ({ detail }) => detail },
 ];
@@ -124,20 +123,32 @@ function BulkResults({ title, run }: { title: string; run: Run }) {
     run.isStopped = true;
   };
   // "Close" comes first, so that a repeated Enter key cannot stop the work.
-  const actions = html`<${Button} kind=${left === 0 ? 'primary' : undefined} onClick=${closeDialog}>Close<//>
-    ${left > 0 && html`<${Button} onClick=${stop}>Stop<//>`}`;
-  return html`<${Dialog} title=${title} wide actions=${actions}>
-    <div role="status">
-      ${
-        left > 0
-          ? html`<${Meter} label="Progress" progress value=${results.length - left} max=${results.length} />`
-          : html`<${Notice}
-            tone=${countOf(results, 'failed', 'stopped') > 0 ? 'warning' : 'good'}>${summaryOf(results)}<//>`
-      }
-    </div>
-    <${Table} label="Results" columns=${RESULT_COLUMNS} stacked rowKey=${({ target }: Result) => target.id}
-      rows=${results.toSorted((a, b) => hasFailed(b) - hasFailed(a))} />
-  <//>`;
+  const actions = (
+    <>
+      <Button kind={left === 0 ? 'primary' : undefined} onClick={closeDialog}>
+        Close
+      </Button>
+      {left > 0 && <Button onClick={stop}>Stop</Button>}
+    </>
+  );
+  return (
+    <Dialog title={title} wide actions={actions}>
+      <div role="status">
+        {left > 0 ? (
+          <Meter label="Progress" progress value={results.length - left} max={results.length} />
+        ) : (
+          <Notice tone={countOf(results, 'failed', 'stopped') > 0 ? 'warning' : 'good'}>{summaryOf(results)}</Notice>
+        )}
+      </div>
+      <Table
+        label="Results"
+        columns={RESULT_COLUMNS}
+        stacked
+        rowKey={({ target }) => target.id}
+        rows={results.toSorted((a, b) => hasFailed(b) - hasFailed(a))}
+      />
+    </Dialog>
+  );
 }
 
 /** Returns, for example, "2 volumes and 1 snapshot". */
@@ -148,24 +159,33 @@ function describeTargets(targets: readonly Target[]): string {
   return formatList(counts.flatMap(([count, kind]) => (count > 0 ? plural(count, kind) : [])));
 }
 
-function targetList(targets: readonly Target[]): View {
-  return html`<ul class="targets" tabindex="0" aria-label="Selection">
-    ${targets.map(({ name }) => html`<li><bdi>${plainText(name)}</bdi></li>`)}
-  </ul>`;
+function targetList(targets: readonly Target[]) {
+  return (
+    <ul class="targets" tabindex={0} aria-label="Selection">
+      {targets.map(({ name }) => (
+        <li>
+          <bdi>{plainText(name)}</bdi>
+        </li>
+      ))}
+    </ul>
+  );
 }
 
 /** `prepare` turns the values of the form into the action, or throws. */
 function askThenRun(
   targets: readonly Target[],
   verb: 'Label' | 'Migrate',
-  fields: View,
+  fields: ComponentChildren,
   prepare: (values: FormValues) => Omit<BulkAction, 'title'>,
 ): void {
   const affected = verb === 'Label' ? targets : targets.filter(({ kind }) => kind === 'volume');
   const title = `${verb} ${describeTargets(affected)}`;
   const submit = (values: FormValues) => void runBulk(targets, { title, ...prepare(values) });
   showDialog(
-    html`<${FormDialog} title=${title} action=${verb} onSubmit=${submit}>${fields}${targetList(affected)}<//>`,
+    <FormDialog title={title} action={verb} onSubmit={submit}>
+      {fields}
+      {targetList(affected)}
+    </FormDialog>,
   );
 }
 
@@ -180,13 +200,23 @@ export function snapshotAll(targets: readonly Target[]): void {
     };
     void runBulk(targets, { title, notForSnapshots: 'It is a snapshot.', apply });
   };
-  showDialog(html`<${FormDialog} title=${title} action="Snapshot" onSubmit=${submit}>
-    <${Field} name="suffix" label="Suffix" initial=${timeSuffix()} required
-      hint="Each snapshot is named VOLUME@SUFFIX." />
-    <${Checkbox} name="group" label="At one instant"
-      hint="A group snapshot of up to 32 volumes, such as the disks of one VM: crash-consistent, all or none." />
-    ${targetList(volumes)}
-  <//>`);
+  showDialog(
+    <FormDialog title={title} action="Snapshot" onSubmit={submit}>
+      <Field
+        name="suffix"
+        label="Suffix"
+        initial={timeSuffix()}
+        required
+        hint="Each snapshot is named VOLUME@SUFFIX."
+      />
+      <Checkbox
+        name="group"
+        label="At one instant"
+        hint="A group snapshot of up to 32 volumes, such as the disks of one VM: crash-consistent, all or none."
+      />
+      {targetList(volumes)}
+    </FormDialog>,
+  );
 }
 
 async function snapshotGroup(targets: readonly Target[], suffix: string): Promise<void> {
@@ -197,7 +227,7 @@ async function snapshotGroup(targets: readonly Target[], suffix: string): Promis
 
 export function labelAll(targets: readonly Target[]): void {
   const hint = 'One change on each line: KEY=VALUE sets a label, and KEY- removes it. Other labels are kept.';
-  const field = html`<${Field} name="labels" label="Labels" rows=${3} hint=${hint} required />`;
+  const field = <Field name="labels" label="Labels" rows={3} hint={hint} required />;
   askThenRun(targets, 'Label', field, ({ labels = '' }) => {
     const body = parseLabels(labels);
     const apply = async (target: Target) => {
@@ -209,7 +239,7 @@ export function labelAll(targets: readonly Target[]): void {
 }
 
 export function migrateAll(targets: readonly Target[]): void {
-  askThenRun(targets, 'Migrate', html`<${NodeField} />`, ({ node = '' }) => ({
+  askThenRun(targets, 'Migrate', <NodeField />, ({ node = '' }) => ({
     notForSnapshots: 'Every node serves a snapshot.',
     apply: (target) => migrate(target, node),
   }));
@@ -224,11 +254,15 @@ export async function removeAll(targets: readonly Target[]): Promise<void> {
   };
   confirmAction({
     title: `Remove ${what}?`,
-    body: html`<p>
-      ${effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
-      keep their data.
-    </p>
-    ${targetList(targets)}`,
+    body: (
+      <>
+        <p>
+          {effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
+          keep their data.
+        </p>
+        {targetList(targets)}
+      </>
+    ),
     action: 'Remove',
     danger: true,
     typed: `remove ${formatCount(targets.length)}`,

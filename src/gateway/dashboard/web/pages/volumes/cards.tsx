@@ -18,12 +18,13 @@ import {
   Card,
   type Column,
   Empty,
+  type Fact,
   Facts,
-  html,
   Loaded,
   Menu,
   Name,
   Notice,
+  type Stat,
   Stats,
   Table,
   Time,
@@ -65,33 +66,43 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
   const { id, kind, owner, origin, originId, labels, hold } = volume;
   const account = labels[ACCOUNT_LABEL];
   const plainLabels = labelLines(labels).filter((line) => !line.startsWith(`${ACCOUNT_LABEL}=`));
-  const filterLink = (filter: string, text: string) =>
-    html`<${Name} text=${text} href=${listLink({ [filter]: text })} wrap />`;
+  const filterLink = (filter: string, text: string) => <Name text={text} href={listLink({ [filter]: text })} wrap />;
   const canBreak = can('unlockVolume') && blockingNodes(volume).length > 0;
-  const holdFact = html`<div class="row">
-    ${describeHold(hold)}
-    ${canBreak && html`<${Button} small kind="danger" onClick=${() => breakLock(volume)}>Break lock<//>`}
-  </div>`;
+  const holdFact = (
+    <div class="row">
+      {describeHold(hold)}
+      {canBreak && (
+        <Button small kind="danger" onClick={() => breakLock(volume)}>
+          Break lock
+        </Button>
+      )}
+    </div>
+  );
   const originFact =
-    origin === null ? `id:${originId} (removed)` : html`<${Name} text=${origin} href=${volumeLink(originId!)} wrap />`;
-  const items = [
+    origin === null ? `id:${originId} (removed)` : <Name text={origin} href={volumeLink(originId!)} wrap />;
+  const items: (Fact | false)[] = [
     kind === 'volume' && ['Owner', owner ? `${owner.node}, epoch ${owner.epoch}` : 'None until a client attaches'],
     hold.mode !== null && ['Open mode', holdFact],
     kind === 'volume' && ['I/O limits', describeLimits(volume)],
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
     image !== null && ['Image', filterLink('image', image)],
     Boolean(account) && ['Account', filterLink('account', account!)],
-    [
-      'Labels',
-      plainLabels.length === 0 ? 'None' : plainLabels.map((line) => html`<div>${filterLink('label', line)}</div>`),
-    ],
-    ['Created', html`<${Time} value=${volume.createdAt} exact />`],
+    ['Labels', plainLabels.length === 0 ? 'None' : plainLabels.map((line) => <div>{filterLink('label', line)}</div>)],
+    ['Created', <Time value={volume.createdAt} exact />],
     ['Size', `${formatCount(volume.size)} bytes`],
     ['Block size', formatBytes(volume.blockSize)],
     ['Id', id],
   ];
-  const edit = can('labelVolume') && html`<${Button} small onClick=${() => editLabels(volume)}>Edit labels<//>`;
-  return html`<${Card} title="Details" actions=${edit}><${Facts} items=${items} /><//>`;
+  const edit = can('labelVolume') && (
+    <Button small onClick={() => editLabels(volume)}>
+      Edit labels
+    </Button>
+  );
+  return (
+    <Card title="Details" actions={edit}>
+      <Facts items={items} />
+    </Card>
+  );
 }
 
 export function SpaceCard({ volume: { id, kind, size, allocatedBytes } }: { volume: VolumeInfoView }) {
@@ -108,49 +119,71 @@ export function SpaceCard({ volume: { id, kind, size, allocatedBytes } }: { volu
     }
   };
   const text = isMeasuring.value ? 'Measuring…' : usage.value ? 'Measure again' : 'Measure';
-  const items = [
+  const items: Stat[] = [
     ['Size', formatBytes(size), 'as clients see it'],
     ['Allocated', formatBytes(allocatedBytes === null ? null : Math.min(allocatedBytes, size)), 'in whole blocks'],
     ['Exclusive', formatBytes(usage.value?.exclusiveBytes), 'a removal frees it'],
     ['Shared', formatBytes(usage.value?.sharedBytes), 'others use it too'],
   ];
-  return html`<${Card} title="Space" actions=${html`<${Button} small onClick=${measure}>${text}<//>`}>
-    <${Stats} items=${items} />
-    ${usage.value?.note && html`<${Notice} tone="warning">${sentence(usage.value.note)}<//>`}
-    <p class="muted small">
-      ${
-        usage.value
-          ? html`Measured <${Time} value=${usage.value.measuredAt} />.`
-          : `Measure to see what removing this ${kind} would free. That scans the maps of all volumes.`
+  return (
+    <Card
+      title="Space"
+      actions={
+        <Button small onClick={measure}>
+          {text}
+        </Button>
       }
-    </p>
-  <//>`;
+    >
+      <Stats items={items} />
+      {usage.value?.note && <Notice tone="warning">{sentence(usage.value.note)}</Notice>}
+      <p class="muted small">
+        {usage.value ? (
+          <>
+            Measured <Time value={usage.value.measuredAt} />.
+          </>
+        ) : (
+          `Measure to see what removing this ${kind} would free. That scans the maps of all volumes.`
+        )}
+      </p>
+    </Card>
+  );
 }
 
 export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
   const { attached, clients } = volume;
   const mayDisconnect = can('disconnectClients');
   const columns: (Column<ClientView> | false)[] = [
-    { header: 'Address', kind: 'main', cell: ({ address }) => html`<${Name} text=${address} />` },
+    { header: 'Address', kind: 'main', cell: ({ address }) => <Name text={address} /> },
     { header: 'Node', cell: ({ node }) => node },
     mayDisconnect && {
       header: 'Actions',
       kind: 'actions',
-      cell: (client) =>
-        html`<${Button} small label="Disconnect ${client.address}"
-          onClick=${() => disconnectClients(volume, client)}>Disconnect<//>`,
+      cell: (client) => (
+        <Button small label={`Disconnect ${client.address}`} onClick={() => disconnectClients(volume, client)}>
+          Disconnect
+        </Button>
+      ),
     },
   ];
   const uncounted = uncountedText(volume);
   const none = uncounted ? 'No known clients' : 'No clients';
   // Below feature level 3, nodes count their clients but do not list them.
-  const empty = html`<${Empty} title=${clients === 0 ? none : plural(clients, 'client')}>
-    ${clients === 0 && !uncounted && 'Attach one with a snippet under Connect.'}
-  <//>`;
-  return html`<${Card} title="Clients" description=${uncounted} flush>
-    <${Table} label="Clients" columns=${columns} rows=${attached} empty=${empty}
-      rowKey=${({ node, address }: ClientView) => `${node} ${address}`} />
-  <//>`;
+  const empty = (
+    <Empty title={clients === 0 ? none : plural(clients, 'client')}>
+      {clients === 0 && !uncounted && 'Attach one with a snippet under Connect.'}
+    </Empty>
+  );
+  return (
+    <Card title="Clients" description={uncounted} flush>
+      <Table
+        label="Clients"
+        columns={columns}
+        rows={attached}
+        empty={empty}
+        rowKey={({ node, address }) => `${node} ${address}`}
+      />
+    </Card>
+  );
 }
 
 export function ChildrenCard({ volume, family }: { volume: VolumeInfoView; family: Resource<FamilyView> }) {
@@ -163,41 +196,58 @@ export function ChildrenCard({ volume, family }: { volume: VolumeInfoView; famil
     can('removeVolume') && { text: 'Remove', danger: true, onClick: () => removeVolume(child) },
   ];
   const columns: Column<Child>[] = [
-    { header: 'Name', kind: 'main', cell: ({ id, name }) => html`<${Name} text=${name} href=${volumeLink(id)} />` },
+    { header: 'Name', kind: 'main', cell: ({ id, name }) => <Name text={name} href={volumeLink(id)} /> },
     { header: 'Size', kind: 'number', hide: 'narrow', cell: ({ size }) => formatBytes(size) },
-    { header: 'Created', cell: ({ createdAt }) => html`<${Time} value=${createdAt} />` },
+    { header: 'Created', cell: ({ createdAt }) => <Time value={createdAt} /> },
     {
       header: 'Actions',
       kind: 'actions',
-      cell: (child) => html`<${Menu} small label="Actions for ${child.name}" items=${menu(child)} />`,
+      cell: (child) => <Menu small label={`Actions for ${child.name}`} items={menu(child)} />,
     },
   ];
-  const empty = html`<${Empty} title="No ${title.toLowerCase()}">
-    ${isVolume ? 'A snapshot keeps a state to clone or to revert to.' : 'A clone is a writable copy of it.'}
-  <//>`;
+  const empty = (
+    <Empty title={`No ${title.toLowerCase()}`}>
+      {isVolume ? 'A snapshot keeps a state to clone or to revert to.' : 'A clone is a writable copy of it.'}
+    </Empty>
+  );
   const content = (view: FamilyView) => {
     const rows = childrenOf(view).slice(0, MAX_SHOWN_CHILDREN);
     const hasMore = view.members.some(({ id, children }) => id === volume.id && children > MAX_SHOWN_CHILDREN);
-    const all = html`<a href=${listLink({ origin: `id:${volume.id}` })}>Show all ${title.toLowerCase()}</a>`;
-    return html`<${Table} label=${title} columns=${columns} rows=${rows} rowKey=${({ id }: Child) => id}
-      empty=${empty} />
-      ${hasMore && html`<div class="card-footer">${all}</div>`}`;
+    const all = <a href={listLink({ origin: `id:${volume.id}` })}>Show all {title.toLowerCase()}</a>;
+    return (
+      <>
+        <Table label={title} columns={columns} rows={rows} rowKey={({ id }) => id} empty={empty} />
+        {hasMore && <div class="card-footer">{all}</div>}
+      </>
+    );
   };
-  const tree = html`<${Button} small icon="family" href=${familyLink(volume.id)}>Family tree<//>`;
-  return html`<${Card} title=${title} actions=${tree} flush><${Loaded} resource=${family}>${content}<//><//>`;
+  const tree = (
+    <Button small icon="family" href={familyLink(volume.id)}>
+      Family tree
+    </Button>
+  );
+  return (
+    <Card title={title} actions={tree} flush>
+      <Loaded resource={family}>{content}</Loaded>
+    </Card>
+  );
 }
 
 export function ActivityCard({ id }: { id: string }) {
   const own = events.value?.filter(({ volumes }) => volumes.some((volume) => volume.id === id)) ?? [];
   if (own.length === 0) return null;
-  return html`<${Card} title="Recent events" flush>
-    <ul class="list">
-      ${own.slice(0, MAX_SHOWN_EVENTS).map(
-        (event) => html`<li key=${event.id} class="row nowrap">
-          <span class="grow event-text">${sentence(event.message)}</span>
-          <span class="muted small"><${Time} value=${event.time} /></span>
-        </li>`,
-      )}
-    </ul>
-  <//>`;
+  return (
+    <Card title="Recent events" flush>
+      <ul class="list">
+        {own.slice(0, MAX_SHOWN_EVENTS).map((event) => (
+          <li key={event.id} class="row nowrap">
+            <span class="grow event-text">{sentence(event.message)}</span>
+            <span class="muted small">
+              <Time value={event.time} />
+            </span>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
 }

@@ -10,9 +10,8 @@ import {
   Field,
   FormDialog,
   type FormValues,
-  html,
-  Name,
   Notice,
+  StrongName,
   showDialog,
   toast,
 } from '../../ui.ts';
@@ -23,8 +22,6 @@ import { exactSize, labelChanges, labelLines } from './texts.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());
-
-export const strongName = ({ name }: { name: string }) => html`<strong><${Name} text=${name} wrap /></strong>`;
 
 export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
   const resize = async (size: number, shrink: boolean, force: boolean) => {
@@ -39,25 +36,34 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
     const size = sizeFrom(values['size']);
     const current = await fetchInfo(volume.id);
     if (size >= current.size) return resize(size, false, false);
+    const lost = formatBytes(current.size - size);
     const isAttached = current.clients > 0;
     confirmAction({
       title: 'Shrink the volume?',
-      body: html`<p>
-          This destroys the last ${formatBytes(current.size - size)} of ${strongName(current)}, and leaves
-          ${` ${formatBytes(size)}`}. Shrink its file system first.
-        </p>
-        ${isAttached && html`<p>It has ${clientsText(current)}, whose I/O past the end will fail.</p>`}
-        ${uncountedWarning(current)}`,
+      body: (
+        <>
+          <p>
+            This destroys the last {lost} of <StrongName text={current.name} />, and leaves {formatBytes(size)}. Shrink
+            its file system first.
+          </p>
+          {isAttached && <p>It has {clientsText(current)}, whose I/O past the end will fail.</p>}
+          {uncountedWarning(current)}
+        </>
+      ),
       action: 'Shrink',
       danger: true,
       typed: isAttached ? current.name : undefined,
       run: () => resize(size, true, isAttached),
     });
   };
-  showDialog(html`<${FormDialog} title="Resize the volume" action="Resize" onSubmit=${submit}>
-    <p>${strongName(volume)} has ${formatBytes(volume.size)}.</p>
-    <${SizeField} initial=${exactSize(volume.size)} />
-  <//>`);
+  showDialog(
+    <FormDialog title="Resize the volume" action="Resize" onSubmit={submit}>
+      <p>
+        <StrongName text={volume.name} /> has {formatBytes(volume.size)}.
+      </p>
+      <SizeField initial={exactSize(volume.size)} />
+    </FormDialog>,
+  );
 }
 
 export function renameVolume(volume: Target): void {
@@ -65,10 +71,17 @@ export function renameVolume(volume: Target): void {
     await api('renameVolume', { name: await addressOf(volume), body: { name } });
     toast(`Renamed ${volume.name} to ${name}.`);
   };
-  showDialog(html`<${FormDialog} title="Rename the ${volume.kind}" action="Rename" onSubmit=${submit}>
-    <${Field} name="name" label="New name" initial=${volume.name} required
-      hint="A client that is configured with the old name cannot reconnect until you update it." />
-  <//>`);
+  showDialog(
+    <FormDialog title={`Rename the ${volume.kind}`} action="Rename" onSubmit={submit}>
+      <Field
+        name="name"
+        label="New name"
+        initial={volume.name}
+        required
+        hint="A client that is configured with the old name cannot reconnect until you update it."
+      />
+    </FormDialog>,
+  );
 }
 
 export function editLabels(volume: Target & Pick<VolumeView, 'labels'>): void {
@@ -80,11 +93,20 @@ export function editLabels(volume: Target & Pick<VolumeView, 'labels'>): void {
     const { name } = await api('labelVolume', { name: await addressOf(volume), body });
     toast(`Saved the labels of ${name}.`);
   };
-  showDialog(html`<${FormDialog} title="Edit labels" action="Save" onSubmit=${submit}>
-    <p>The labels of ${strongName(volume)}.</p>
-    <${Field} name="labels" label="Labels" rows=${6} initial=${labelLines(before).join('\n')}
-      hint="One KEY=VALUE on each line. Delete a line to remove its label." />
-  <//>`);
+  showDialog(
+    <FormDialog title="Edit labels" action="Save" onSubmit={submit}>
+      <p>
+        The labels of <StrongName text={volume.name} />.
+      </p>
+      <Field
+        name="labels"
+        label="Labels"
+        rows={6}
+        initial={labelLines(before).join('\n')}
+        hint="One KEY=VALUE on each line. Delete a line to remove its label."
+      />
+    </FormDialog>,
+  );
 }
 
 /** Migrates a volume, and returns a description of the result. */
@@ -101,11 +123,15 @@ export async function migrate(volume: Target, to: string): Promise<string> {
 export function migrateVolume(volume: Target & Pick<VolumeView, 'owner'>): void {
   const submit = async ({ node = '' }: FormValues) => toast(`${volume.name}: ${await migrate(volume, node)}.`);
   const owner = volume.owner?.node;
-  showDialog(html`<${FormDialog} title="Migrate the volume" action="Migrate" onSubmit=${submit}>
-    <p>${strongName(volume)} ${owner ? `is owned by ${owner}` : 'has no owner'}. No data is copied,
-      and I/O continues.</p>
-    <${NodeField} except=${owner} />
-  <//>`);
+  showDialog(
+    <FormDialog title="Migrate the volume" action="Migrate" onSubmit={submit}>
+      <p>
+        <StrongName text={volume.name} /> {owner ? `is owned by ${owner}` : 'has no owner'}. No data is copied, and I/O
+        continues.
+      </p>
+      <NodeField except={owner} />
+    </FormDialog>,
+  );
 }
 
 export function checkVolume(volume: Target): void {
@@ -113,30 +139,40 @@ export function checkVolume(volume: Target): void {
     const dialog = document.querySelector('dialog');
     const report = await api('checkVolume', { name: await addressOf(volume) });
     // A dialog must not replace one that the user has opened since.
-    if (dialog?.isConnected) showDialog(html`<${CheckReport} ...${report} />`);
+    if (dialog?.isConnected) showDialog(<CheckReport {...report} />);
     else toast(`${report.name} ${report.ok ? 'passed the check' : 'is damaged'}.`, report.ok ? 'good' : 'danger');
   };
-  showDialog(html`<${FormDialog} title="Check the ${volume.kind}" action="Check" onSubmit=${submit}>
-    <p>
-      This verifies the block map of ${strongName(volume)}, and that all its blocks exist. It changes nothing, and
-      continues as a job if you close this dialog.
-    </p>
-  <//>`);
+  showDialog(
+    <FormDialog title={`Check the ${volume.kind}`} action="Check" onSubmit={submit}>
+      <p>
+        This verifies the block map of <StrongName text={volume.name} />, and that all its blocks exist. It changes
+        nothing, and continues as a job if you close this dialog.
+      </p>
+    </FormDialog>,
+  );
 }
 
 function CheckReport({ name, ok, blocks, pages, problems }: Output<'checkVolume'>) {
   const read = `${plural(blocks, 'block')} and ${plural(pages, 'map page')}`;
   if (ok)
-    return html`<${Dialog} title="The check has passed">
-      <${Notice} tone="good">${strongName({ name })} is intact: ${read} verified.<//>
-    <//>`;
-  return html`<${Dialog} title="The check has found damage" wide>
-    <${Notice} tone="danger">
-      ${strongName({ name })} has ${plural(problems.length, 'problem')} in ${read}. Restore the missing objects in the
-      store, or revert the volume to an intact snapshot.
-    <//>
-    <ul class="problems" tabindex="0" aria-label="Problems">
-      ${problems.map((problem) => html`<li>${plainText(problem)}</li>`)}
-    </ul>
-  <//>`;
+    return (
+      <Dialog title="The check has passed">
+        <Notice tone="good">
+          <StrongName text={name} /> is intact: {read} verified.
+        </Notice>
+      </Dialog>
+    );
+  return (
+    <Dialog title="The check has found damage" wide>
+      <Notice tone="danger">
+        <StrongName text={name} /> has {plural(problems.length, 'problem')} in {read}. Restore the missing objects in
+        the store, or revert the volume to an intact snapshot.
+      </Notice>
+      <ul class="problems" tabindex={0} aria-label="Problems">
+        {problems.map((problem) => (
+          <li>{plainText(problem)}</li>
+        ))}
+      </ul>
+    </Dialog>
+  );
 }

@@ -1,7 +1,6 @@
 /** The client count of a volume, which is only a lower bound while a node does not respond. */
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { formatList, plural } from '../../format.ts';
-import { html } from '../../ui.ts';
 
 export type ClientCount = Pick<VolumeView, 'clients' | 'unresponsiveNodes'>;
 
@@ -17,5 +16,5 @@ export function uncountedText({ unresponsiveNodes }: Pick<ClientCount, 'unrespon
 
 export function uncountedWarning(volume: ClientCount) {
   const text = uncountedText(volume);
-  return text && html`<p>${text} First stop those guests or fence their hosts, and disconnect all clients.</p>`;
+  return text && <p>{text} First stop those guests or fence their hosts, and disconnect all clients.</p>;
 }

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { cluster } from '../../stream.ts';
-import { Card, Checkbox, Field, html, Loaded, Segments, Snippet } from '../../ui.ts';
+import { Card, Checkbox, Field, Loaded, Segments, Snippet } from '../../ui.ts';
 import { ofVolume, type Target } from './target.ts';
 import { isSnippetName, shellWord } from './texts.ts';
 
@@ -50,26 +50,41 @@ export function ConnectCard({ volume, owner }: { volume: Target; owner: string |
   const chooseUse = (value: Use) => {
     use.value = value;
   };
-  const chooseNode = (event: Event) => {
-    chosenNode.value = (event.target as HTMLSelectElement).value;
+  const chooseNode = (value: string) => {
+    chosenNode.value = value;
   };
   const toggleId = () => {
     prefersId.value = !prefersId.value;
   };
   const needsNode = use.value !== 'map' && use.value !== 'export' && nodes.length > 0;
-  return html`<${Card} title="Connect">
-    <div class="toolbar">
-      <${Segments} label="Client" value=${use.value} onChange=${chooseUse}
-        options=${Object.entries(USES).map(([value, [text]]) => [value, text])} />
-      ${
-        needsNode &&
-        html`<${Field} bare label="Node" options=${nodes.map((each) => [each, `Node ${each}`])} value=${node}
-          initial=${node} onChange=${chooseNode} />`
-      }
-      <${Checkbox} label="Use the id, which survives a rename" checked=${name !== volume.name} disabled=${needsId}
-        onChange=${toggleId} />
-    </div>
-    <${Loaded} resource=${snippet}>${(text: string) => html`<${Snippet} text=${text} label=${label} />`}<//>
-    <p class="muted small">${hint}</p>
-  <//>`;
+  return (
+    <Card title="Connect">
+      <div class="toolbar">
+        <Segments
+          label="Client"
+          value={use.value}
+          onChange={chooseUse}
+          options={Object.entries(USES).map(([value, [text]]) => [value, text])}
+        />
+        {needsNode && (
+          <Field
+            bare
+            label="Node"
+            options={nodes.map((each) => [each, `Node ${each}`])}
+            value={node}
+            initial={node}
+            onChange={chooseNode}
+          />
+        )}
+        <Checkbox
+          label="Use the id, which survives a rename"
+          checked={name !== volume.name}
+          disabled={needsId}
+          onChange={toggleId}
+        />
+      </div>
+      <Loaded resource={snippet}>{(text) => <Snippet text={text} label={label} />}</Loaded>
+      <p class="muted small">{hint}</p>
+    </Card>
+  );
 }

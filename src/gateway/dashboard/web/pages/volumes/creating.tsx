@@ -4,14 +4,12 @@ import { api } from '../../api.ts';
 import { nowMs } from '../../clock.ts';
 import { formatBytes, formatDateTime, sentence } from '../../format.ts';
 import { navigate, path } from '../../router.ts';
-import { Checkbox, Field, FormDialog, type FormValues, html, Name, showDialog, toast } from '../../ui.ts';
+import { Checkbox, Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
 import { AccountField, optionalSizeFrom, SizeField, sizeFrom } from './fields.tsx';
 import { addressOf, type Target } from './target.ts';
 import { labelChanges } from './texts.ts';
 
 const BLOCK_SIZES = ['64K', '256K', '1M', '4M', '16M', '64M'];
-
-const NAME_FIELD = html`<${Field} name="name" label="Name" required />`;
 
 /** Returns a suffix for snapshots, such as 20260301-182905. */
 export function timeSuffix(): string {
@@ -39,19 +37,26 @@ export function createVolume(): void {
     };
     return openWhenCreated(api('createVolume', { body }));
   };
-  showDialog(html`<${FormDialog} title="Create a volume" action="Create" onSubmit=${submit}>
-    ${NAME_FIELD}
-    <${SizeField} initial="10G" />
-    <details class="more-fields">
-      <summary>More options</summary>
-      <div class="stack">
-        <${Field} name="labels" label="Labels" rows=${2} hint="One KEY=VALUE on each line." />
-        <${Field} name="blockSize" label="Block size" options=${BLOCK_SIZES} initial="4M"
-          hint="The unit of allocation. It cannot be changed later." />
-        <${AccountField} fallback="none" />
-      </div>
-    </details>
-  <//>`);
+  showDialog(
+    <FormDialog title="Create a volume" action="Create" onSubmit={submit}>
+      <Field name="name" label="Name" required />
+      <SizeField initial="10G" />
+      <details class="more-fields">
+        <summary>More options</summary>
+        <div class="stack">
+          <Field name="labels" label="Labels" rows={2} hint="One KEY=VALUE on each line." />
+          <Field
+            name="blockSize"
+            label="Block size"
+            options={BLOCK_SIZES}
+            initial="4M"
+            hint="The unit of allocation. It cannot be changed later."
+          />
+          <AccountField fallback="none" />
+        </div>
+      </details>
+    </FormDialog>,
+  );
 }
 
 export function cloneSnapshot(snapshot: Target): void {
@@ -59,13 +64,16 @@ export function cloneSnapshot(snapshot: Target): void {
     const body = { name, size: optionalSizeFrom(size), account: account || undefined };
     await openWhenCreated(api('cloneSnapshot', { name: await addressOf(snapshot), body }));
   };
-  showDialog(html`<${FormDialog} title="Clone a snapshot" action="Clone" onSubmit=${submit}>
-    <p>The new volume starts with the content of <strong><${Name} text=${snapshot.name} wrap /></strong>.
-      No data is copied.</p>
-    ${NAME_FIELD}
-    <${SizeField} fallback="the size of the snapshot" />
-    <${AccountField} fallback="the account of the snapshot" />
-  <//>`);
+  showDialog(
+    <FormDialog title="Clone a snapshot" action="Clone" onSubmit={submit}>
+      <p>
+        The new volume starts with the content of <StrongName text={snapshot.name} />. No data is copied.
+      </p>
+      <Field name="name" label="Name" required />
+      <SizeField fallback="the size of the snapshot" />
+      <AccountField fallback="the account of the snapshot" />
+    </FormDialog>,
+  );
 }
 
 export function cloneImage(image = ''): void {
@@ -79,14 +87,22 @@ export function cloneImage(image = ''): void {
     } as const;
     return openWhenCreated(api('cloneFile', { body }));
   };
-  showDialog(html`<${FormDialog} title="Clone a stored image" action="Clone" onSubmit=${submit}>
-    <${Field} name="file" label="Object" initial=${image} placeholder="/ACCOUNT/CONTAINER/NAME" required
-      hint="The first clone unpacks an image such as qcow2. That may take minutes, and continues as a job." />
-    ${NAME_FIELD}
-    <${SizeField} fallback="the size of the disk in the image" />
-    <${AccountField} fallback="that of the object, unless other accounts may read it" />
-    <${Checkbox} name="raw" label="Use the bytes unchanged" hint="Do not detect the image format." />
-  <//>`);
+  showDialog(
+    <FormDialog title="Clone a stored image" action="Clone" onSubmit={submit}>
+      <Field
+        name="file"
+        label="Object"
+        initial={image}
+        placeholder="/ACCOUNT/CONTAINER/NAME"
+        required
+        hint="The first clone unpacks an image such as qcow2. That may take minutes, and continues as a job."
+      />
+      <Field name="name" label="Name" required />
+      <SizeField fallback="the size of the disk in the image" />
+      <AccountField fallback="that of the object, unless other accounts may read it" />
+      <Checkbox name="raw" label="Use the bytes unchanged" hint="Do not detect the image format." />
+    </FormDialog>,
+  );
 }
 
 export function takeSnapshot(volume: Target): void {
@@ -94,8 +110,12 @@ export function takeSnapshot(volume: Target): void {
     await api('snapshotVolume', { name: await addressOf(volume), body: { name } });
     toast(`Created snapshot ${name}.`);
   };
-  showDialog(html`<${FormDialog} title="Take a snapshot" action="Take snapshot" onSubmit=${submit}>
-    <p>The snapshot of <strong><${Name} text=${volume.name} wrap /></strong> is crash-consistent. I/O continues.</p>
-    <${Field} name="name" label="Snapshot name" initial="${volume.name}@${timeSuffix()}" required />
-  <//>`);
+  showDialog(
+    <FormDialog title="Take a snapshot" action="Take snapshot" onSubmit={submit}>
+      <p>
+        The snapshot of <StrongName text={volume.name} /> is crash-consistent. I/O continues.
+      </p>
+      <Field name="name" label="Snapshot name" initial={`${volume.name}@${timeSuffix()}`} required />
+    </FormDialog>,
+  );
 }

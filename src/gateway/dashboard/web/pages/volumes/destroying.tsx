@@ -3,8 +3,16 @@ import type { ClientView, VolumeInfoView } from '../../../../../api/admin.ts';
 import { ApiError, api } from '../../api.ts';
 import { formatBytes, formatDateTime, formatList, plural } from '../../format.ts';
 import { navigate, path } from '../../router.ts';
-import { confirmAction, Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
-import { strongName } from './changing.tsx';
+import {
+  confirmAction,
+  Field,
+  type FieldOption,
+  FormDialog,
+  type FormValues,
+  StrongName,
+  showDialog,
+  toast,
+} from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { refuseProtected, removalEffect } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
@@ -18,7 +26,12 @@ export async function removeVolume({ id }: Target): Promise<void> {
     throw new ApiError('in-use', `volume '${volume.name}' is locked by ${volume.hold.holder}`, 'break the lock first');
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
   const addresses = attached.length > 0 ? ` (${formatList(attached.map(({ address }) => address))})` : '';
-  const effect = await removalEffect(html`${strongName(volume)} (${formatBytes(volume.size)})`, 'its');
+  const effect = await removalEffect(
+    <>
+      <StrongName text={volume.name} /> ({formatBytes(volume.size)})
+    </>,
+    'its',
+  );
   const remove = async () => {
     const name = await addressOf(volume);
     // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
@@ -29,11 +42,20 @@ export async function removeVolume({ id }: Target): Promise<void> {
   };
   confirmAction({
     title: `Remove the ${kind}?`,
-    body: html`<p>${effect}</p>
-      ${clients > 0 && html`<p>It is in use: ${clientsText(volume)}${addresses} will be disconnected first.</p>`}
-      ${uncountedWarning(volume)}
-      ${clones > 0 && html`<p>It is the ancestor of ${plural(clones, 'clone')}. Clones keep their data.</p>`}
-      ${kind === 'volume' && hasChildren && html`<p>Its snapshots are kept.</p>`}`,
+    body: (
+      <>
+        <p>{effect}</p>
+        {clients > 0 && (
+          <p>
+            It is in use: {clientsText(volume)}
+            {addresses} will be disconnected first.
+          </p>
+        )}
+        {uncountedWarning(volume)}
+        {clones > 0 && <p>It is the ancestor of {plural(clones, 'clone')}. Clones keep their data.</p>}
+        {kind === 'volume' && hasChildren && <p>Its snapshots are kept.</p>}
+      </>
+    ),
     action: clients > 0 ? 'Disconnect and remove' : 'Remove',
     danger: true,
     typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name : undefined,
@@ -57,21 +79,27 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
     await api('revertVolume', { name: await addressOf(volume), body: { snapshot: await addressOf(snapshot) } });
     toast(`Reverted ${volume.name} to ${snapshot.name}.`);
   };
-  const options = snapshots.map(({ id, name, createdAt }) => [id, `${name} (${formatDateTime(createdAt)})`]);
-  showDialog(html`<${FormDialog} title="Revert the volume?" action="Revert" danger onSubmit=${submit}>
-    <p>
-      This destroys everything that was written to ${strongName(volume)} after the snapshot, and restores the size that
-      it had then. To keep those writes, take another snapshot first.
-    </p>
-    ${volume.clients > 0 && html`<p>It has ${clientsText(volume)}. Stop them first.</p>`}
-    ${uncountedWarning(volume)}
-    ${
-      only
-        ? html`<p>The snapshot is ${strongName(only)}, taken at ${formatDateTime(only.createdAt)}.</p>`
-        : html`<${Field} name="snapshot" label="Snapshot"
-          options=${[['', 'Choose a snapshot'], ...options]} required />`
-    }
-  <//>`);
+  const options: FieldOption[] = snapshots.map(({ id, name, createdAt }) => [
+    id,
+    `${name} (${formatDateTime(createdAt)})`,
+  ]);
+  showDialog(
+    <FormDialog title="Revert the volume?" action="Revert" danger onSubmit={submit}>
+      <p>
+        This destroys everything that was written to <StrongName text={volume.name} /> after the snapshot, and restores
+        the size that it had then. To keep those writes, take another snapshot first.
+      </p>
+      {volume.clients > 0 && <p>It has {clientsText(volume)}. Stop them first.</p>}
+      {uncountedWarning(volume)}
+      {only ? (
+        <p>
+          The snapshot is <StrongName text={only.name} />, taken at {formatDateTime(only.createdAt)}.
+        </p>
+      ) : (
+        <Field name="snapshot" label="Snapshot" options={[['', 'Choose a snapshot'], ...options]} required />
+      )}
+    </FormDialog>,
+  );
 }
 
 /** Without `client`, disconnects all. */
@@ -79,10 +107,12 @@ export function disconnectClients(volume: Target, client?: ClientView): void {
   const who = client ? `the client ${client.address}` : 'all clients';
   confirmAction({
     title: client ? 'Disconnect the client?' : 'Disconnect all clients?',
-    body: html`<p>
-      This closes the connections of ${who} to ${strongName(volume)}. Requests in flight fail, and a guest may see I/O
-      errors. A client that is configured to reconnect attaches again.
-    </p>`,
+    body: (
+      <p>
+        This closes the connections of {who} to <StrongName text={volume.name} />. Requests in flight fail, and a guest
+        may see I/O errors. A client that is configured to reconnect attaches again.
+      </p>
+    ),
     action: 'Disconnect',
     danger: true,
     async run() {
@@ -116,10 +146,12 @@ export function breakLock(volume: VolumeInfoView): void {
   };
   confirmAction({
     title: 'Break the lock?',
-    body: html`<p>
-      This takes ${strongName(volume)} away from ${formatList(nodes)}. Clients there may no longer be able to write, and
-      then lose the data in their caches. Do this only if that host has failed or its VM is stopped.
-    </p>`,
+    body: (
+      <p>
+        This takes <StrongName text={volume.name} /> away from {formatList(nodes)}. Clients there may no longer be able
+        to write, and then lose the data in their caches. Do this only if that host has failed or its VM is stopped.
+      </p>
+    ),
     action: 'Break lock',
     danger: true,
     run,
@@ -135,10 +167,12 @@ export function acceptVolume(volume: Target): void {
     if (!(error instanceof ApiError && error.code === 'corrupt')) throw error;
     confirmAction({
       title: 'Accept the loss of writes?',
-      body: html`<p>
-        The log of ${strongName(volume)} is missing or truncated. Restore it in the store if you can. Otherwise this
-        serves the remaining data, and garbage collection then destroys the blocks of the lost writes.
-      </p>`,
+      body: (
+        <p>
+          The log of <StrongName text={volume.name} /> is missing or truncated. Restore it in the store if you can.
+          Otherwise this serves the remaining data, and garbage collection then destroys the blocks of the lost writes.
+        </p>
+      ),
       action: 'Accept the loss',
       danger: true,
       typed: volume.name,
@@ -147,8 +181,11 @@ export function acceptVolume(volume: Target): void {
   };
   confirmAction({
     title: `Accept the ${volume.kind} as it is?`,
-    body: html`<p>${strongName(volume)} will be served in its current state, which may be incomplete.
-      Check it first.</p>`,
+    body: (
+      <p>
+        <StrongName text={volume.name} /> will be served in its current state, which may be incomplete. Check it first.
+      </p>
+    ),
     action: 'Accept',
     run: () => accept(false).catch(confirmLoss),
   });

@@ -8,7 +8,7 @@ import { formatBytes } from '../../format.ts';
 import { addSample, type Sample } from '../../history.ts';
 import { type Resource, useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
-import { Badge, Button, Card, Empty, html, LoadCharts, Loaded, Menu, Page } from '../../ui.ts';
+import { Badge, Button, Card, Empty, LoadCharts, Loaded, Menu, Page } from '../../ui.ts';
 import type { EventView, Rates } from '../../views.ts';
 import { AccessCard } from './access.tsx';
 import { VolumeAlerts } from './alerts.tsx';
@@ -40,15 +40,17 @@ export function changesFamily(id: string, family: FamilyView | undefined, { type
 }
 
 export function VolumeGone({ id }: { id: string }) {
-  const action = html`<${Button} href="#/volumes">Show all volumes<//>`;
-  return html`<${Page} title="Volume not found" parents=${[VOLUMES_PARENT]}>
-    <${Card}>
-      <${Empty} icon="volume" title="No volume or snapshot has the id ${id}" action=${action}>
-        It was removed, or never existed. A new volume with the same name has another id. A recent removal may be in
-        the <a href="#/trash">trash</a>.
-      <//>
-    <//>
-  <//>`;
+  const action = <Button href="#/volumes">Show all volumes</Button>;
+  return (
+    <Page title="Volume not found" parents={[VOLUMES_PARENT]}>
+      <Card>
+        <Empty icon="volume" title={`No volume or snapshot has the id ${id}`} action={action}>
+          It was removed, or never existed. A new volume with the same name has another id. A recent removal may be in
+          the <a href="#/trash">trash</a>.
+        </Empty>
+      </Card>
+    </Page>
+  );
 }
 
 export function VolumePage({ id }: { id: string }) {
@@ -59,35 +61,49 @@ export function VolumePage({ id }: { id: string }) {
   const family: Resource<FamilyView> = useResource((signal) => fetchFamily(id, NEAR_RELATIVES, signal), [id], {
     refreshOn: (event) => changesFamily(id, family.data, event),
   });
-  if (isNotFound(info.error)) return html`<${VolumeGone} id=${id} />`;
+  if (isNotFound(info.error)) return <VolumeGone id={id} />;
   const volume = info.data;
-  const content = (volume: VolumeInfoView) => html`
-    <${VolumeAlerts} volume=${volume} />
-    <${MissingNodes} />
-    <${VolumeCharts} volume=${volume} onClientsChange=${info.reload} />
-    <div class="columns">
-      <${DetailsCard} volume=${volume} image=${family.data?.image ?? null} />
-      <div class="stacked-cards"><${SpaceCard} volume=${volume} /><${ClientsCard} volume=${volume} /></div>
-    </div>
-    <${ConnectCard} volume=${volume} owner=${volume.owner?.node} />
-    <${ChildrenCard} volume=${volume} family=${family} />
-    <${AccessCard} volume=${volume} />
-    <${ActivityCard} id=${id} />`;
-  return html`<${Page} title=${volume?.name ?? 'Volume'} parents=${[VOLUMES_PARENT]}
-    badges=${volume && badgesOf(volume)}
-    description=${volume && summaryOf(volume)} actions=${volume && actionsOf(volume, family.data)}>
-    <${Loaded} resource=${info}>${content}<//>
-  <//>`;
+  const content = (volume: VolumeInfoView) => (
+    <>
+      <VolumeAlerts volume={volume} />
+      <MissingNodes />
+      <VolumeCharts volume={volume} onClientsChange={info.reload} />
+      <div class="columns">
+        <DetailsCard volume={volume} image={family.data?.image ?? null} />
+        <div class="stacked-cards">
+          <SpaceCard volume={volume} />
+          <ClientsCard volume={volume} />
+        </div>
+      </div>
+      <ConnectCard volume={volume} owner={volume.owner?.node} />
+      <ChildrenCard volume={volume} family={family} />
+      <AccessCard volume={volume} />
+      <ActivityCard id={id} />
+    </>
+  );
+  return (
+    <Page
+      title={volume?.name ?? 'Volume'}
+      parents={[VOLUMES_PARENT]}
+      badges={volume && badgesOf(volume)}
+      description={volume && summaryOf(volume)}
+      actions={volume && actionsOf(volume, family.data)}
+    >
+      <Loaded resource={info}>{content}</Loaded>
+    </Page>
+  );
 }
 
 function badgesOf({ kind, labels, lostWritesAt, hold, protected: isProtected }: VolumeInfoView) {
-  return [
-    kind === 'snapshot' && html`<${Badge}>Snapshot<//>`,
-    DOUBT_LABEL in labels && stateBadges(['doubtful']),
-    lostWritesAt !== null && stateBadges(['lost-writes']),
-    hold.mode === 'locked' && stateBadges(['locked']),
-    isProtected && stateBadges(['protected']),
-  ];
+  return (
+    <>
+      {kind === 'snapshot' && <Badge>Snapshot</Badge>}
+      {DOUBT_LABEL in labels && stateBadges(['doubtful'])}
+      {lostWritesAt !== null && stateBadges(['lost-writes'])}
+      {hold.mode === 'locked' && stateBadges(['locked'])}
+      {isProtected && stateBadges(['protected'])}
+    </>
+  );
 }
 
 function summaryOf(volume: VolumeInfoView): string {
@@ -117,15 +133,22 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
     can('disconnectClients') && item('Disconnect all clients', disconnectClients, true),
     can('removeVolume') && item('Remove', removeVolume, true),
   ];
-  const button = (text: string, action: (volume: VolumeInfoView) => void, kind?: 'primary') =>
-    html`<${Button} kind=${kind} onClick=${() => action(volume)}>${text}<//>`;
-  return [
-    isVolume && can('snapshotVolume') && button('Snapshot', takeSnapshot, 'primary'),
-    isVolume && can('resizeVolume') && button('Resize', resizeVolume),
-    isVolume && can('migrateVolume') && button('Migrate', migrateVolume),
-    !isVolume && can('cloneSnapshot') && button('Clone', cloneSnapshot, 'primary'),
-    html`<${Menu} label="More actions" items=${items}>More<//>`,
-  ];
+  const button = (text: string, action: (volume: VolumeInfoView) => void, kind?: 'primary') => (
+    <Button kind={kind} onClick={() => action(volume)}>
+      {text}
+    </Button>
+  );
+  return (
+    <>
+      {isVolume && can('snapshotVolume') && button('Snapshot', takeSnapshot, 'primary')}
+      {isVolume && can('resizeVolume') && button('Resize', resizeVolume)}
+      {isVolume && can('migrateVolume') && button('Migrate', migrateVolume)}
+      {!isVolume && can('cloneSnapshot') && button('Clone', cloneSnapshot, 'primary')}
+      <Menu label="More actions" items={items}>
+        More
+      </Menu>
+    </>
+  );
 }
 
 /** The stream has only the busiest volumes, so the page requests the load of its own. */
@@ -145,5 +168,5 @@ function VolumeCharts({ volume, onClientsChange }: { volume: VolumeInfoView; onC
   useEffect(() => {
     if (clients !== undefined && clients !== volume.clients) onClientsChange();
   }, [clients]);
-  return html`<${LoadCharts} samples=${samples.value} stale=${load.error !== null} />`;
+  return <LoadCharts samples={samples.value} stale={load.error !== null} />;
 }

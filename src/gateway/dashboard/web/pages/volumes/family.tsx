@@ -1,9 +1,11 @@
 /** The family tree of a volume, as nested lists of links: from the image to its clones and their snapshots. */
+
+import type { ComponentChildren } from 'preact';
 import type { FamilyMember, FamilyView } from '../../../../../api/admin.ts';
 import { formatBytes, formatCount, plural } from '../../format.ts';
 import { type Resource, useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
-import { Badge, Button, Card, html, Icon, Loaded, Name, Page, Time, type View } from '../../ui.ts';
+import { Badge, Button, Card, Icon, Loaded, Name, Page, Time } from '../../ui.ts';
 import { cloneImage } from './creating.tsx';
 import { changesFamily, VOLUMES_PARENT, VolumeGone } from './detail.tsx';
 import { familyLink, fetchFamily, isNotFound, listLink, volumeLink } from './target.ts';
@@ -15,25 +17,40 @@ export function FamilyPage({ id }: { id: string }) {
     // The event of a new clone of the image names no member.
     refreshOn: (event) => changesFamily(id, family.data, event) || /\.(cloned|created|removed)$/.test(event.type),
   });
-  if (isNotFound(family.error)) return html`<${VolumeGone} id=${id} />`;
+  if (isNotFound(family.error)) return <VolumeGone id={id} />;
   const { members = [], total, image } = family.data ?? {};
   const name = members.find((member) => member.id === id)?.name ?? 'Volume';
   const shown = members.filter(({ kind }) => kind !== 'removed').length;
   const size = total === undefined ? null : plural(total, 'volume or snapshot', 'volumes and snapshots');
   const description =
     size && `${size}${shown < total! ? `, of which the nearest ${formatCount(shown)} are shown` : ''}.`;
-  const clone =
-    image && can('cloneFile') && html`<${Button} icon="image" onClick=${() => cloneImage(image)}>Clone image<//>`;
-  return html`<${Page} title="Family tree" parents=${[VOLUMES_PARENT, [name, volumeLink(id)]]}
-    description=${description} actions=${clone}>
-    <${Loaded} resource=${family}>${(view: FamilyView) => html`<${Card}><${Tree} family=${view} /><//>`}<//>
-  <//>`;
+  const clone = image && can('cloneFile') && (
+    <Button icon="image" onClick={() => cloneImage(image)}>
+      Clone image
+    </Button>
+  );
+  return (
+    <Page
+      title="Family tree"
+      parents={[VOLUMES_PARENT, [name, volumeLink(id)]]}
+      description={description}
+      actions={clone}
+    >
+      <Loaded resource={family}>
+        {(view) => (
+          <Card>
+            <Tree family={view} />
+          </Card>
+        )}
+      </Loaded>
+    </Page>
+  );
 }
 
 function Tree({ family }: { family: FamilyView }) {
   const { image, omittedAncestors, members } = family;
   const byParent = Map.groupBy(members, ({ depth, parentId }) => (depth === 0 ? null : parentId));
-  const branch = (member: FamilyMember): View => {
+  const branch = (member: FamilyMember): ComponentChildren => {
     const children = byParent.get(member.id) ?? [];
     const hidden = member.children - children.length;
     // A member whose children are all omitted is the center of its own page.
@@ -42,38 +59,64 @@ function Tree({ family }: { family: FamilyView }) {
     return item(memberLine(member, family), [...children.map(branch), hidden > 0 && more(hidden, target)]);
   };
   const first = byParent.get(null) ?? [];
-  let top: View[] = first.map(branch);
+  let top: ComponentChildren[] = first.map(branch);
   if (omittedAncestors > 0) {
     const text = plural(omittedAncestors, 'earlier generation');
     const oldest = members.find(({ kind }) => kind !== 'removed')!;
-    top = [item(html`<a href=${familyLink(oldest.id)}>${text}</a>`, top)];
+    top = [item(<a href={familyLink(oldest.id)}>{text}</a>, top)];
   }
   if (image !== null) {
     const hidden = family.roots - first.length;
-    const line = html`<${Icon} name="image" /><${Name} text=${image} href=${listLink({ image })} /><${Badge}>Image<//>`;
+    const line = (
+      <>
+        <Icon name="image" />
+        <Name text={image} href={listLink({ image })} />
+        <Badge>Image</Badge>
+      </>
+    );
     top = [item(line, [...top, hidden > 0 && more(hidden, listLink({ image }))])];
   }
-  return html`<div class="family">
-    <ul aria-label="Family tree">${top}</ul>
-    ${family.total === 1 && html`<p class="muted">Its snapshots and their clones will appear here.</p>`}
-  </div>`;
+  return (
+    <div class="family">
+      <ul aria-label="Family tree">{top}</ul>
+      {family.total === 1 && <p class="muted">Its snapshots and their clones will appear here.</p>}
+    </div>
+  );
 }
 
-function item(line: View, children: View[]): View {
-  return html`<li><div class="member">${line}</div>${children.some(Boolean) && html`<ul>${children}</ul>`}</li>`;
+function item(line: ComponentChildren, children: ComponentChildren[]) {
+  return (
+    <li>
+      <div class="member">{line}</div>
+      {children.some(Boolean) && <ul>{children}</ul>}
+    </li>
+  );
 }
 
-function more(count: number, href: string): View {
-  return item(html`<a href=${href}>${formatCount(count)} more</a>`, []);
+function more(count: number, href: string) {
+  return item(<a href={href}>{formatCount(count)} more</a>, []);
 }
 
-function memberLine({ id, name, kind, size, owner, createdAt, parentId }: FamilyMember, family: FamilyView): View {
-  if (kind === 'removed') return html`<${Icon} name="remove" /><span class="muted">Removed (id ${id})</span>`;
+function memberLine({ id, name, kind, size, owner, createdAt, parentId }: FamilyMember, family: FamilyView) {
+  if (kind === 'removed' || name === null)
+    return (
+      <>
+        <Icon name="remove" />
+        <span class="muted">Removed (id {id})</span>
+      </>
+    );
   const role = kind === 'snapshot' ? 'Snapshot' : parentId === null && family.image === null ? 'Volume' : 'Clone';
-  return html`<span class="muted" role="img" aria-label=${kind}><${Icon} name=${kind} /></span>
-    <${Name} text=${name} href=${volumeLink(id)} />
-    ${id === family.id && html`<${Badge} tone="info">This ${kind}<//>`}
-    <span class="muted small member-facts">
-      ${role} · ${formatBytes(size)}${owner && ` · on ${owner}`} · <${Time} value=${createdAt} />
-    </span>`;
+  return (
+    <>
+      <span class="muted" role="img" aria-label={kind}>
+        <Icon name={kind} />
+      </span>
+      <Name text={name} href={volumeLink(id)} />
+      {id === family.id && <Badge tone="info">This {kind}</Badge>}
+      <span class="muted small member-facts">
+        {role} · {formatBytes(size)}
+        {owner && ` · on ${owner}`} · <Time value={createdAt} />
+      </span>
+    </>
+  );
 }

@@ -2,7 +2,7 @@
 import { parseSize } from '../../format.ts';
 import { can } from '../../session.ts';
 import { cluster } from '../../stream.ts';
-import { Field, html } from '../../ui.ts';
+import { Field } from '../../ui.ts';
 
 const SIZE_RULE = 'bytes, or a whole number with K, M, G, T or P';
 
@@ -19,13 +19,13 @@ export function optionalSizeFrom(text = ''): number | undefined {
 /** `fallback` says what an empty field means, and makes the field optional. */
 export function SizeField({ initial, fallback }: { initial?: string; fallback?: string }) {
   const hint = `In ${SIZE_RULE}, such as 10G.${fallback ? ` Default: ${fallback}.` : ''}`;
-  return html`<${Field} name="size" label="Size" initial=${initial} required=${!fallback} hint=${hint} />`;
+  return <Field name="size" label="Size" initial={initial} required={!fallback} hint={hint} />;
 }
 
 /** Only admins assign volumes to accounts. */
 export function AccountField({ fallback }: { fallback: string }) {
   const hint = `Its users may download the volume's snapshots. Default: ${fallback}.`;
-  return can('addUser') && html`<${Field} name="account" label="Account" hint=${hint} />`;
+  return can('addUser') && <Field name="account" label="Account" hint={hint} />;
 }
 
 /** Offers the nodes that can own a volume, and proposes the one with the fewest. */
@@ -34,5 +34,5 @@ export function NodeField({ except }: { except?: string | undefined }) {
   const options = nodes.map(({ name }) => name);
   const initial = nodes.toSorted((a, b) => a.volumes - b.volumes)[0]?.name;
   const hint = nodes.length === 0 && 'No other node is up. Start or add one first.';
-  return html`<${Field} name="node" label="New owner" options=${options} initial=${initial} hint=${hint} required />`;
+  return <Field name="node" label="New owner" options={options} initial={initial} hint={hint} required />;
 }

@@ -3,7 +3,7 @@ import type { VolumeState } from '../../../../../api/admin.ts';
 import type { Input } from '../../../../../api/handlers.ts';
 import { query, setQuery } from '../../router.ts';
 import { cluster } from '../../stream.ts';
-import { Button, Field, FormDialog, type FormValues, html, Name, Search, showDialog } from '../../ui.ts';
+import { Button, Field, FormDialog, type FormValues, Name, Search, showDialog } from '../../ui.ts';
 
 export type Filters = Input<'countVolumes'>['query'];
 
@@ -40,36 +40,53 @@ export function FilterBar({ filters }: { filters: Filters }) {
   const chips = Object.entries(FURTHER).map(([name, text]) => {
     const value = filters[name as keyof typeof FURTHER];
     if (value === undefined) return null;
-    return html`<span class="filter-chip">
-      <span class="muted">${text}</span><${Name} text=${value} />
-      <${Button} kind="quiet" small icon="close" label="Remove the filter ${text}"
-        onClick=${() => clearFilters([name])} />
-    </span>`;
+    return (
+      <span class="filter-chip">
+        <span class="muted">{text}</span>
+        <Name text={value} />
+        <Button
+          kind="quiet"
+          small
+          icon="close"
+          label={`Remove the filter ${text}`}
+          onClick={() => clearFilters([name])}
+        />
+      </span>
+    );
   });
   const kinds = Object.entries({ '': 'Any kind', volume: 'Volumes', snapshot: 'Snapshots' });
-  return html`<div class="toolbar volume-filters" role="search">
-    <${Search} label="Search names and labels" value=${filters.search ?? ''}
-      onChange=${(search: string) => setFilters({ search })} />
-    <${Choice} name="kind" label="Kind" value=${filters.kind} options=${kinds} />
-    <${OwnerChoice} value=${filters.owner} />
-    <${Choice} name="state" label="State" value=${filters.state}
-      options=${[['', 'Any state'], ...Object.entries(STATES)]} />
-    <${Button} onClick=${() => editFurtherFilters(filters)}>More filters<//>
-    ${chips}
-  </div>`;
+  return (
+    <search class="toolbar volume-filters">
+      <Search
+        label="Search names and labels"
+        value={filters.search ?? ''}
+        onChange={(search) => setFilters({ search })}
+      />
+      <Choice name="kind" label="Kind" value={filters.kind} options={kinds} />
+      <OwnerChoice value={filters.owner} />
+      <Choice
+        name="state"
+        label="State"
+        value={filters.state}
+        options={[['', 'Any state'], ...Object.entries(STATES)]}
+      />
+      <Button onClick={() => editFurtherFilters(filters)}>More filters</Button>
+      {chips}
+    </search>
+  );
 }
 
 function Choice(props: { name: string; label: string; value: string | undefined; options: [string, string][] }) {
   const { name, label, value = '', options } = props;
-  const change = (event: Event) => setFilters({ [name]: (event.target as HTMLSelectElement).value });
+  const change = (chosen: string) => setFilters({ [name]: chosen });
   // A link may name a node that has left the cluster.
   const all = options.some(([option]) => option === value) ? options : [...options, value];
-  return html`<${Field} bare label=${label} options=${all} initial=${value} value=${value} onChange=${change} />`;
+  return <Field bare label={label} options={all} initial={value} value={value} onChange={change} />;
 }
 
 function OwnerChoice({ value }: { value: string | undefined }) {
-  const nodes = cluster.value?.nodes.map(({ name }) => [name, name]) ?? [];
-  return html`<${Choice} name="owner" label="Owner" value=${value} options=${[['', 'Any owner'], ...nodes]} />`;
+  const nodes = cluster.value?.nodes.map(({ name }): [string, string] => [name, name]) ?? [];
+  return <Choice name="owner" label="Owner" value={value} options={[['', 'Any owner'], ...nodes]} />;
 }
 
 function editFurtherFilters({ account, label }: Filters): void {
@@ -77,8 +94,10 @@ function editFurtherFilters({ account, label }: Filters): void {
     if (values['label'] && !/^[^=]+=/.test(values['label'])) throw new Error('the label must have the form KEY=VALUE');
     setFilters(values);
   };
-  showDialog(html`<${FormDialog} title="More filters" action="Apply" onSubmit=${submit}>
-    <${Field} name="account" label="Account" initial=${account} />
-    <${Field} name="label" label="Label" initial=${label} placeholder="KEY=VALUE" />
-  <//>`);
+  showDialog(
+    <FormDialog title="More filters" action="Apply" onSubmit={submit}>
+      <Field name="account" label="Account" initial={account} />
+      <Field name="label" label="Label" initial={label} placeholder="KEY=VALUE" />
+    </FormDialog>,
+  );
 }

@@ -2,8 +2,7 @@
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { formatBytes, formatCount } from '../../format.ts';
-import { Field, FormDialog, type FormValues, html, showDialog, toast } from '../../ui.ts';
-import { strongName } from './changing.tsx';
+import { Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
 import { optionalSizeFrom } from './fields.tsx';
 import { addressOf } from './target.ts';
 import { exactSize } from './texts.ts';
@@ -32,13 +31,31 @@ export function editLimits(volume: VolumeView): void {
     toast(saved.limits ? `Limited ${saved.name} to ${describeLimits(saved)}.` : `${saved.name} has no I/O limits.`);
   };
   const { iops, bandwidth, burstSeconds } = volume.limits ?? {};
-  showDialog(html`<${FormDialog} title="Limit I/O" action="Save" onSubmit=${submit}>
-    <p>The limits apply to all clients of ${strongName(volume)} together. Leave a field empty for no limit.</p>
-    <${Field} name="iops" label="IOPS" inputmode="numeric" initial=${String(iops || '')}
-      hint="Reads, writes and trims per second." />
-    <${Field} name="bandwidth" label="Bandwidth" initial=${bandwidth ? exactSize(bandwidth) : ''}
-      hint="Bytes per second, with K, M, G or T, such as 100M." />
-    <${Field} name="burst" label="Burst" inputmode="numeric" initial=${String(burstSeconds || '')}
-      hint="The seconds of unused allowance that the volume may save and spend at full speed. Default: none." />
-  <//>`);
+  showDialog(
+    <FormDialog title="Limit I/O" action="Save" onSubmit={submit}>
+      <p>
+        The limits apply to all clients of <StrongName text={volume.name} /> together. Leave a field empty for no limit.
+      </p>
+      <Field
+        name="iops"
+        label="IOPS"
+        inputmode="numeric"
+        initial={String(iops || '')}
+        hint="Reads, writes and trims per second."
+      />
+      <Field
+        name="bandwidth"
+        label="Bandwidth"
+        initial={bandwidth ? exactSize(bandwidth) : ''}
+        hint="Bytes per second, with K, M, G or T, such as 100M."
+      />
+      <Field
+        name="burst"
+        label="Burst"
+        inputmode="numeric"
+        initial={String(burstSeconds || '')}
+        hint="The seconds of unused allowance that the volume may save and spend at full speed. Default: none."
+      />
+    </FormDialog>,
+  );
 }

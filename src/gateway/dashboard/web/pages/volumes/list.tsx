@@ -10,7 +10,7 @@ import { useResource } from '../../resource.ts';
 import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import { load } from '../../stream.ts';
-import { Button, Card, type Column, Empty, html, Icon, Loaded, Name, Notice, Page, Table } from '../../ui.ts';
+import { Button, Card, type Column, Empty, Icon, Loaded, Name, Notice, Page, Table } from '../../ui.ts';
 import type { EventView } from '../../views.ts';
 import { stateBadges } from './badges.tsx';
 import { labelAll, migrateAll, removeAll, snapshotAll } from './bulk.tsx';
@@ -73,7 +73,7 @@ export function VolumesPage() {
   const [filters, page] = [currentFilters(), currentPage()];
   const { listing, statistics } = useRows(filters, page);
   const selection: Selection = useSignal(new Set<string>());
-  const { rows = [], total, pageQuery } = listing.data ?? {};
+  const { rows = [], total } = listing.data ?? {};
   useLayoutEffect(() => {
     // A row that has left the page must not be selected when it returns.
     const visible = rows.filter(({ id }) => selection.value.has(id));
@@ -90,43 +90,84 @@ export function VolumesPage() {
   }, [wantsCreation]);
   const hasFailed = listing.data === undefined && listing.error !== null;
   const isFiltered = Object.keys(filters).length > 0;
-  const actions = html`
-    ${can('cloneFile') && html`<${Button} icon="image" onClick=${() => cloneImage()}>Clone image<//>`}
-    ${can('createVolume') && html`<${Button} kind="primary" icon="plus" onClick=${createVolume}>Create volume<//>`}`;
-  const clear = html`<${Button} onClick=${() => clearFilters()}>Clear filters<//>`;
-  const empty = isFiltered
-    ? html`<${Empty} icon="search" title="Nothing matches" action=${clear}>Try another search, or fewer filters.<//>`
-    : html`<${NoVolumes} />`;
-  const content = () => html`
-    ${rows.length > 0 && can('removeVolume') && html`<${SelectionBar} rows=${rows} selection=${selection} />`}
-    <${Table} label="Volumes" columns=${columnsWith(statistics)} rows=${rows} rowKey=${({ id }: Row) => id}
-      rowName=${({ name }: Row) => name} selection=${can('removeVolume') ? selection : undefined} empty=${empty} />
-    ${rows.length > 0 && html`<${ListPager} offset=${pageQuery?.offset} total=${total} />`}`;
-  return html`<${Page} title="Volumes" actions=${actions}>
-    <${MissingNodes} />
-    <${Card} flush>
-      <${FilterBar} filters=${filters} />
-      <${Loaded} resource=${listing}>${content}<//>
-      ${hasFailed && isFiltered && html`<div class="card-footer">${clear}</div>`}
-    <//>
-  <//>`;
+  const actions = (
+    <>
+      {can('cloneFile') && (
+        <Button icon="image" onClick={() => cloneImage()}>
+          Clone image
+        </Button>
+      )}
+      {can('createVolume') && (
+        <Button kind="primary" icon="plus" onClick={createVolume}>
+          Create volume
+        </Button>
+      )}
+    </>
+  );
+  const clear = <Button onClick={() => clearFilters()}>Clear filters</Button>;
+  const empty = isFiltered ? (
+    <Empty icon="search" title="Nothing matches" action={clear}>
+      Try another search, or fewer filters.
+    </Empty>
+  ) : (
+    <NoVolumes />
+  );
+  const content = ({ pageQuery, total }: NonNullable<typeof listing.data>) => (
+    <>
+      {rows.length > 0 && can('removeVolume') && <SelectionBar rows={rows} selection={selection} />}
+      <Table
+        label="Volumes"
+        columns={columnsWith(statistics)}
+        rows={rows}
+        rowKey={({ id }) => id}
+        rowName={({ name }) => name}
+        selection={can('removeVolume') ? selection : undefined}
+        empty={empty}
+      />
+      {rows.length > 0 && <ListPager offset={pageQuery.offset} total={total} />}
+    </>
+  );
+  return (
+    <Page title="Volumes" actions={actions}>
+      <MissingNodes />
+      <Card flush>
+        <FilterBar filters={filters} />
+        <Loaded resource={listing}>{content}</Loaded>
+        {hasFailed && isFiltered && <div class="card-footer">{clear}</div>}
+      </Card>
+    </Page>
+  );
 }
 
 function NoVolumes() {
-  const action =
-    can('createVolume') && html`<${Button} icon="plus" onClick=${createVolume}>Create the first volume<//>`;
-  return html`<${Empty} icon="volume" title="No volumes yet" action=${action}>
-    A volume is a thin-provisioned disk: it takes space only for what is written to it.
-    ${!action && ' An operator can create one.'}
-  <//>`;
+  const action = can('createVolume') && (
+    <Button icon="plus" onClick={createVolume}>
+      Create the first volume
+    </Button>
+  );
+  return (
+    <Empty icon="volume" title="No volumes yet" action={action}>
+      A volume is a thin-provisioned disk: it takes space only for what is written to it.
+      {!action && ' An operator can create one.'}
+    </Empty>
+  );
 }
 
 export function MissingNodes() {
   const missing = load.value?.missing ?? [];
   if (missing.length === 0) return null;
-  return html`<${Notice} tone="warning" action=${html`<${Button} small href="#/nodes">Show nodes<//>`}>
-    The clients and the I/O on ${formatList(missing)} are unknown, and are not counted here.
-  <//>`;
+  return (
+    <Notice
+      tone="warning"
+      action={
+        <Button small href="#/nodes">
+          Show nodes
+        </Button>
+      }
+    >
+      The clients and the I/O on {formatList(missing)} are unknown, and are not counted here.
+    </Notice>
+  );
 }
 
 function columnsWith(statistics: Statistics | undefined): Column<Row>[] {
@@ -140,53 +181,79 @@ function columnsWith(statistics: Statistics | undefined): Column<Row>[] {
     { header: 'Labels', hide: 'medium', cell: labelsCell },
     { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size) },
     { header: 'Allocated', kind: 'number', hide: 'narrow', cell: allocated },
-    { header: 'Owner', hide: 'narrow', cell: ({ owner }) => owner?.node ?? html`<span class="muted">–</span>` },
+    { header: 'Owner', hide: 'narrow', cell: ({ owner }) => owner?.node ?? <span class="muted">–</span> },
     {
       header: 'Clients',
       kind: 'number',
       hide: 'narrow',
-      cell: ({ id }) => html`<${ClientsCell} id=${id} counted=${statistics?.get(id)} />`,
+      cell: ({ id }) => <ClientsCell id={id} counted={statistics?.get(id)} />,
     },
-    { header: 'IOPS', kind: 'number', cell: ({ id }) => html`<${IopsCell} id=${id} />` },
-    { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => html`<${LatencyCell} id=${id} />` },
+    { header: 'IOPS', kind: 'number', cell: ({ id }) => <IopsCell id={id} /> },
+    { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => <LatencyCell id={id} /> },
   ];
 }
 
 function nameCell({ id, name, kind, states }: Row) {
-  return html`<div class="row">
-    <span class="muted" role="img" aria-label=${kind} title=${kind}><${Icon} name=${kind} /></span>
-    <${Name} text=${name} href=${volumeLink(id)} />${stateBadges(states)}
-  </div>`;
+  return (
+    <div class="row">
+      <span class="muted" role="img" aria-label={kind} title={kind}>
+        <Icon name={kind} />
+      </span>
+      <Name text={name} href={volumeLink(id)} />
+      {stateBadges(states)}
+    </div>
+  );
 }
 
 function labelsCell({ labels }: Row) {
   const text = plainText(labelLines(labels).join(', ').replaceAll('archipelago/', ''));
-  return text && html`<span class="muted small row-labels"><${Name} text=${text} /></span>`;
+  return (
+    text && (
+      <span class="muted small row-labels">
+        <Name text={text} />
+      </span>
+    )
+  );
 }
 
 function SelectionBar({ rows, selection }: { rows: readonly Row[]; selection: Selection }) {
   const selected = rows.filter(({ id }) => selection.value.has(id));
   const only = selected.length === 1 ? selected[0] : undefined;
   const hasVolume = selected.some(({ kind }) => kind === 'volume');
-  const button = (text: string, isEnabled: boolean, one: (row: Row) => unknown, all: (rows: Row[]) => unknown) =>
-    html`<${Button} small kind=${text === 'Remove' ? 'danger' : undefined} disabled=${!isEnabled}
-      onClick=${() => (only ? one(only) : all(selected))}>${text}<//>`;
-  return html`<div class="toolbar selection-bar ${selected.length === 0 ? 'idle' : ''}" role="group"
-    aria-label="Actions on the selection">
-    <span class="selection-count ${selected.length === 0 ? 'muted' : ''}" role="status">
-      ${selected.length === 0 ? 'None' : selected.length} selected
-    </span>
-    <div class="row">
-      ${
-        only?.kind === 'snapshot'
-          ? html`<${Button} small onClick=${() => cloneSnapshot(only)}>Clone<//>`
-          : button('Snapshot', hasVolume, takeSnapshot, snapshotAll)
-      }
-      ${button('Label', selected.length > 0, editLabels, labelAll)}
-      ${button('Migrate', hasVolume, migrateVolume, migrateAll)}
-      ${button('Remove', selected.length > 0, removeVolume, removeAll)}
+  const button = (text: string, isEnabled: boolean, one: (row: Row) => unknown, all: (rows: Row[]) => unknown) => (
+    <Button
+      small
+      kind={text === 'Remove' ? 'danger' : undefined}
+      disabled={!isEnabled}
+      onClick={() => (only ? one(only) : all(selected))}
+    >
+      {text}
+    </Button>
+  );
+  return (
+    // biome-ignore lint/a11y/useSemanticElements: the buttons are not the fields of a form.
+    <div
+      class={`toolbar selection-bar ${selected.length === 0 ? 'idle' : ''}`}
+      role="group"
+      aria-label="Actions on the selection"
+    >
+      <span class={`selection-count ${selected.length === 0 ? 'muted' : ''}`} role="status">
+        {selected.length === 0 ? 'None' : selected.length} selected
+      </span>
+      <div class="row">
+        {only?.kind === 'snapshot' ? (
+          <Button small onClick={() => cloneSnapshot(only)}>
+            Clone
+          </Button>
+        ) : (
+          button('Snapshot', hasVolume, takeSnapshot, snapshotAll)
+        )}
+        {button('Label', selected.length > 0, editLabels, labelAll)}
+        {button('Migrate', hasVolume, migrateVolume, migrateAll)}
+        {button('Remove', selected.length > 0, removeVolume, removeAll)}
+      </div>
     </div>
-  </div>`;
+  );
 }
 
 function ListPager({ offset, total }: { offset: number; total: number }) {
@@ -195,6 +262,5 @@ function ListPager({ offset, total }: { offset: number; total: number }) {
     document.querySelector<HTMLElement>('main')?.focus({ preventScroll: true });
     scrollTo(0, 0);
   };
-  return html`<${Pager} label="Pages" page=${offset / PAGE_ROWS + 1} pageRows=${PAGE_ROWS} total=${total}
-    onTurn=${turn} />`;
+  return <Pager label="Pages" page={offset / PAGE_ROWS + 1} pageRows={PAGE_ROWS} total={total} onTurn={turn} />;
 }

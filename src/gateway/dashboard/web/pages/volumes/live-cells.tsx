@@ -2,7 +2,7 @@
 import { computed } from '@preact/signals';
 import { formatCount, formatLatency, formatRate } from '../../format.ts';
 import { load } from '../../stream.ts';
-import { html, meanLatencyMs } from '../../ui.ts';
+import { meanLatencyMs } from '../../ui.ts';
 import type { Rates } from '../../views.ts';
 import type { ClientCount } from './client-counts.tsx';
 
@@ -24,7 +24,7 @@ const current = computed(() => {
   };
 });
 
-const muted = (text: string) => html`<span class="muted">${text}</span>`;
+const muted = (text: string) => <span class="muted">{text}</span>;
 
 export function IopsCell({ id }: { id: string }) {
   const { rates, otherIops } = current.value;

@@ -1,8 +1,10 @@
 /** Protection against removal, revert and shrinking, and what the trash means for a removal. */
+
+import type { ComponentChildren } from 'preact';
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { ApiError, api } from '../../api.ts';
 import { formatDuration } from '../../format.ts';
-import { html, toast, type View } from '../../ui.ts';
+import { toast } from '../../ui.ts';
 import { addressOf } from './target.ts';
 
 export async function toggleProtection(volume: VolumeView): Promise<void> {
@@ -15,9 +17,15 @@ export function refuseProtected({ kind, name, protected: isProtected }: VolumeVi
 }
 
 /** Says what the removal of `subject` does under the current retention. */
-export async function removalEffect(subject: View, pronoun: 'its' | 'their'): Promise<View> {
+export async function removalEffect(subject: ComponentChildren, pronoun: 'its' | 'their'): Promise<ComponentChildren> {
   const { retentionMs } = await api('trashStatus');
-  return retentionMs === 0
-    ? html`This destroys ${subject} and ${pronoun} data. It cannot be undone.`
-    : html`This moves ${subject} to the trash. It can be undone for ${formatDuration(retentionMs)}.`;
+  return retentionMs === 0 ? (
+    <>
+      This destroys {subject} and {pronoun} data. It cannot be undone.
+    </>
+  ) : (
+    <>
+      This moves {subject} to the trash. It can be undone for {formatDuration(retentionMs)}.
+    </>
+  );
 }
