@@ -212,7 +212,7 @@ function findJoinedNode({ token, paths, config }: Plan, isComparable: boolean): 
   const foreign = hostNodes().find(({ clusterId }) => clusterId !== token.cluster);
   if (foreign !== undefined) {
     throw new ArchipelagoError('conflict', `this host already has the node ${foreign.name} of another cluster`, {
-      hint: 'a host serves one cluster; docs/guides/systemd.md describes how to remove a node from a host',
+      hint: 'a host serves one cluster; docs/guides/operating.md describes how to remove a node from a host',
     });
   }
   refuseRemoved(config);
