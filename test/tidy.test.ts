@@ -65,7 +65,7 @@ const isSeeded = (path: string) => inSource(path) || /^chaos\/sim\/(?!main\.ts)/
 const isSeededWithout = (permission: Permission) => (path: string) =>
   isSeeded(path) && SHELLS[path]?.may.includes(permission) !== true;
 const inCore = (path: string) => /^src\/.+\/core\//.test(path);
-const isCode = (path: string) => /\.[cm]?[jt]s$/.test(path);
+const isCode = (path: string) => /\.[cm]?[jt]sx?$/.test(path);
 const inSourceExcept =
   (...prefixes: string[]) =>
   (path: string) =>
@@ -268,7 +268,7 @@ function filesOf(patterns: readonly string[]): { path: string; text: string }[] 
 }
 
 const files = filesOf([
-  '{src,test,bench,chaos,scripts,bin}/**/*.{ts,js,mjs,cjs,sh,py,proto}',
+  '{src,test,bench,chaos,scripts,bin}/**/*.{ts,tsx,js,mjs,cjs,sh,py,proto}',
   'docs/**/*.md',
   '*.{ts,mjs,cjs,json,md,yml}',
   '.ci/run',

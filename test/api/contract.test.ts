@@ -17,7 +17,7 @@ it('no TypeScript file outside src/api spells an admin route', () => {
     const text = readFileSync(join(SOURCE, file), 'utf8');
     return prefixes.some((prefix) => text.includes(prefix));
   };
-  const files = globSync('**/*.ts', { cwd: SOURCE }).filter(spellsRoute);
+  const files = globSync('**/*.{ts,tsx}', { cwd: SOURCE }).filter(spellsRoute);
   expect(files).toContain('api/volumes.ts');
   expect(files.filter((file) => !file.startsWith('api/'))).toEqual([]);
 });
