@@ -1,12 +1,11 @@
 /** The health summary of `cluster status`: problems and their remedies, most severe first. */
 
 import type { ClusterView, NodeView } from '../../api/admin.ts';
+import { isStoreScarce, votersOf } from '../../api/health.ts';
 import { majorityZone } from '../../api/zones.ts';
 import { hostPaths, plural, serviceNodes, supports, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
-/** Fraction of free space below which the store counts as nearly full. */
-const LOW_SPACE_FRACTION = 0.15;
 /** More nodes with the same problem are only counted. */
 const MAX_NAMED_NODES = 5;
 
@@ -35,13 +34,6 @@ export function healthLines(view: ClusterView, isService = serviceNodes(hostPath
       ? 'It is the only voter, so the cluster stops if it fails.'
       : `The cluster tolerates the failure of ${spare} of its ${up} voters.`;
   return [`Healthy: ${count(view.nodes.length, 'node')} up. ${next}`];
-}
-
-export function votersOf({ nodes }: ClusterView) {
-  const voters = nodes.filter(({ role }) => role !== 'learner');
-  const up = voters.filter((node) => node.up).length;
-  const needed = Math.floor(voters.length / 2) + 1;
-  return { all: voters.length, up, needed, spare: up - needed };
 }
 
 export function describeLostQuorum({ level }: ClusterView): string {
@@ -105,16 +97,6 @@ function clientLines({ nodes }: ClusterView): string[] {
     `Attach clients to other nodes, or raise ${whose} open file limit (LimitNOFILE, or ulimit -Hn).`;
   if (full.length > MAX_NAMED_NODES) return [`${full.length} NODES ARE AT THEIR CLIENT LIMITS. ${remedy('their')}`];
   return full.map(({ name }) => `${name} IS AT ITS CLIENT LIMIT. ${remedy('its')}`);
-}
-
-export function isStoreScarce({
-  usedBytes,
-  availableBytes,
-}: Pick<ClusterView['store'], 'usedBytes' | 'availableBytes'>): boolean {
-  return (
-    availableBytes !== null &&
-    (availableBytes === 0 || availableBytes < LOW_SPACE_FRACTION * (usedBytes + availableBytes))
-  );
 }
 
 function storeLines({ store, trash }: ClusterView): string[] {

@@ -1,8 +1,10 @@
 /** Checks of the cluster status, which nodes of older versions report as well. */
+
 import type { ClusterView } from '../../api/admin.ts';
+import { isStoreScarce, votersOf } from '../../api/health.ts';
 import { majorityZone } from '../../api/zones.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { describeLostQuorum, isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
+import { describeLostQuorum } from '../../gateway/cli/health.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { error, record, unchecked, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';

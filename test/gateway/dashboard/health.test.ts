@@ -1,9 +1,8 @@
 /** What the overview says: the health sentence, the summary behind it, and the formats of figures. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterView, NodeView, ScrubView, SummaryView } from '../../../src/api/admin.ts';
-import { isStoreScarce as isScarceInCli } from '../../../src/gateway/cli/health.ts';
 import * as format from '../../../src/gateway/dashboard/web/format.ts';
-import { assessHealth, type HealthInput, isStoreScarce } from '../../../src/gateway/dashboard/web/health.ts';
+import { assessHealth, type HealthInput } from '../../../src/gateway/dashboard/web/health.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { summarize } from '../../../src/services/volumes/summary.ts';
 import { parseBytes } from '../../../src/terminal/sizes.ts';
@@ -90,7 +89,7 @@ describe('the health sentence', () => {
     expect(titles('VVV', {}, { isLagging: true })).toEqual(['The leader does not respond']);
   });
 
-  it('reports the state of the store, with the threshold of the CLI', () => {
+  it('reports the state of the store', () => {
     const store = (change: object) => ({ store: { ...STORE, ...change } });
     expect(titles('V', store({ silent: true }))).toEqual(['The store is unresponsive']);
     expect(lines('V', store({ availableBytes: 0 }))[0]).toMatch(/^danger The store is full/);
@@ -98,10 +97,8 @@ describe('the health sentence', () => {
       'warning The store is nearly full: 128 MiB is left.',
     ]);
     expect(titles('V', store({ availableBytes: null }))).toEqual(['Healthy']);
-    for (let availableBytes = 0; availableBytes <= 100; availableBytes++) {
-      const each = { ...STORE, usedBytes: 100 - availableBytes, availableBytes };
-      expect(isStoreScarce(each)).toBe(isScarceInCli(each));
-    }
+    expect(titles('V', store({ usedBytes: 85, availableBytes: 15 }))).toEqual(['Healthy']);
+    expect(titles('V', store({ usedBytes: 86, availableBytes: 14 }))).toEqual(['The store is nearly full']);
   });
 
   it('reports damage, and lost writes for a day', () => {

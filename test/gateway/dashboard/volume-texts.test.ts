@@ -1,9 +1,10 @@
 /** The texts of the volume forms and snippets, compared with the CLI's parser and a real shell. */
+
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { exactSize } from '../../../src/gateway/dashboard/web/format.ts';
 import {
-  exactSize,
   labelChanges,
   labelLines,
   parseLabels,
@@ -14,6 +15,7 @@ import { parseSize } from '../../../src/terminal/sizes.ts';
 test('a size in a form is exact, so that submitting it unchanged resizes nothing', () => {
   const sizes = [512, 1024, 1536, 10 * 2 ** 30, 10 * 2 ** 30 + 512, 2 ** 52];
   expect(sizes.map(exactSize)).toEqual(['512', '1K', '1536', '10G', '10737418752', '4P']);
+  expect(exactSize(0)).toBe('0');
   expect(sizes.map((size) => parseSize(exactSize(size), 'size'))).toEqual(sizes);
 });
 

@@ -4,6 +4,7 @@ type Figure = number | null | undefined;
 
 const MISSING = '–';
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
+const SIZE_UNITS = ['', ...'KMGTP'];
 const WHOLE = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 const THREE_DIGITS = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
 const TWO_DIGITS = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 2 });
@@ -103,6 +104,12 @@ export function sentence(text: string): string {
 export function parseSize(text: string): number | null {
   const match = /^(\d+)([KMGTP]?)$/i.exec(text.trim());
   if (match === null) return null;
-  const bytes = Number(match[1]) * 1024 ** ['', ...'KMGTP'].indexOf(match[2]!.toUpperCase());
+  const bytes = Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(match[2]!.toUpperCase());
   return Number.isSafeInteger(bytes) ? bytes : null;
+}
+
+/** Returns the shortest text that `parseSize` reads as exactly this size. */
+export function exactSize(bytes: number): string {
+  const unit = bytes === 0 ? 0 : SIZE_UNITS.findLastIndex((_, power) => bytes % 1024 ** power === 0);
+  return `${bytes / 1024 ** unit}${SIZE_UNITS[unit]}`;
 }

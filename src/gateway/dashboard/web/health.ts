@@ -1,12 +1,12 @@
 /** The health of the cluster in one sentence, with the next step for each problem. It needs no browser. */
 
 import type { ClusterView, NodeView, ScrubView, SummaryView } from '../../../api/admin.ts';
+import { isStoreScarce, votersOf } from '../../../api/health.ts';
+import type { FEATURES } from '../../../base/index.ts';
 import { formatBytes, formatList, plural } from './format.ts';
 
-/** The fraction of free space below which the store is nearly full, as in `cluster status`. */
-const LOW_SPACE_FRACTION = 0.15;
-/** Below this feature level, an owner stops serving when its lease expires. */
-const SEAL_LEVEL = 4;
+/** Below this feature level, an owner stops serving when its lease expires. A browser cannot load `base`. */
+const SEAL_LEVEL: typeof FEATURES.seals = 4;
 /** The registry never forgets lost writes, so they count as a problem for a limited time. */
 const LOST_WRITES_MS = 24 * 3_600_000;
 
@@ -81,13 +81,6 @@ export function zoneFinding({ majorityZone: crowded }: ClusterView): Finding | n
   };
 }
 
-function votersOf({ nodes }: ClusterView) {
-  const voters = nodes.filter(({ role }) => role === 'voter');
-  const down = voters.filter(({ up }) => !up);
-  const needed = Math.floor(voters.length / 2) + 1;
-  return { all: voters.length, down, needed, spare: voters.length - down.length - needed };
-}
-
 function tolerance(cluster: ClusterView): string {
   const { all, down, spare } = votersOf(cluster);
   const kind = all === cluster.nodes.length ? 'node' : 'voter';
@@ -119,11 +112,6 @@ function quorumFinding(cluster: ClusterView, isLagging: boolean): Finding | null
     step: `Start ${names(down)}, or repair the network. Only if they are permanently lost, read:`,
     command: 'archipelago node recover --help',
   };
-}
-
-export function isStoreScarce({ usedBytes, availableBytes }: ClusterView['store']): boolean {
-  if (availableBytes === null) return false;
-  return availableBytes === 0 || availableBytes < LOW_SPACE_FRACTION * (usedBytes + availableBytes);
 }
 
 function storeFinding(store: ClusterView['store']): Finding | null {

@@ -1,7 +1,7 @@
 /** The dialogs that change accounts and their users. `changed` reloads the page's data. */
 import type { AccountView, KeyView, S3KeysView, UserView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
-import { formatBytes, parseSize, plural } from '../../format.ts';
+import { exactSize, formatBytes, parseSize, plural } from '../../format.ts';
 import {
   Checkbox,
   confirmAction,
@@ -23,7 +23,6 @@ const RIGHTS: FieldOption[] = [
   ['member', 'Member: only what ACLs, policies and shares grant'],
   ['operator', 'Operator: access to all accounts'],
 ];
-const SIZE_UNITS = ['', ...'KMGTP'];
 
 export const fullName = ({ account, user }: Pick<UserView, 'account' | 'user'>) => `${account}:${user}`;
 
@@ -167,12 +166,6 @@ function parseLimit(text: string, parse: (text: string) => number | null, rule: 
 }
 
 const parseCount = (text: string) => (/^\d{1,15}$/.test(text) ? Number(text) : null);
-
-/** Returns the shortest text that `parseSize` reads as exactly this size. */
-function exactSize(bytes: number): string {
-  const unit = bytes === 0 ? 0 : SIZE_UNITS.findLastIndex((_, power) => bytes % 1024 ** power === 0);
-  return `${bytes / 1024 ** unit}${SIZE_UNITS[unit]}`;
-}
 
 export function purgeAccount({ account, users, objects, bytes }: AccountView, changed: Changed): void {
   const stored = objects === null ? 'all objects' : `${plural(objects, 'object')} (${formatBytes(bytes)})`;

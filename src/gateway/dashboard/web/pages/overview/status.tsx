@@ -1,7 +1,9 @@
 /** The cards of health and capacity. */
+
 import type { ScrubView, SummaryView } from '../../../../../api/admin.ts';
+import { isStoreScarce } from '../../../../../api/health.ts';
 import { formatBytes, formatCount, formatPercent } from '../../format.ts';
-import { assessHealth, type Finding, isStoreScarce } from '../../health.ts';
+import { assessHealth, type Finding } from '../../health.ts';
 import type { Resource } from '../../resource.ts';
 import { cluster, connection, isLagging } from '../../stream.ts';
 import { Card, Icon, Meter, Snippet, Stats, Status, Time } from '../../ui.ts';

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import type { Output, VolumeView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatLatency, plainText, plural } from '../../format.ts';
+import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../format.ts';
 import { can } from '../../session.ts';
 import {
   confirmAction,
@@ -18,7 +18,7 @@ import {
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField, sizeFrom } from './fields.tsx';
 import { ACCOUNT_LABEL, addressOf, DOUBT_LABEL, fetchInfo, type Target } from './target.ts';
-import { exactSize, labelChanges, labelLines } from './texts.ts';
+import { labelChanges, labelLines } from './texts.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());

@@ -1,11 +1,10 @@
 /** The I/O limits of a volume: their text, and the dialog that changes them. */
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount } from '../../format.ts';
+import { exactSize, formatBytes, formatCount } from '../../format.ts';
 import { Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
 import { optionalSizeFrom } from './fields.tsx';
 import { addressOf } from './target.ts';
-import { exactSize } from './texts.ts';
 
 export function describeLimits({ limits }: VolumeView): string {
   if (limits === undefined) return 'None';

@@ -1,13 +1,5 @@
 /** Converts between values and the text of form fields and commands. It needs no browser. */
 
-const SIZE_UNITS = ['', 'K', 'M', 'G', 'T', 'P'];
-
-/** Writes a size exactly, in the largest unit that divides it. */
-export function exactSize(bytes: number): string {
-  const unit = SIZE_UNITS.findLastIndex((_, power) => bytes % 1024 ** power === 0);
-  return `${bytes / 1024 ** unit}${SIZE_UNITS[unit]}`;
-}
-
 export function labelLines(labels: Readonly<Record<string, string>>): string[] {
   return Object.entries(labels).map(([key, value]) => `${key}=${value}`);
 }
