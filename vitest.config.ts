@@ -1,36 +1,56 @@
 import { randomInt } from 'node:crypto';
-import { delimiter } from 'node:path';
-import { defineConfig } from 'vitest/config';
-import {
-  FAST_ISOLATED,
-  FAST_SHARED,
-  LONG,
-  LONG_ON_CEPH,
-  OWNERSHIP_ON_CEPH,
-  SYSTEM,
-  SYSTEM_ON_CEPH,
-} from './test/tiers.ts';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { defineConfig, type ViteUserConfig } from 'vitest/config';
+import { FAST, LONG, LONG_ON_CEPH, OWNERSHIP_ON_CEPH, SYSTEM, SYSTEM_ON_CEPH, splitIsolated } from './test/tiers.ts';
 
 /** The system's programs come first, because libnbd's Python binding is installed only for the system's Python. */
 const PATH = ['/usr/bin', process.env['PATH'] ?? '', '/usr/sbin', '/sbin'].join(delimiter);
 
-const CEPH = { ARCHIPELAGO_TEST_STORE: 'rados' };
+// Workers and their children inherit the cache, so that they strip and compile each source file only once.
+process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), `node-compile-cache-${process.getuid?.()}`);
+
+/**
+ * By default V8 marks the whole heap after every 64 MiB of new buffers. With all modules loaded, that takes almost half
+ * of a worker's CPU time.
+ */
+const WORKER_FLAGS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=300',
+  '--heap-growing-percent=100',
+  '--min-semi-space-size=32',
+  '--single-threaded-gc',
+];
+
 const FRESH_SEED = { ARCHIPELAGO_TEST_SEED: process.env['ARCHIPELAGO_TEST_SEED'] ?? String(randomInt(1e9)) };
 
 /**
- * Projects of one group share its workers, and groups run one after the other. Tests often wait for daemons, so three
- * workers keep two cores busy.
+ * Projects of one group share its workers, and groups run one after the other. System tests often wait for daemons, so
+ * three workers keep two cores busy.
  */
 const GROUPS = {
-  fast: { maxWorkers: 3, sequence: { groupOrder: 1 } },
+  fast: { maxWorkers: 2, sequence: { groupOrder: 1 } },
   system: { maxWorkers: 3, sequence: { groupOrder: 2 } },
   long: { maxWorkers: 2, sequence: { groupOrder: 3 } },
 };
 
-type Options = { env?: Record<string, string>; isolate?: boolean };
+type Tier = keyof typeof GROUPS;
+type Options = NonNullable<ViteUserConfig['test']>;
 
-function project(name: string, group: keyof typeof GROUPS, include: string[], options: Options = {}) {
+/** Node loads the sources as it does in production, which is much cheaper than Vite's module runner. */
+const NATIVE: Options = { execArgv: WORKER_FLAGS, experimental: { viteModuleRunner: false, nodeLoader: false } };
+const ON_CEPH: Options = { ...NATIVE, env: { ARCHIPELAGO_TEST_STORE: 'rados' } };
+
+function project(name: string, group: Tier, include: string[], options: Options) {
   return { extends: true, test: { name, include, ...options, ...GROUPS[group] } } as const;
+}
+
+function tier(name: Tier, files: string[], options: Options = {}) {
+  const { plain, isolated } = splitIsolated(files);
+  return [
+    project(name, name, plain, { ...options, ...NATIVE }),
+    project(`${name}-isolated`, name, isolated, { ...options, isolate: true }),
+  ];
 }
 
 export default defineConfig({
@@ -42,14 +62,13 @@ export default defineConfig({
     testTimeout: 8 * 60_000,
     hookTimeout: 2 * 60_000,
     projects: [
-      project('fast', 'fast', FAST_SHARED, { isolate: false }),
-      project('fast-isolated', 'fast', FAST_ISOLATED),
-      project('system', 'system', SYSTEM),
-      project('system-ceph', 'system', SYSTEM_ON_CEPH, { env: CEPH }),
-      project('long', 'long', LONG, { env: FRESH_SEED }),
-      project('long-ceph', 'long', LONG_ON_CEPH, { env: CEPH }),
+      ...tier('fast', FAST, { isolate: false }),
+      ...tier('system', SYSTEM),
+      project('system-ceph', 'system', SYSTEM_ON_CEPH, ON_CEPH),
+      ...tier('long', LONG, { env: FRESH_SEED }),
+      project('long-ceph', 'long', LONG_ON_CEPH, ON_CEPH),
       ...(process.env['ARCHIPELAGO_TEST_STORE'] === 'rados'
-        ? [project('ownership-ceph', 'long', OWNERSHIP_ON_CEPH)]
+        ? [project('ownership-ceph', 'long', OWNERSHIP_ON_CEPH, ON_CEPH)]
         : []),
     ],
   },

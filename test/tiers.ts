@@ -18,14 +18,23 @@ function files(...patterns: readonly string[]): string[] {
 
 const without = (all: readonly string[], excluded: readonly string[]) => all.filter((file) => !excluded.includes(file));
 
-const containing = (all: readonly string[], pattern: RegExp) =>
-  all.filter((file) => pattern.test(readFileSync(resolve(ROOT, file), 'utf8')));
+const containing = (all: readonly string[], ...patterns: RegExp[]) =>
+  all.filter((file) => {
+    const source = readFileSync(resolve(ROOT, file), 'utf8');
+    return patterns.some((pattern) => pattern.test(source));
+  });
 
 export const FAST = without(files('**/*'), files('**/*.{system,long}'));
 
-/** These replace modules or measure their process. The other files of the fast tier share processes and imports. */
-export const FAST_ISOLATED = containing(FAST, /vi\.mock\(|memoryUsage|getActiveResources|setFlagsFrom|\/proc\/self/);
-export const FAST_SHARED = without(FAST, FAST_ISOLATED);
+/** Only Vite's module runner can replace a module or its exports, and load TSX. */
+const NEEDS_VITE = /vi\.mock\(|import \* as (\w+) .*spyOn\(\1,|from '[^']+\.tsx'/s;
+const MEASURES_PROCESS = /memoryUsage|getActiveResources|setFlagsFrom/;
+
+/** An isolated file runs in a process of its own, under Vite's module runner and with V8's default flags. */
+export function splitIsolated(all: readonly string[]): { plain: string[]; isolated: string[] } {
+  const isolated = containing(all, NEEDS_VITE, MEASURES_PROCESS);
+  return { plain: without(all, isolated), isolated };
+}
 
 /** They run with ARCHIPELAGO_TEST_STORE=rados, each file on a Ceph cluster of its own. */
 export const SYSTEM_ON_CEPH = files('e2e/rados/*.system');
