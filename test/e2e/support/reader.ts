@@ -63,7 +63,7 @@ export function startReader(cluster: Cluster): Reader {
 
 /** Runs the blocks that test/docs/claims.ts assigns to `GUIDES`. */
 export async function follow(reader: Reader, page: string, adaptations: Adaptations = {}): Promise<void> {
-  const replacements = Object.entries({ ...adaptations.replace, '/home/anna': reader.home });
+  const replacements = Object.entries(adaptations.replace ?? {});
   const steps = new Map(Object.entries(adaptations.before ?? {}));
   const blocks = parseBlocks(readPage(page));
   for (const [index, block] of blocks.entries()) {
