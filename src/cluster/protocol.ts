@@ -253,9 +253,12 @@ const STORE_METHODS = {
   scopeOwners: method<{ removals: readonly Removal[] }, { node: string; ids: VolumeId[] }[]>(ESSENTIAL),
   collectRemovals: method<{ begun: GcCycleStart; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
   stopRemovals: method<None>(ESSENTIAL),
-  /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
-  lookAtShared: method<{ id: string }, readonly string[]>(ESSENTIAL),
-  judgeShared: method<{ id: string }, { stale: string[]; unsafe: string[] }>(ESSENTIAL),
+  /**
+   * Reads the store's directory before another node changes it. `finishMountProbe` then lists what is still stale.
+   * The names must differ from those of 0.4.0, whose control process would misread the results after an upgrade.
+   */
+  startMountProbe: method<{ id: string }, readonly string[]>(ESSENTIAL),
+  finishMountProbe: method<{ id: string }, { stale: string[]; unsafe: string[] }>(ESSENTIAL),
   storeStatus: method<None, StoreStatus>(ESSENTIAL),
 };
 
@@ -290,7 +293,7 @@ export const FORWARDED_METHODS = {
   // For the store:
   sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: FEATURES.seals }),
   storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
-  /** Changes the files in the store's directory that the caller has read with `lookAtShared`. */
+  /** Changes the files in the store's directory that the caller has read with `startMountProbe`. */
   changeShared: method<{ id: string }>({ timeoutMs: 5000, level: FEATURES.sharedDirectory }),
   // For every data process:
   /** Covers open volumes only. Older nodes ignore `ids`. */

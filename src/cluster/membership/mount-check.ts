@@ -92,7 +92,7 @@ export class MountCheck {
     const id = randomBytes(8).toString('hex');
     try {
       const changeError = await this.changeFiles(data, node, id);
-      const { stale, unsafe } = await data.request('judgeShared', { id });
+      const { stale, unsafe } = await data.request('finishMountProbe', { id });
       this.ownErrors = 0;
       const problems = isLocal ? [] : [...unsafe];
       if (changeError === null && stale.length > 0)
@@ -114,7 +114,7 @@ export class MountCheck {
   private async changeFiles(data: DataChannel, node: string, id: string): Promise<ArchipelagoError | null> {
     let ids: readonly string[];
     try {
-      ids = await data.request('lookAtShared', { id });
+      ids = await data.request('startMountProbe', { id });
     } catch (error) {
       if (error instanceof ArchipelagoError && error.code === 'no-space') return this.logFailure(node, error);
       throw error;

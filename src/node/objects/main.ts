@@ -131,7 +131,8 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const objects = config.objects!;
   if (objects.accountRequestsPerSecond !== null)
     rateLimiter = new AccountRateLimiter((budget) => send('takeRequests', { budget }), systemClock);
-  data.manifests.limitBytes = objects.documentMemoryBytes;
+  // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
+  data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
   const level = () => send('level', {});
   const core = { authentication, rateLimiter, index, data, virtual, level, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));

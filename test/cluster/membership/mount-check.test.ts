@@ -10,8 +10,8 @@ function mountCheck(reachable: string[], failing: string[] = [], code: ErrorCode
   const ended: string[] = [];
   const mount = { stale: [] as string[], unsafe: [] as string[], error: null as ErrorCode | null };
   const request = async (method: string) => {
-    if (method === 'lookAtShared' && mount.error !== 'no-space') return ['id'];
-    if (method === 'judgeShared' && mount.error === 'no-space') return mount;
+    if (method === 'startMountProbe' && mount.error !== 'no-space') return ['id'];
+    if (method === 'finishMountProbe' && mount.error === 'no-space') return mount;
     if (mount.error !== null) throw new ArchipelagoError(mount.error, 'the probe failed');
     return mount;
   };
