@@ -15,7 +15,7 @@ export interface JobKind<Request = unknown, Result = unknown, Parent extends Met
 export const jobMethod = <Parameters, Result = void>() =>
   method<Parameters, Result>({ timeoutMs: Number.POSITIVE_INFINITY, essential: true });
 
-export const JOB_METHODS = {
+export const JOB_PROCESS_METHODS = {
   run: jobMethod<unknown, unknown>(),
   /** A notice, after which the job cleans up and fails. */
   abort: jobMethod<None>(),

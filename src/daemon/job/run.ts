@@ -3,7 +3,7 @@ import type { ForkOptions } from 'node:child_process';
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import { Channel, type Handlers, type MethodTable } from '../../rpc/index.ts';
 import { forkJobProcess } from './fork.ts';
-import { JOB_METHODS, type JobKind } from './protocol.ts';
+import { JOB_PROCESS_METHODS, type JobKind } from './protocol.ts';
 import { Watchdog } from './watchdog.ts';
 
 export interface JobOptions<Parent> {
@@ -50,7 +50,7 @@ export function jobRunner(start: typeof forkJobProcess): RunJob {
     const { promise: failure, reject } = Promise.withResolvers<never>();
     void child.ended.then(reject);
     const watchdog = new Watchdog(clock, { stallMs, startMs: startMs ?? stallMs }, () => reject(stalled()));
-    const peer = { name: `the ${name} process`, methods: JOB_METHODS };
+    const peer = { name: `the ${name} process`, methods: JOB_PROCESS_METHODS };
     const channel = new Channel(child.port, watchdog.watch(handlers), peer, clock);
     let grace: Timer | undefined;
     const abort = () => {

@@ -11,7 +11,7 @@ import {
   type ParametersOf,
 } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import type { JOB_METHODS, JobKind } from './protocol.ts';
+import type { JOB_PROCESS_METHODS, JobKind } from './protocol.ts';
 
 const PROGRESS_MS = 250;
 
@@ -57,7 +57,7 @@ export function jobServer<Request, Result, Parent extends MethodTable>(
       notifiedMs = clock.nowMs();
       notify(name, parameters);
     };
-    const handlers: Handlers<typeof JOB_METHODS> = {
+    const handlers: Handlers<typeof JOB_PROCESS_METHODS> = {
       run: (request) =>
         work(request as Request, { ...host, signal, request: channel.request, notify, notifyProgress }).catch(
           (error: unknown) => Promise.reject(ArchipelagoError.from(error, kind.name)),
@@ -65,6 +65,6 @@ export function jobServer<Request, Result, Parent extends MethodTable>(
       abort: () => controller.abort(new ArchipelagoError('cancelled', 'the operation was stopped')),
     };
     const parent = { name: `the parent of the ${kind.name} process`, methods: kind.parent };
-    const channel: Channel<typeof JOB_METHODS, Parent> = new Channel(port, handlers, parent, clock);
+    const channel: Channel<typeof JOB_PROCESS_METHODS, Parent> = new Channel(port, handlers, parent, clock);
   };
 }
