@@ -25,7 +25,7 @@ packages=(
   chromium fonts-liberation       # the browser for the tests of the dashboard
   curl openssl                    # used by the commands in docs/
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)
-  librados-dev g++                # what the store `rados` is built with
+  librados-dev libradospp-dev g++ # what the store `rados` is built with
   systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers
   dpkg-dev binutils lintian man-db # the Debian package and its checks
   faketime strace acl             # clock skew, a slow disk and ACLs, for the tests of `doctor`
@@ -54,7 +54,19 @@ if ! compgen -G '/usr/share/ganeti/3.*' >/dev/null && ! compgen -G '/usr/local/s
   unpack "$(apt-cache search --names-only '^ganeti-3\.[0-9]+$' | cut -d ' ' -f 1 | sort -V | tail -n 1)" ./usr/share/ganeti /usr/local/share
 fi
 
-# The packages of those hosts. The first test that boots one builds their root file system, without network.
+# The checker of the hosted workflows, which Debian lacks.
+if ! command -v actionlint >/dev/null; then
+  if installer=$(command -v micromamba); then
+    folder=$(mktemp -d)
+    "$installer" create --yes --prefix "$folder/env" --override-channels -c conda-forge actionlint=1.7
+    "${sudo[@]}" install "$folder/env/bin/actionlint" /usr/local/bin
+    rm -rf "$folder"
+  else
+    echo "actionlint is not installed, so test/workflows.system.test.ts cannot run: put micromamba on the PATH, and run this again" >&2
+  fi
+fi
+
+# The packages of the hosts that tests boot. The first test that boots one builds their root file system, without network.
 "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download
 if [ -n "$micromamba" ]; then
   for variant in debian-12 debian-13; do "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download "$variant"; done
