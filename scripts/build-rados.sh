@@ -31,9 +31,13 @@ compile() {
   compiler=${CXX:-g++}
   command -v "$compiler" >/dev/null || give_up "there is no C++ compiler '$compiler'"
   echo '#include <rados/librados.h>' | "$compiler" -E -x c++ - >/dev/null 2>&1 || give_up "there is no rados/librados.h"
+  # The C++ header is optional, and that of a later Ceph may need a later C++ standard.
+  compile_to "$1" || compile_to "$1" -DWITHOUT_LIBRADOSPP || give_up "it does not compile"
+}
+
+compile_to() { # FILE [OPTION]
   echo "__attribute__((used)) static const char stamp[] = \"$stamp\";" |
-    "$compiler" -std=c++17 -O2 -fPIC -fvisibility=hidden -shared -Wall -Wextra -Wl,-z,relro,-z,now "$sources/addon.cc" -x c++ - -o "$1" -lrados ||
-    give_up "it does not compile"
+    "$compiler" -std=c++17 -O2 -fPIC -fvisibility=hidden -shared -Wall -Wextra -Wl,-z,relro,-z,now "$sources/addon.cc" -x c++ - -o "$@" -lrados
 }
 
 if ! is_usable "$target"; then

@@ -2,7 +2,7 @@
 ARG BASE=node:24-bookworm-slim
 FROM ${BASE}
 RUN apt-get update && \
-    apt-get install --yes --no-install-recommends ceph-common ceph-mon ceph-osd g++ librados-dev && \
+    apt-get install --yes --no-install-recommends ceph-common ceph-mon ceph-osd g++ libradospp-dev && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /opt/archipelago
 COPY package.json package-lock.json .npmrc ./

@@ -11,7 +11,7 @@ const IN_ROOT = join(import.meta.dirname, '../support/hosts/in-root');
 const SCRIPT = `ceph-osd --version
 rm -f build/archipelago_rados.node
 sh scripts/build-rados.sh
-vitest run --project=system-ceph --reporter=default --reporter=json --outputFile=/tmp/report rados-store rados-fence`;
+vitest run --project=system-ceph --reporter=default --reporter=json --outputFile=/tmp/report rados/store rados/fence`;
 
 requireTools([...HOST_TOOLS, 'host-variants'])('Ceph 18', () => {
   it('passes the store contract and fences stale owners', { timeout: 20 * 60_000 }, async () => {

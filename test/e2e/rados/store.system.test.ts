@@ -38,6 +38,14 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     return { volume, object, second };
   }
 
+  it("measures an object without its holes, through librados' C++ interface", async () => {
+    const { object, second } = await createObject();
+    await done((waiter) => object.write(1 << 20, pattern(1, 4096), waiter));
+    const [bytes] = await second.meter!.sizesOf('object', [{ generation: generationOf(1), index: 1 }]);
+    expect(bytes).toBeGreaterThanOrEqual(4096);
+    expect(bytes).toBeLessThanOrEqual(8192);
+  });
+
   it('sends concurrent writes to an object as one operation', async () => {
     const { object } = await createObject();
     // Adjacent small and large extents, gaps, descending offsets, and a later write over an earlier one.

@@ -31,7 +31,12 @@
 #include "node_api_subset.h"
 
 // Only the C++ interface of librados reports the extents of an object without reading its data. The same library exports it, but its header
-// is in another package. The symbols are weak, so that the binding also loads with a library that lacks them.
+// is in another package, libradospp-dev.
+#if __has_include(<rados/librados.hpp>) && !defined(WITHOUT_LIBRADOSPP)
+#include <rados/librados.hpp>
+#else
+// Without the header, nothing shows that the library has these symbols. They are weak, so that the binding loads anyway.
+#define WEAK_IOCTX
 namespace librados {
 inline namespace v14_2_0 {
 class IoCtx {
@@ -48,6 +53,7 @@ class IoCtx {
 };
 }  // namespace v14_2_0
 }  // namespace librados
+#endif
 
 namespace {
 
@@ -501,9 +507,11 @@ napi_value stat(napi_env env, napi_callback_info info) {
 }
 
 int32_t sum_extents_now(rados_ioctx_t pool, const std::string& name) {
+#ifdef WEAK_IOCTX
   // Without `volatile`, the compiler assumes that a member function exists.
   const volatile auto map_extents = &librados::IoCtx::mapext;
   if (map_extents == nullptr || &librados::IoCtx::from_rados_ioctx_t == nullptr) return -EOPNOTSUPP;
+#endif
   librados::IoCtx context;
   librados::IoCtx::from_rados_ioctx_t(pool, context);
   std::map<uint64_t, uint64_t> extents;
