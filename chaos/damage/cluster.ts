@@ -98,7 +98,7 @@ export class SweptCluster extends Cluster {
         throw new Stuck('the nodes call the store in an endless loop');
       }
       // A registry backup is compressed in another thread.
-      const backups = [...this.nodes.values()].flatMap((node) => node.backups['writing'] ?? []);
+      const backups = [...this.nodes.values()].flatMap((node) => node.services.registryBackup['writing'] ?? []);
       if (backups.length > 0 || !this.calls.isIdle) quiet = 0;
       await Promise.allSettled([...backups, this.calls.idle()]);
       await nextTurn();

@@ -4,6 +4,16 @@ import type { Infer, Operations, Zod } from './operation.ts';
 /** The part of `NodeDiagnostics` that each node measures locally. */
 export type NodeMeasurements = Omit<NodeDiagnostics, 'name' | 'clockOffsetMs' | 'roundTripMs'>;
 
+export type WorkerStatus = Infer<typeof workerStatus>;
+const workerStatus = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    awaitsAdoption: z.boolean().describe('it does no work until `gc adopt` has completed a recovery'),
+    lastSuccessAt: z.string().nullable().describe('null if no run has succeeded on this node since its start'),
+    lastError: z.object({ at: z.string(), code: z.string(), message: z.string() }).nullable(),
+    consecutiveErrors: z.number().describe('since the last success or election'),
+  });
+
 export type NodeDiagnostics = Infer<typeof nodeDiagnostics>;
 const nodeDiagnostics = (z: Zod) =>
   z.object({
@@ -15,6 +25,7 @@ const nodeDiagnostics = (z: Zod) =>
       .array(z.object({ process: z.enum(['control', 'data', 'front']), limit: z.number() }))
       .describe('one entry per running process; a front inside the control process has none'),
     gcIntervalMs: z.number(),
+    workers: z.array(workerStatus(z)).optional().describe('the background work, only on the leader; since 0.5.0'),
   });
 
 export type DiagnosticsView = Infer<typeof diagnosticsView>;

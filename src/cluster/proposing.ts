@@ -9,6 +9,11 @@ import { type Command, type CommandValues, propose } from '../registry/index.ts'
 const LONGEST_MS = 2 ** 31 - 1;
 const RETRY_MS = 100;
 
+/** Proposes a command, and resolves to the registry's result. */
+export type Propose = <Type extends Command['type']>(
+  command: Extract<Command, { type: Type }>,
+) => Promise<CommandValues[Type]>;
+
 /** Settles only with the registry's result. Without a quorum it waits. */
 export async function proposeUntilKnown<Type extends Command['type']>(
   raft: Pick<RaftNode, 'propose'>,

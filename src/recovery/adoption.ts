@@ -65,7 +65,7 @@ export async function adopt(
   plan = async () => computePlan(options, await options.request('readCopies', {})),
 ): Promise<AdoptionView> {
   const { registry, propose } = options;
-  if (registry.collection().suspended !== true) return { ...NOTHING, collects: true };
+  if (!registry.awaitsAdoption) return { ...NOTHING, collects: true };
   const { ordered, additions, marks, losses, ...view } = await plan();
   if (dryRun) return { ...view, collects: false };
   if (!acceptsLoss && (view.copy === null || losses.length > 0))
@@ -109,7 +109,7 @@ function backupsIn(
   const since = new Map<number, Omit<States, 'current'>>();
   const withoutBase: Registry[] = [];
   // Each recovery since the last adoption may have missed a backup.
-  const adopted = states.find((state) => state.registry.collection().suspended !== true)?.origin.incarnation ?? 0;
+  const adopted = states.find((state) => !state.registry.awaitsAdoption)?.origin.incarnation ?? 0;
   for (let incarnation = adopted + 1; incarnation <= registry.incarnation; incarnation++) {
     const [base] = earlierIn(parts.filter(({ set }) => set === baseSetOf(incarnation))).backups.map(stateOfBackup);
     baseSavedAt ??= base?.origin.savedAt ?? null;

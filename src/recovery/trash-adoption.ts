@@ -102,7 +102,7 @@ export class TrashAdoption {
     const includesOwner = (backup: Registry) => {
       const saved = backup.recordById(record.id);
       // A recovery raises all epochs, which proves nothing about earlier owners until its adoption has ended.
-      const isEvidence = !backup.collection().suspended || backup.incarnation === incarnationOf(epoch);
+      const isEvidence = !backup.awaitsAdoption || backup.incarnation === incarnationOf(epoch);
       return isEvidence && isTrashed(saved) && saved.epoch >= epoch;
     };
     return epoch > 0 && !this.backups.some(includesOwner);

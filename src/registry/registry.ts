@@ -252,6 +252,11 @@ export class Registry implements StateMachine {
     return this.state.gc();
   }
 
+  /** True between a recovery and the end of `gc adopt`, while the store may be newer than this registry. */
+  get awaitsAdoption(): boolean {
+    return this.state.gc().suspended === true;
+  }
+
   /** The removals that await a scoped GC cycle. */
   get removals(): ReadonlyMap<VolumeId, Removal> {
     return this.state.removals;

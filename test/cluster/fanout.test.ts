@@ -257,6 +257,7 @@ describe('a request to all members', () => {
     nodes.get('n201')!.methods.measure = () => pause(clock, 800).then(() => ({ wallMs: clock.wallMs() - 400 }));
     const { links, fanout } = nodes.get('n100')!;
     const viewing = new Diagnostics({
+      workers: { status: () => null },
       config: { name: 'n100', gc: {} } as never,
       registry,
       links: () => links,

@@ -1,8 +1,10 @@
 /** Which seals the registry requests, and how the leader executes them. */
+
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
+import { startWorkers } from '../../chaos/sim/workers.ts';
 import { ArchipelagoError, nextTurn, silentLog } from '../../src/base/index.ts';
-import { SealSchedule } from '../../src/cluster/seal-worker.ts';
+import { SealWorker } from '../../src/cluster/seal-worker.ts';
 import type { Seal } from '../../src/volume/index.ts';
 import { id, RegistryHarness } from '../registry/harness.ts';
 
@@ -19,12 +21,12 @@ function leader(level = 4) {
     if (seals.some(({ log }) => failingLogs.has(log))) throw new ArchipelagoError('io-error', 'the disk has failed');
     sealed.push(...seals);
   };
-  const schedule = new SealSchedule({ registry: harness.registry, clock, log: silentLog, sealLogs });
-  harness.registry.onChange((change) => schedule.registryChanged(change));
-  schedule.leaderChanged(true);
+  const options = { registry: harness.registry, clock, log: silentLog, sealLogs };
+  const workers = startWorkers(options, new SealWorker(options));
+  workers.leaderChanged(true);
   return {
     harness,
-    schedule,
+    workers,
     failingLogs,
     disconnect: (volume: number) => harness.do({ type: 'disconnect', id: id(volume), client: null }),
     expire: (node: string) => harness.do({ type: 'expireNode', node, livenessEpoch: harness.lifeOf(node), term: 1 }),
@@ -59,16 +61,16 @@ it('seals only the volumes of the expired node that is removed', async () => {
 });
 
 it('retries a failed seal without delaying the others, and a new leader repeats both', async () => {
-  const { schedule, failingLogs, disconnect, expire, nextSeals } = leader();
+  const { workers, failingLogs, disconnect, expire, nextSeals } = leader();
   for (const node of ['a', 'b']) expire(node);
   for (const volume of [1, 2]) disconnect(volume);
   failingLogs.add(1);
   expect(await nextSeals()).toEqual([{ log: 2, below: 2 }]);
   failingLogs.clear();
   expect(await nextSeals()).toEqual([{ log: 1, below: 2 }]);
-  schedule.leaderChanged(false);
+  workers.leaderChanged(false);
   expect(await nextSeals()).toEqual([]);
-  schedule.leaderChanged(true);
+  workers.leaderChanged(true);
   expect(await nextSeals()).toHaveLength(2);
 });
 

@@ -2,11 +2,13 @@
  * The steps of a run, drawn from its seed; their execution; and the reduction of a failing plan to the steps that
  * matter.
  */
+
 import { broken, Prng } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { checkEverything, checkRegistry } from './checks.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { Settings } from './cluster/config.ts';
+import { checkBackgroundWork } from './operations/background.ts';
 import { OPERATIONS } from './operations/index.ts';
 import { backUp, collect, raiseLevel, SCOPED_CYCLE } from './operations/maintenance.ts';
 import { endStoreFaults } from './operations/store-faults.ts';
@@ -104,6 +106,9 @@ export async function execute(plan: Plan): Promise<Execution> {
     scopedCycles.check();
     await restoreAll(run);
     await checkEverything(run);
+    run.random = new Prng(plan.lagSeed ?? 0);
+    await checkBackgroundWork(run);
+    checkRegistry(run);
     return { run, error: null };
   } catch (error) {
     return { run, error: error as Error };

@@ -2,9 +2,10 @@
  * The harness for scripted ownership histories: three nodes and one volume of eight blocks, initially owned by node a.
  * Time advances only while the script waits, so no background work runs unless the script allows it.
  */
+
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import type { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
-import { SealSchedule } from '../../../src/cluster/seal-worker.ts';
+import { SealWorker } from '../../../src/cluster/seal-worker.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
 import { revertVolume } from '../../../src/services/volumes/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
@@ -14,6 +15,7 @@ import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { fakeClusterAccess } from '../local-admin.ts';
 import { Stuck } from '../scenario.ts';
 import type { Fence } from '../volume/disk.ts';
+import { startWorkers } from '../workers.ts';
 import { type HistoryBug, watchServed, wrap } from './bugs/bug.ts';
 import { BLOCK_BYTES, Cluster, type Node } from './cluster.ts';
 import { submit } from './io.ts';
@@ -223,9 +225,8 @@ export class HistoryScript {
   /** Makes a node the leader, which executes the seal requests from now on. */
   async lead(name: string): Promise<void> {
     const { decided: registry, clock, store } = this.node(name);
-    const schedule = new SealSchedule({ registry, clock, log: silentLog, sealLogs: (seals) => sealLogs(store, seals) });
-    registry.onChange((change) => schedule.registryChanged(change));
-    schedule.leaderChanged(true);
+    const worker = new SealWorker({ registry, clock, log: silentLog, sealLogs: (seals) => sealLogs(store, seals) });
+    startWorkers({ registry, clock }, worker).leaderChanged(true);
     await this.pass(20);
   }
 

@@ -104,5 +104,5 @@ function relevantBackups(backups: readonly Registry[]): readonly Registry[] {
 }
 
 function hasAdopted(backup: Registry): boolean {
-  return backup.collection().suspended !== true;
+  return !backup.awaitsAdoption;
 }

@@ -41,7 +41,7 @@ export async function storeBase(
   { origin, entries }: RegistryBackup,
 ): Promise<void> {
   // Until its adoption has ended, a state does not include the backups of earlier incarnations.
-  const hasAdopted = savedState(origin, entries).registry.collection().suspended !== true;
+  const hasAdopted = !savedState(origin, entries).registry.awaitsAdoption;
   if (hasAdopted) await removeBases(local, origin.incarnation);
   const name = { set: baseSetOf(incarnation), part: 0 };
   const bytes = await packBackup(origin, entries);

@@ -40,5 +40,5 @@ export function newestState(given: SavedState, stored: readonly SavedState[]): S
 function covers({ origin, registry }: SavedState, given: SavedState): boolean {
   if (origin.incarnation === given.origin.incarnation)
     return origin.index === given.origin.index || isNewer(origin, given.origin);
-  return origin.incarnation > given.origin.incarnation && registry.collection().suspended !== true;
+  return origin.incarnation > given.origin.incarnation && !registry.awaitsAdoption;
 }

@@ -12,11 +12,16 @@
  *   is dropped, and the next write is a full backup.
  * - GC waits for the backup before it deletes anything, so all data that the backup refers to is still in the store.
  */
+
 import { gzipSync } from 'node:zlib';
+import { onAbort } from '../../api/job.ts';
 import { ArchipelagoError, assert, type Clock, type Log, supports, type Timer } from '../../base/index.ts';
 import type { PartName } from '../../blocker/index.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
+import type { DataMethods } from '../../cluster/protocol.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import type { Registry } from '../../registry/index.ts';
+import type { Registry, RegistryChange } from '../../registry/index.ts';
+import type { Caller } from '../../rpc/index.ts';
 import { type BackupOrigin, changesText } from './format.ts';
 import { packBackup } from './full-backup.ts';
 import { LAST_PART, setOf } from './sets.ts';
@@ -39,7 +44,16 @@ export interface BackupStore {
   removeSets(sets: readonly number[]): Promise<void>;
 }
 
-export interface BackupWriterOptions {
+export function backupStoreOf(request: Caller<DataMethods>): BackupStore {
+  return {
+    writePart: (name, bytes) => request('writeCopy', { ...name, bytes: Buffer.from(bytes).toString('base64') }),
+    hasPart: (name) => request('hasCopy', name),
+    listSets: () => request('listCopies', {}),
+    removeSets: (sets) => request('removeCopies', { sets }),
+  };
+}
+
+export interface RegistryBackupWriterOptions {
   readonly node: string;
   readonly clusterId: string;
   readonly registry: Registry;
@@ -57,9 +71,14 @@ interface BaseBackup {
   part: number;
 }
 
-export class BackupWriter {
-  private readonly options: BackupWriterOptions;
-  private leading = false;
+export class RegistryBackupWriter implements LeaderWorker {
+  readonly name = 'registry-backup';
+  /** Each incarnation has its own sets, so no backup that `gc adopt` needs is overwritten. */
+  readonly duringRecovery = 'continues';
+  /** The drain changes the registry. */
+  readonly outlastsDrain = true;
+  private readonly options: RegistryBackupWriterOptions;
+  private tenure: Tenure | null = null;
   /** Null if the next write must be a full backup. */
   private baseBackup: BaseBackup | null = null;
   /**
@@ -77,18 +96,15 @@ export class BackupWriter {
   /** True once the backups of earlier incarnations have been deleted. */
   private hasRemovedEarlier = false;
 
-  constructor(options: BackupWriterOptions) {
+  constructor(options: RegistryBackupWriterOptions) {
     this.options = options;
     const { registry } = options;
     registry.onStored((changes, index) => {
       this.changedIndex = index;
-      if (!this.leading) return;
+      if (!this.tenure?.isActive) return;
       for (const { key, value } of changes) this.changed?.set(key, value);
       if (this.changed !== null && this.changed.size > MAX_WAITING) this.requireFullBackup();
       this.markBehind();
-    });
-    registry.onChange(({ kind }) => {
-      if (kind === 'level' && this.leading) this.markBehind();
     });
   }
 
@@ -98,14 +114,21 @@ export class BackupWriter {
     return this.behindSinceMs === null ? 0 : this.options.clock.nowMs() - this.behindSinceMs;
   }
 
-  leaderChanged(isLeader: boolean): void {
-    if (isLeader === this.leading) return;
-    this.leading = isLeader;
+  lead(tenure: Tenure): void {
+    this.tenure = tenure;
+    onAbort(tenure.signal, () => {
+      this.requireFullBackup();
+      this.cancel();
+    });
+    // A write of the previous tenure may have ended since, and the changes after it were not tracked.
     this.requireFullBackup();
     this.behindSinceMs = null;
     this.retryMs = RETRY_MS;
-    if (isLeader) this.markBehind();
-    else this.cancel();
+    this.markBehind();
+  }
+
+  registryChanged({ kind }: RegistryChange): void {
+    if (kind === 'level' && this.tenure?.isActive) this.markBehind();
   }
 
   /**
@@ -120,7 +143,8 @@ export class BackupWriter {
     if (this.baseBackup !== null && !(await this.options.store.hasPart({ set: this.ownSet, part: 0 })))
       this.requireFullBackup();
     while (this.baseBackup === null || this.savedIndex < wanted) {
-      if (!this.leading) throw new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`);
+      if (!this.tenure?.isActive)
+        throw new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`);
       try {
         await this.write();
       } catch (error) {
@@ -150,7 +174,7 @@ export class BackupWriter {
   /** Deletes the backups of earlier incarnations, once this one's backup includes the result of `gc adopt`. */
   private async removeEarlier(): Promise<void> {
     const { registry, store } = this.options;
-    if (this.hasRemovedEarlier || registry.incarnation === 0 || registry.collection().suspended) return;
+    if (this.hasRemovedEarlier || registry.incarnation === 0 || registry.awaitsAdoption) return;
     const own = new Set(
       [...registry.nodes(), ...registry.removedNodes()].map(({ name }) => setOf(registry.incarnation, name)),
     );
@@ -159,14 +183,13 @@ export class BackupWriter {
   }
 
   /** Writes any remaining changes. The registry must not change afterwards. */
-  async end(): Promise<void> {
+  async flush(): Promise<void> {
     this.cancel();
     if (this.isActive && !this.isCurrent) await this.write();
-    this.leading = false;
   }
 
   private get isActive(): boolean {
-    return this.leading && supports(this.options.registry.level, 'registryBackup');
+    return this.tenure?.isActive === true && supports(this.options.registry.level, 'registryBackup');
   }
 
   private markBehind(): void {
@@ -208,12 +231,15 @@ export class BackupWriter {
   }
 
   private async writeNext(): Promise<void> {
+    const { tenure } = this;
     try {
       await (this.baseBackup === null ? this.writeFull() : this.writeChanges(this.baseBackup));
+      tenure?.succeeded();
       this.retryMs = RETRY_MS;
       if (this.isCurrent) this.behindSinceMs = null;
       else if (this.isActive) this.schedule(BATCH_MS);
     } catch (error) {
+      tenure?.failed(error);
       if (this.isActive) this.schedule(this.retryMs);
       this.retryMs = Math.min(2 * this.retryMs, MAX_RETRY_MS);
       throw error;

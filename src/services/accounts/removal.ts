@@ -55,7 +55,7 @@ export class AccountRemoval {
 
   private async prepareData(account: string, record: AccountRecord | null, reuse: boolean): Promise<void> {
     const { registry } = this.cluster;
-    if (!reuse && registry.table() === null && registry.collection().suspended) {
+    if (!reuse && registry.table() === null && registry.awaitsAdoption) {
       const hint = 'run `archipelago gc adopt` first, or add --reuse';
       throw new ArchipelagoError(
         'unavailable',

@@ -1,12 +1,15 @@
 /** Removes, on the leader, the backup snapshots whose volume or session no longer exists. */
-import { type Log, pause, SerialQueue, type VolumeId } from '../../base/index.ts';
+
+import { SerialQueue, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import {
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
   isBackupSnapshot,
   type Registry,
+  type RegistryChange,
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { removeRecord } from '../volumes/removing.ts';
@@ -14,55 +17,51 @@ import { removeRecord } from '../volumes/removing.ts';
 /** Longer than the timeout of the proposal that labels a new snapshot. */
 const SWEEP_MS = 15_000;
 
-export class BackupSweeper {
+export class BackupSweeper implements LeaderWorker {
+  readonly name = 'backup-sweeper';
+  /** The registry may lack the protection of a snapshot, or the label that has made it a base. */
+  readonly duringRecovery = 'pauses';
   private readonly cluster: ClusterAccess;
-  private readonly isLeader: () => boolean;
-  private readonly log: Log;
   private readonly removals = new SerialQueue();
-  private readonly stopped = new AbortController();
+  private tenure: Tenure | null = null;
 
-  constructor(cluster: ClusterAccess, isLeader: () => boolean, log: Log) {
+  constructor({ cluster }: { readonly cluster: ClusterAccess }) {
     this.cluster = cluster;
-    this.isLeader = isLeader;
-    this.log = log;
-  }
-
-  start(): void {
-    const { registry } = this.cluster;
-    // A base would keep the space of its removed volume allocated until the second sweep.
-    registry.onChange((change) => {
-      if (!('volume' in change) || change.volume.kind !== 'volume') return;
-      const { id } = change.volume;
-      if (registry.byId(id) !== null || !this.isLeader()) return;
-      for (const base of registry.byIds(registry.indexes.byOrigin.ids(id)).filter(isBase)) void this.remove(base.id);
-    });
-    void this.run();
-  }
-
-  stop(): void {
-    this.stopped.abort();
   }
 
   /** Two consecutive sweeps must find a snapshot unused, because a new one has no session label yet. */
-  private async run(): Promise<void> {
-    const { clock, registry } = this.cluster;
-    const { signal } = this.stopped;
-    for (let previous = new Set<VolumeId>(); !signal.aborted; await pause(clock, SWEEP_MS, signal)) {
+  lead(tenure: Tenure): Promise<void> {
+    this.tenure = tenure;
+    const { registry } = this.cluster;
+    let previous = new Set<VolumeId>();
+    return tenure.repeat(SWEEP_MS, async () => {
       const unused = new Set<VolumeId>();
-      await visitInSlices(this.isLeader() ? registry.indexes.byTrait.ids('backup') : [], (id) => {
+      await visitInSlices(registry.indexes.byTrait.ids('backup'), (id) => {
         const record = registry.byId(id);
         if (record !== null && isUnused(registry, record)) unused.add(id);
       });
-      for (const id of unused) if (previous.has(id)) await this.remove(id);
+      for (const id of unused) if (previous.has(id)) await this.remove(id, tenure);
       previous = unused;
-    }
+    });
   }
 
-  private remove(id: VolumeId): Promise<void> {
+  /** A base would keep the space of its removed volume allocated until the second sweep. */
+  registryChanged(change: RegistryChange): void {
+    const { tenure } = this;
+    if (!tenure?.isActive || !('volume' in change) || change.volume.kind !== 'volume') return;
+    const { registry } = this.cluster;
+    const { id } = change.volume;
+    if (registry.byId(id) !== null) return;
+    const bases = registry.byIds(registry.indexes.byOrigin.ids(id)).filter(isBase);
+    for (const base of bases) void this.remove(base.id, tenure);
+  }
+
+  private remove(id: VolumeId, tenure: Tenure): Promise<void> {
     return this.removals.run(async () => {
-      if (this.stopped.signal.aborted || !this.isLeader()) return;
+      if (!tenure.isActive) return;
       await removeIfUnused(this.cluster, id).catch((error: unknown) => {
-        this.log.warn({ error: String(error), snapshot: id }, 'cannot remove an unused backup snapshot yet');
+        tenure.failed(error);
+        this.cluster.log.warn({ error: String(error), snapshot: id }, 'cannot remove an unused backup snapshot yet');
       });
     });
   }

@@ -35,7 +35,7 @@ export function gcHandlers(cluster: ClusterAccess, { config, raft, request, file
   const { registry, clock } = cluster;
   return {
     async collect({ query }) {
-      if (registry.collection().suspended) throw rewordError(gcSuspendedError().toBody());
+      if (registry.awaitsAdoption) throw rewordError(gcSuspendedError().toBody());
       if (query.now && registry.table() !== null) {
         // The blocks of a gateway that does not respond wait for a later cycle.
         if (supports(registry.level, 'gcRelease'))

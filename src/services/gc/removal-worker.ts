@@ -1,45 +1,51 @@
 /**
- * Schedules the scoped GC cycles that follow removals. They run on the Raft leader, one at a time, and do not wait for
+ * Starts the scoped GC cycles that follow removals. They run on the Raft leader, one at a time, and do not wait for
  * a full scan. The removal records are in the registry, so a new leader continues with them.
  */
+
 import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, type Timer } from '../../base/index.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { RemovalsResult } from '../../cluster/protocol.ts';
-import type { Removal } from '../../registry/index.ts';
-import { CHECKPOINTS_MS, type GcScheduleOptions, SOON_MS } from './options.ts';
+import type { RegistryChange, Removal } from '../../registry/index.ts';
+import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, SOON_MS } from './options.ts';
 
 /** The removals of one cycle. They share its marking, its wait for the registry backup and its command. */
 const MAX_BATCH = 256;
 /** After this many cycles in a row have failed, a full scan takes over their removals. */
 const MAX_ATTEMPTS = 3;
 
-export class RemovalSchedule {
+export class ScopedGcWorker implements LeaderWorker {
+  readonly name = 'scoped-gc';
+  /** A volume that the registry lacks may share the blocks of a removed one. */
+  readonly duringRecovery = 'pauses';
   /** The number of block objects and pages that scoped cycles on this node have examined. */
   seen = 0;
-  private readonly options: GcScheduleOptions;
-  private leading = false;
+  private readonly options: GcWorkerOptions;
+  private tenure: Tenure | null = null;
   private cycle: Job<unknown> | null = null;
   private timer: Timer | null = null;
   private failures = 0;
 
-  constructor(options: GcScheduleOptions) {
+  constructor(options: GcWorkerOptions) {
     this.options = options;
   }
 
-  leaderChanged(isLeader: boolean): void {
-    this.leading = isLeader;
+  lead(tenure: Tenure): void {
+    this.tenure = tenure;
+    onAbort(tenure.signal, () => {
+      this.timer?.cancel();
+      this.timer = null;
+      this.cycle?.cancel(leadershipLost(this.options.node));
+    });
     this.plan();
-    if (isLeader) return;
-    this.timer?.cancel();
-    this.timer = null;
-    const hint = 'the next leader starts another cycle';
-    this.cycle?.cancel(
-      new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`, { hint }),
-    );
   }
 
-  /** Must be called when the removal records or the GC record change. */
-  plan(delayMs = SOON_MS): void {
+  registryChanged({ kind }: RegistryChange): void {
+    if (kind === 'collection') this.plan();
+  }
+
+  private plan(delayMs = SOON_MS): void {
     if (this.cycle !== null || this.timer !== null || !this.isDue) return;
     this.timer = this.options.clock.setTimer(delayMs, () => {
       this.timer = null;
@@ -49,23 +55,28 @@ export class RemovalSchedule {
 
   private get isDue(): boolean {
     const { registry, config } = this.options;
-    return this.leading && config.intervalMs > 0 && registry.removals.size > 0 && !registry.collection().suspended;
+    return this.tenure?.isActive === true && config.gc.intervalMs > 0 && registry.removals.size > 0;
   }
 
   private async run(): Promise<void> {
     if (!this.isDue) return;
     const { registry, jobs, log } = this.options;
+    const { tenure } = this;
     const removals: Removal[] = [];
     for (const removal of registry.removals.values()) if (removals.push(removal) === MAX_BATCH) break;
     const cycle = startJob('gc', null, (job) => this.runCycle(removals, job));
     this.cycle = cycle;
     const id = jobs.add(cycle, { caller: null, role: 'operator' });
     let delayMs = removals.length === MAX_BATCH ? 0 : SOON_MS;
-    await cycle.result.catch((error: unknown) => {
-      delayMs = SOON_MS;
-      if (!cycle.signal.aborted)
+    await cycle.result.then(
+      () => tenure?.succeeded(),
+      (error: unknown) => {
+        delayMs = SOON_MS;
+        if (cycle.signal.aborted) return;
+        tenure?.failed(error);
         log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
-    });
+      },
+    );
     this.cycle = null;
     this.plan(delayMs);
   }
@@ -80,7 +91,7 @@ export class RemovalSchedule {
     job.progress = { done: seen, total: null, unit: 'objects' };
     const failure = error === null ? null : (job.signal.reason ?? ArchipelagoError.fromBody(error));
     const isRetried = failure?.code === 'unavailable' && ++this.failures < MAX_ATTEMPTS;
-    if (failure !== null && (isRetried || !this.leading)) throw failure;
+    if (failure !== null && (isRetried || !this.tenure?.isActive)) throw failure;
     this.failures = 0;
     const ended = isComplete ? 'complete' : 'partial';
     const { cycle } = await propose<'finishRemovals'>({

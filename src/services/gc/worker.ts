@@ -1,15 +1,15 @@
 /**
- * Schedules garbage collection. It runs on the Raft leader, one full scan at a time. A deposed leader stops its scan,
- * and its successor resumes it. It is harmless if both run for a while. `RemovalSchedule` has the scoped cycles.
+ * Runs the full scans of garbage collection, one at a time. A deposed leader stops its scan,
+ * and its successor resumes it. It is harmless if both run for a while. `ScopedGcWorker` has the scoped cycles.
  */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, type ErrorBody, supports, type Timer } from '../../base/index.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
-import type { GcCycleStart } from '../../registry/index.ts';
-import { CHECKPOINTS_MS, type GcScheduleOptions, SOON_MS } from './options.ts';
-import { RemovalSchedule } from './removal-worker.ts';
+import type { GcCycleStart, RegistryChange } from '../../registry/index.ts';
+import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, SOON_MS } from './options.ts';
 
 /** A scan that no client or removal depends on waits this many times as long as the previous scan took. */
 const REST_FACTOR = 10;
@@ -19,49 +19,41 @@ const SPACE_CHECK_MS = 30_000;
 /** The store is low on space if less than this share of it is free. */
 const LOW_SPACE = 0.05;
 
-export class GcSchedule {
-  private readonly options: GcScheduleOptions;
-  private readonly removals: RemovalSchedule;
-  private seenByScans = 0;
+export class GcWorker implements LeaderWorker {
+  readonly name = 'gc';
+  /** A scan would delete the data of the volumes that the registry lacks. */
+  readonly duringRecovery = 'pauses';
+  /** The number of block objects and pages that full scans on this node have examined. */
+  seen = 0;
+  private readonly options: GcWorkerOptions;
   private restUntilMs = 0;
   private spaceTimer: Timer | null = null;
   private isCheckingSpace = false;
-  private leading = false;
+  private tenure: Tenure | null = null;
   private cycle: Job<unknown> | null = null;
   /** A client is waiting for a cycle. */
   private urgent = false;
   private timer: Timer | null = null;
   private dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(options: GcScheduleOptions) {
+  constructor(options: GcWorkerOptions) {
     this.options = options;
-    this.removals = new RemovalSchedule(options);
   }
 
-  /** The number of block objects and pages that cycles on this node have examined. */
-  get seen(): number {
-    return this.seenByScans + this.removals.seen;
+  lead(tenure: Tenure): void {
+    this.tenure = tenure;
+    onAbort(tenure.signal, () => this.suspend());
+    this.plan();
+    this.watchSpace();
   }
 
-  leaderChanged(isLeader: boolean): void {
-    if (isLeader === this.leading) return;
-    this.leading = isLeader;
-    this.removals.leaderChanged(isLeader);
-    if (isLeader) {
-      this.plan();
-      this.watchSpace();
-    } else this.suspend();
-  }
-
-  /** Must be called when the GC record in the registry changes. */
-  changed(): void {
-    this.removals.plan();
-    if (this.leading && this.cycle === null) this.plan();
+  registryChanged({ kind }: RegistryChange): void {
+    if (kind === 'collection' && this.tenure?.isActive && this.cycle === null) this.plan();
   }
 
   /** Starts a cycle as soon as none is running. Throws `unavailable` unless this node is the leader. */
   collectNow(): void {
-    if (!this.leading)
+    if (!this.tenure?.isActive)
       throw new ArchipelagoError('unavailable', `node ${this.options.node} is not the leader`, {
         hint: 'send the request to the leader',
       });
@@ -69,26 +61,16 @@ export class GcSchedule {
     if (this.cycle === null) this.plan();
   }
 
-  stop(): void {
-    this.leading = false;
-    this.removals.leaderChanged(false);
-    this.suspend();
-  }
-
   private suspend(): void {
     this.cancel();
     this.spaceTimer?.cancel();
     this.urgent = false;
-    const hint = 'the next leader starts another cycle';
-    this.cycle?.cancel(
-      new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`, { hint }),
-    );
+    this.cycle?.cancel(leadershipLost(this.options.node));
   }
 
   private plan(): void {
-    const { cycle, wanted, running, suspended, hasLeftovers } = this.options.registry.collection();
-    if (suspended) return;
-    const { intervalMs } = this.options.config;
+    const { cycle, wanted, running, hasLeftovers } = this.options.registry.collection();
+    const { intervalMs } = this.options.config.gc;
     // A recorded cycle of a previous leader or of a crashed data process is ended only by the next cycle.
     if (this.urgent) this.wake(0);
     else if (running !== null || (wanted > cycle && intervalMs > 0)) this.wake(SOON_MS);
@@ -97,13 +79,13 @@ export class GcSchedule {
 
   private restMs(): number {
     const { clock, config } = this.options;
-    return Math.min(config.intervalMs, Math.max(SOON_MS, this.restUntilMs - clock.nowMs()));
+    return Math.min(config.gc.intervalMs, Math.max(SOON_MS, this.restUntilMs - clock.nowMs()));
   }
 
   /** Scans more often while the store is low on space: no removal frees overwritten blocks or deleted objects. */
   private watchSpace(): void {
     const { clock, config, registry } = this.options;
-    if (config.intervalMs === 0) return;
+    if (config.gc.intervalMs === 0) return;
     this.spaceTimer = clock.setTimer(SPACE_CHECK_MS, () => {
       this.watchSpace();
       if (supports(registry.level, 'gcScopes') && !this.isCheckingSpace) void this.checkSpace();
@@ -111,14 +93,14 @@ export class GcSchedule {
   }
 
   private async checkSpace(): Promise<void> {
-    const { registry, request } = this.options;
+    const { request } = this.options;
     this.isCheckingSpace = true;
     // A store that does not respond cannot be collected either.
     const status = await request('storeStatus', {}).catch(() => null);
     this.isCheckingSpace = false;
-    if (status?.availableBytes == null || !this.leading || this.cycle !== null) return;
+    if (status?.availableBytes == null || !this.tenure?.isActive || this.cycle !== null) return;
     const isLow = status.availableBytes < (status.usedBytes + status.availableBytes) * LOW_SPACE;
-    if (isLow && !registry.collection().suspended) this.wake(this.restMs());
+    if (isLow) this.wake(this.restMs());
   }
 
   /** Schedules a cycle after `delayMs`, unless one is due earlier. */
@@ -141,7 +123,8 @@ export class GcSchedule {
   }
 
   private async run(): Promise<void> {
-    if (!this.leading || this.cycle !== null) return;
+    const { tenure } = this;
+    if (!tenure?.isActive || this.cycle !== null) return;
     this.urgent = false;
     const { clock } = this.options;
     const startedMs = clock.nowMs();
@@ -150,17 +133,19 @@ export class GcSchedule {
       const { error, ...result } = await this.runCycle(job);
       isRecorded = true;
       if (error !== null) throw job.signal.reason ?? ArchipelagoError.fromBody(error);
+      tenure.succeeded();
       return result;
     });
     this.cycle = cycle;
     const id = this.options.jobs.add(cycle, { caller: null, role: 'operator' });
     await cycle.result.catch((error: unknown) => {
+      if (!cycle.signal.aborted) tenure.failed(error);
       if (!isRecorded && error !== cycle.signal.reason)
         this.options.log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
     });
     this.cycle = null;
     this.restUntilMs = clock.nowMs() + (clock.nowMs() - startedMs) * REST_FACTOR;
-    if (!this.leading) return;
+    if (!this.tenure?.isActive) return;
     this.plan();
     if (!isRecorded) this.wake(SOON_MS);
   }
@@ -176,11 +161,11 @@ export class GcSchedule {
       startedAt: this.now(),
     });
     const { freedObjects, freedBytes, seen, error } = await this.collect(begun, job);
-    this.seenByScans += seen;
+    this.seen += seen;
     const { cycle } = begun;
     const recorded = error !== null && job.signal.aborted ? this.recordable(job.signal.reason) : error;
     // The next cycle records the end of one that a deposed leader has stopped.
-    if (this.leading)
+    if (this.tenure?.isActive)
       await propose<'finishCollection'>({
         type: 'finishCollection',
         cycle,

@@ -16,7 +16,6 @@ import type { RaftNode } from '../../raft/index.ts';
 import { type Registry, SMALL_CLUSTER_NODES } from '../../registry/index.ts';
 import { FAILURES, IO_NAMES, type SeriesReport } from '../../volume/index.ts';
 import type { AccountList } from '../accounts/handlers.ts';
-import type { GcSchedule } from '../gc/worker.ts';
 import { scheduleMetrics } from '../schedules/metrics.ts';
 import { scrubMetrics } from '../scrub/metrics.ts';
 import type { ControlCounts } from './counts.ts';
@@ -41,7 +40,8 @@ export interface MetricSources {
     'byId' | 'collection' | 'removals' | 'nodes' | 'schedules' | 'scrub' | 'damageInUse' | 'byIds' | 'indexes' | 'table'
   >;
   readonly accounts: Pick<AccountList, 'list'>;
-  readonly schedule: Pick<GcSchedule, 'seen'>;
+  /** The number of block objects and pages that GC cycles on this node have examined. */
+  readonly seenByGc: () => number;
   readonly raft: Pick<RaftNode, 'status'>;
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'isDormant' | 'connectedHubs' | 'call'>;
   readonly counts: ControlCounts;
@@ -238,7 +238,7 @@ export class NodeMetrics {
   }
 
   private gcMetrics(): MetricFamily[] {
-    const { registry, schedule } = this.sources;
+    const { registry, seenByGc } = this.sources;
     const { totals, running, wanted, cycle, last } = registry.collection();
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
     const hasFailed = last?.error != null && last.error.code !== 'cancelled';
@@ -250,11 +250,7 @@ export class NodeMetrics {
         totals.freedObjects,
       ),
       counter('collection_freed_bytes_total', 'Bytes freed by completed GC cycles, cluster-wide.', totals.freedBytes),
-      counter(
-        'collection_seen_objects_total',
-        'Objects and pages examined by the GC cycles of this node.',
-        schedule.seen,
-      ),
+      counter('collection_seen_objects_total', 'Objects and pages examined by the GC cycles of this node.', seenByGc()),
       gauge('collection_running', '1 while a full GC scan is running on any node.', running === null ? 0 : 1),
       gauge(
         'collection_backlog',

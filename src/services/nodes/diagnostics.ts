@@ -2,11 +2,13 @@
  * Serves the `diagnostics` operation: measures this node, and collects the measurements of the others. It needs no
  * quorum.
  */
+
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
 import { type Clock, supports } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { FanoutRelay } from '../../cluster/fanout/relay.ts';
+import type { LeaderWorkers } from '../../cluster/leader-workers.ts';
 import { NODE_METHODS, type NodeMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { openFileLimit } from '../../daemon/open-files.ts';
@@ -21,6 +23,7 @@ export interface DiagnosticsOptions {
   readonly registry: Pick<Registry, 'level' | 'collection' | 'removals' | 'nodes'>;
   readonly links: () => Pick<ClusterLinks, 'memberNames'>;
   readonly relay: Pick<FanoutRelay, 'gather'>;
+  readonly workers: Pick<LeaderWorkers, 'status'>;
   readonly dataPid: () => number | null;
   readonly clock: Clock;
 }
@@ -41,10 +44,12 @@ export class Diagnostics {
   measure(): ResultOf<NodeMethods, 'measure'> {
     const { config, clock, dataPid } = this.options;
     const recent = this.syncs.filter(({ atMs }) => clock.nowMs() - atMs <= MAX_SYNC_AGE_MS);
+    const workers = this.options.workers.status();
     return {
       logSyncsMs: recent.map(({ elapsedMs }) => elapsedMs),
       openFileLimits: openFileLimits(dataPid()),
       gcIntervalMs: config.gc.intervalMs,
+      ...(workers && { workers }),
       wallMs: clock.wallMs(),
     };
   }

@@ -28,6 +28,8 @@ export interface DrainingOptions {
 
 export class Draining {
   state: DrainState = 'serving';
+  /** True if this node has been drained since its start. It then avoids owning the object index. */
+  wasDrained = false;
   readonly tasks = new Tasks();
   private readonly options: DrainingOptions;
   private isStopping = false;
@@ -35,6 +37,13 @@ export class Draining {
 
   constructor(options: DrainingOptions) {
     this.options = options;
+  }
+
+  /** Serves an operator's drain, one batch per call. */
+  async drainOnRequest(name: TaskName): Promise<DrainResult> {
+    this.wasDrained = true;
+    await this.options.child.request('avoidIndex', {});
+    return this.drainBatch(name);
   }
 
   /**

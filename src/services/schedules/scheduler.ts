@@ -1,9 +1,11 @@
 /** Starts the runs that are due, and performs those that the registry records. Only the Raft leader does this. */
-import { type Job, type JobControl, startJob } from '../../api/job.ts';
+
+import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, type Log, pause, type Timer } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { JobTable } from '../../gateway/admin/job-table.ts';
-import type { RunOutcome, Schedule } from '../../registry/index.ts';
+import type { RegistryChange, RunOutcome, Schedule } from '../../registry/index.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { runBackups } from './backup-run.ts';
 import { dueMs } from './cron.ts';
@@ -14,31 +16,36 @@ import { runSnapshots } from './snapshot-run.ts';
 const PLAN_MS = 60_000;
 const RETRY_MS = 500;
 
-export interface SchedulerOptions {
+export interface ScheduleWorkerOptions {
   readonly cluster: ClusterAccess;
   readonly jobs: Pick<JobTable, 'add'>;
   readonly backupProcesses: BackupProcesses;
   readonly log: Log;
 }
 
-export class Scheduler {
-  private readonly options: SchedulerOptions;
-  private isLeader = false;
+export class ScheduleWorker implements LeaderWorker {
+  readonly name = 'schedules';
+  /** Opening a volume before its adoption would keep an outdated state, and a protection may have been lost. */
+  readonly duringRecovery = { failsWith: adoptionPending };
+  private readonly options: ScheduleWorkerOptions;
+  private tenure: Tenure | null = null;
   /** By schedule id. On the leader, each schedule has either a job or a timer. */
   private readonly jobs = new Map<string, Job<unknown>>();
   private readonly timers = new Map<string, Timer>();
 
-  constructor(options: SchedulerOptions) {
+  constructor(options: ScheduleWorkerOptions) {
     this.options = options;
-    options.cluster.registry.onChange((change) => {
-      if (change.kind === 'schedule') this.plan(change.scheduleId);
-      if (change.kind === 'reset') this.planAll();
-    });
   }
 
-  leaderChanged(isLeader: boolean): void {
-    this.isLeader = isLeader;
+  lead(tenure: Tenure): void {
+    this.tenure = tenure;
+    onAbort(tenure.signal, () => this.planAll());
     this.planAll();
+  }
+
+  registryChanged(change: RegistryChange): void {
+    if (change.kind === 'schedule') this.plan(change.scheduleId);
+    if (change.kind === 'reset') this.planAll();
   }
 
   private planAll(): void {
@@ -52,7 +59,7 @@ export class Scheduler {
     const schedule = cluster.registry.schedules.get(id);
     this.timers.get(id)?.cancel();
     this.timers.delete(id);
-    if (schedule === undefined || !this.isLeader) {
+    if (schedule === undefined || !this.tenure?.isActive) {
       this.jobs.get(id)?.cancel(schedule === undefined ? scheduleRemoved() : leadershipLost());
       return;
     }
@@ -72,12 +79,14 @@ export class Scheduler {
   private start(schedule: Schedule, work: (job: JobControl) => Promise<unknown>): Job<unknown> {
     const { cluster, log } = this.options;
     const { scheduleId, name } = schedule;
+    const { tenure } = this;
     const job = startJob('schedule', name, work);
     this.jobs.set(scheduleId, job);
     void job.result
       .catch(async (error: unknown) => {
         // A changed record has the outcome, or the step was outdated.
         if (cluster.registry.schedules.get(scheduleId) !== schedule) return;
+        tenure?.failed(error);
         log.info({ schedule: name, error: String(error) }, 'a scheduled run was interrupted, and will be continued');
         await pause(cluster.clock, RETRY_MS);
       })
@@ -90,11 +99,11 @@ export class Scheduler {
 
   private async perform(schedule: Schedule, job: JobControl): Promise<RunOutcome> {
     const { cluster, backupProcesses, log } = this.options;
+    const { tenure } = this;
     const run = new ScheduledRun(cluster, schedule, job, log);
     const { target } = await run.currentSchedule();
     try {
-      // Opening a volume before its adoption would keep an outdated state, and a protection may have been lost.
-      if (cluster.registry.collection().suspended) throw adoptionPending();
+      tenure?.admitRun();
       await (target === null ? runSnapshots(run) : runBackups(run, target, backupProcesses));
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
@@ -104,6 +113,8 @@ export class Scheduler {
     }
     const { outcome } = run;
     await cluster.propose({ type: 'finishRun', run: run.id, finishedAt: cluster.now(), outcome });
+    // The schedule's record has the failures of a finished run.
+    tenure?.succeeded();
     const [failure] = outcome.failures;
     if (failure !== undefined) throw job.signal.reason ?? ArchipelagoError.fromBody(failure.error);
     return outcome;

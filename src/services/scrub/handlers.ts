@@ -145,7 +145,7 @@ class SnapshotHashes {
   private async compute({ id, root, sizeBytes, blockSizeBytes }: VolumeRecord, { signal, report }: WorkControl) {
     const { registry, clock } = this.cluster;
     // After a recovery, the object index may still be waiting for adoption.
-    const usesIndex = supports(registry.level, 'scrub') && !registry.collection().suspended;
+    const usesIndex = supports(registry.level, 'scrub') && !registry.awaitsAdoption;
     const parameters = { config: this.config, map: { root, sizeBytes, blockSizeBytes }, usesIndex };
     const hashed = ({ offset }: { offset: number }) => {
       const done = Math.max(offset, this.offsets.get(id) ?? 0);

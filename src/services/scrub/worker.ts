@@ -2,7 +2,8 @@
  * Runs the scrub that the registry records, and starts the periodic ones. Only the Raft leader does this. It records
  * the progress of a run, from which the next leader continues.
  */
-import { type Job, type JobControl, startJob } from '../../api/job.ts';
+
+import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
 import {
   ArchipelagoError,
   abbreviate,
@@ -13,11 +14,13 @@ import {
   type Timer,
   type VolumeId,
 } from '../../base/index.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
+import type { Propose } from '../../cluster/proposing.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type RunJob, STORE_WATCHDOG } from '../../daemon/job/run.ts';
+import type { JobTable } from '../../gateway/admin/job-table.ts';
 import type { DamageCommand } from '../../objects/index.ts';
 import type { Registry, RegistryChange, ScrubProgress } from '../../registry/index.ts';
-import type { GcScheduleOptions } from '../gc/options.ts';
 import { SCRUB_JOB } from './methods.ts';
 
 /** How often the progress is recorded. An operator who has requested the run is watching it. */
@@ -32,7 +35,9 @@ const PLAN_MS = 60_000;
 const VOLUMES_AT_ONCE = 200;
 const MAX_MESSAGE_LENGTH = 500;
 
-export interface ScrubScheduleOptions extends Pick<GcScheduleOptions, 'propose' | 'jobs'> {
+export interface ScrubWorkerOptions {
+  readonly propose: Propose;
+  readonly jobs: Pick<JobTable, 'add'>;
   readonly config: NodeConfig;
   readonly registry: Registry;
   /** Resolves when this node has applied everything that was committed before the call. */
@@ -50,20 +55,28 @@ export function nextScrubMs(registry: Registry, { intervalMs }: NodeConfig['scru
   return Date.parse(since) + intervalMs;
 }
 
-export class ScrubSchedule {
-  private readonly options: ScrubScheduleOptions;
-  private isLeader = false;
+const adoptionPending = () =>
+  new ArchipelagoError('conflict', 'the registry may lack objects and snapshots after a recovery', {
+    hint: 'run `archipelago gc adopt` first',
+  });
+
+export class ScrubWorker implements LeaderWorker {
+  readonly name = 'scrub';
+  readonly duringRecovery = { failsWith: adoptionPending };
+  private readonly options: ScrubWorkerOptions;
+  private tenure: Tenure | null = null;
   /** `run` is null while the job proposes a periodic run. */
   private active: { readonly run: number | null; readonly job: Job<unknown> } | null = null;
   private timer: Timer | null = null;
   private retryAtMs = 0;
 
-  constructor(options: ScrubScheduleOptions) {
+  constructor(options: ScrubWorkerOptions) {
     this.options = options;
   }
 
-  leaderChanged(isLeader: boolean): void {
-    this.isLeader = isLeader;
+  lead(tenure: Tenure): void {
+    this.tenure = tenure;
+    onAbort(tenure.signal, () => this.plan());
     this.plan();
   }
 
@@ -72,20 +85,17 @@ export class ScrubSchedule {
     if (isNewIndex || change.kind === 'scrub' || change.kind === 'level' || change.kind === 'reset') this.plan();
   }
 
-  stop(): void {
-    this.leaderChanged(false);
-  }
-
   private plan(): void {
     const { registry, config, clock, propose } = this.options;
     const { run, running } = registry.scrub();
     this.timer?.cancel();
     if (this.active !== null) {
       // The end of the job calls this method again.
-      if (!this.isLeader || running === null || this.active.run !== run) this.active.job.cancel(this.endReason());
+      if (!this.tenure?.isActive || running === null || this.active.run !== run)
+        this.active.job.cancel(this.endReason());
       return;
     }
-    if (!this.isLeader) return;
+    if (!this.tenure?.isActive) return;
     const dueMs = nextScrubMs(registry, config.scrub) ?? Number.POSITIVE_INFINITY;
     const stalledMs = running?.error ? this.retryAtMs - clock.nowMs() : 0;
     const delayMs = running === null ? dueMs - clock.wallMs() : stalledMs;
@@ -98,7 +108,7 @@ export class ScrubSchedule {
   /** Returns why the active run must no longer continue on this node. */
   private endReason(): ArchipelagoError {
     const { run, running } = this.options.registry.scrub();
-    if (!this.isLeader)
+    if (!this.tenure?.isActive)
       return new ArchipelagoError('unavailable', 'the node of this job is no longer the leader', {
         hint: 'the scrub continues as a new job of the next leader',
       });
@@ -110,15 +120,24 @@ export class ScrubSchedule {
 
   private start(run: number | null, work: (job: JobControl) => Promise<unknown>): void {
     const { clock, log, jobs } = this.options;
+    const { tenure } = this;
     const job = startJob('scrub', null, work);
     this.active = { run, job };
     if (run !== null) jobs.add(job, { caller: null, role: 'operator' });
     void job.result
-      .catch(async (error: unknown) => {
-        if (!job.signal.aborted) log.warn({ run, error: String(error) }, 'the scrub was interrupted');
-        // A stalled run has its own delay.
-        if (!this.options.registry.scrub().running?.error) await pause(clock, ATTEMPT_PAUSE_MS, job.signal);
-      })
+      .then(
+        () => {
+          if (run !== null) tenure?.succeeded();
+        },
+        async (error: unknown) => {
+          if (!job.signal.aborted) {
+            tenure?.failed(error);
+            log.warn({ run, error: String(error) }, 'the scrub was interrupted');
+          }
+          // A stalled run has its own delay.
+          if (!this.options.registry.scrub().running?.error) await pause(clock, ATTEMPT_PAUSE_MS, job.signal);
+        },
+      )
       .then(() => {
         this.active = null;
         this.plan();
@@ -184,10 +203,8 @@ export class ScrubSchedule {
   private async hasIndex(): Promise<boolean> {
     const { registry, barrier } = this.options;
     await barrier();
-    if (!registry.collection().suspended) return registry.table() !== null;
-    throw new ArchipelagoError('conflict', 'the registry may lack objects and snapshots after a recovery', {
-      hint: 'run `archipelago gc adopt` first',
-    });
+    this.tenure?.admitRun();
+    return registry.table() !== null;
   }
 
   private async volumes(from: VolumeId) {

@@ -1,5 +1,7 @@
 /** The leader advances the trash clock, and purges the records whose retention has ended. */
+import { onAbort } from '../../api/job.ts';
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
+import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { Command, Registry, TrashedRecord } from '../../registry/index.ts';
 
 const CHECK_MS = 1000;
@@ -30,9 +32,12 @@ function plannedExpiryOf({ trashed }: TrashedRecord): number {
   return Date.parse(trashed.removedAt) + trashed.retentionMs;
 }
 
-export class TrashExpiry {
+export class TrashExpiry implements LeaderWorker {
+  readonly name = 'trash-expiry';
+  /** The trash may have records that were restored later. `gc adopt` cancels their expiry. */
+  readonly duringRecovery = 'pauses';
   private readonly options: TrashExpiryOptions;
-  private isLeader = false;
+  private tenure: Tenure | null = null;
   /** Stays set while its check runs. */
   private timer: Timer | null = null;
   /** The value of the trash clock, and the monotonic time since which this leader has seen it. */
@@ -40,23 +45,21 @@ export class TrashExpiry {
 
   constructor(options: TrashExpiryOptions) {
     this.options = options;
-    options.registry.onChange(() => this.schedule());
   }
 
-  leaderChanged(isLeader: boolean): void {
-    this.isLeader = isLeader;
+  lead(tenure: Tenure): void {
+    this.tenure = tenure;
+    onAbort(tenure.signal, () => this.schedule());
     this.schedule();
   }
 
-  /** After a recovery, the trash may have records that were restored later. `gc adopt` cancels their expiry. */
-  private get isRunning(): boolean {
-    const { registry } = this.options;
-    return this.isLeader && registry.trashed.hasExpiries && !registry.collection().suspended;
+  registryChanged(): void {
+    this.schedule();
   }
 
   private schedule(): void {
     const { registry, clock } = this.options;
-    if (!this.isRunning) {
+    if (!this.tenure?.isActive || !registry.trashed.hasExpiries) {
       this.reading = null;
       return;
     }
@@ -67,10 +70,13 @@ export class TrashExpiry {
   }
 
   private async check(): Promise<void> {
+    const { tenure } = this;
     try {
       await this.expire();
+      tenure?.succeeded();
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
+      tenure?.failed(error);
       this.options.log.warn({ error: error.message }, 'could not expire the trash; retrying');
     }
     this.timer = null;

@@ -10,7 +10,7 @@ const CHANGED = 'volumes or snapshots were created, removed or reverted during o
 const UNADOPTED = 'the store may have volumes that the recovered registry lacks; run `archipelago gc adopt`';
 
 type Quality = Pick<UsageView, 'accuracy' | 'note' | 'measuredAt'>;
-type ScanRegistry = Pick<Registry, 'collection' | 'recordById' | 'sortedRecords'>;
+type ScanRegistry = Pick<Registry, 'awaitsAdoption' | 'recordById' | 'sortedRecords'>;
 
 export class UsageViews {
   private readonly scan: ScanResult;
@@ -114,7 +114,7 @@ export class UsageViews {
       const note = `${this.describe(this.unreadable)} cannot be read, and may share blocks that count as exclusive`;
       return { accuracy: 'upper-bound', note, measuredAt };
     }
-    if (this.registry.collection().suspended) return { accuracy: 'upper-bound', note: UNADOPTED, measuredAt };
+    if (this.registry.awaitsAdoption) return { accuracy: 'upper-bound', note: UNADOPTED, measuredAt };
     if (isOutdated || !isConsistent) return { accuracy: 'outdated', note: CHANGED, measuredAt };
     return { accuracy: 'exact', note: null, measuredAt };
   }

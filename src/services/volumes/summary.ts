@@ -10,6 +10,6 @@ export async function summarize(registry: Registry): Promise<SummaryView> {
   return {
     ...indexes.totals(),
     lostWritesAt: times.sort().at(-1) ?? null,
-    gcSuspended: registry.collection().suspended === true,
+    gcSuspended: registry.awaitsAdoption,
   };
 }

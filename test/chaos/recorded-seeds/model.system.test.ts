@@ -49,6 +49,7 @@ const EVENTS = [
     'volume found by its log',
     'volume accept',
   ],
+  ...['abandoned backup', 'scrub that verified data'],
   ...['upload part', 'complete multipart upload'],
   ...['missing log', 'damaged journal', 'damaged log header', 'store is full'],
   ...[

@@ -2,13 +2,16 @@
  * The registry backup in the store, with two nodes that may both act as leader and a store that delays, fails or loses
  * responses.
  */
+
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { ArchipelagoError, Prng, silentLog } from '../../../src/base/index.ts';
 import { openMemoryStore, type PartName } from '../../../src/blocker/index.ts';
+import type { LeaderWorkers } from '../../../src/cluster/leader-workers.ts';
 import type { StateChange } from '../../../src/raft/index.ts';
 import { findBackups } from '../../../src/recovery/registry-backup/reader.ts';
-import { BackupWriter } from '../../../src/recovery/registry-backup/writer.ts';
+import { RegistryBackupWriter } from '../../../src/recovery/registry-backup/writer.ts';
 import { readCopies, removeSets } from '../../../src/recovery/registry-backups.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { Registry } from '../../../src/registry/index.ts';
@@ -109,7 +112,8 @@ class Group {
 
 class Node {
   readonly registry = new Registry();
-  readonly writer: BackupWriter;
+  readonly workers: LeaderWorkers;
+  readonly writer: RegistryBackupWriter;
   private readonly group: Group;
   private applied = 0;
   private term = 0;
@@ -130,7 +134,7 @@ class Node {
       removeSets: (sets: readonly number[]) => group.operate(() => removeSets(group.store.backups, sets)),
     };
     const { clock } = group;
-    this.writer = new BackupWriter({
+    this.writer = new RegistryBackupWriter({
       node: name,
       clusterId: CLUSTER,
       registry: this.registry,
@@ -139,6 +143,7 @@ class Node {
       clock,
       log: silentLog,
     });
+    this.workers = startWorkers({ registry: this.registry, clock }, this.writer);
   }
 
   catchUp(): void {
@@ -148,7 +153,7 @@ class Node {
 
   lead(leads: boolean): void {
     this.term = this.group.term;
-    this.writer.leaderChanged(leads);
+    this.workers.leaderChanged(leads);
     if (leads) this.catchUp();
   }
 }
@@ -212,11 +217,11 @@ it('removes the backups of earlier incarnations only once its own includes the a
   const group = new Group();
   group.lead('n1');
   await group.pass(1000);
-  const { writer } = group.nodes.get('n1') as Node;
+  const { workers } = group.nodes.get('n1') as Node;
   const sets = async () => new Set((await group.store.backups.listParts()).map(({ set }) => set)).size;
   group.commit({ type: 'recover', incarnation: 1 });
   group.lead('n2');
-  writer.leaderChanged(false);
+  workers.leaderChanged(false);
   const next = (group.nodes.get('n2') as Node).writer;
   await next.settle();
   expect(await sets()).toBe(2);
@@ -248,7 +253,7 @@ it('is always a consistent past state under random faults, and never regresses',
         if (before !== null && before !== next && chance.chance(0.7)) group.nodes.get(before as 'n1')?.lead(false);
       }
       if (chance.chance(0.2))
-        for (const name of NAMES) if (name !== group.leader) group.nodes.get(name)?.writer.leaderChanged(false);
+        for (const name of NAMES) if (name !== group.leader) group.nodes.get(name)?.workers.leaderChanged(false);
       for (let count = chance.below(4); count > 0; count--) {
         const old = group.harness.registry.byName(`v${chance.below(names + 1)}`);
         if (old !== null && chance.chance(0.5)) group.commit({ type: 'remove', id: old.id, epoch: epoch(0) });
@@ -267,7 +272,7 @@ it('is always a consistent past state under random faults, and never regresses',
 
 it('saves on request without waiting for a batch, and keeps the earlier backup if the store is full', async () => {
   const group = new Group();
-  const { writer } = group.nodes.get('n1') as Node;
+  const { writer, workers } = group.nodes.get('n1') as Node;
   group.lead('n1');
   group.create('first');
   expect(await writer.save()).toBe(true);
@@ -276,6 +281,6 @@ it('saves on request without waiting for a batch, and keeps the earlier backup i
   group.fate = () => ({ done: false, error: new ArchipelagoError('no-space', 'the store is full') });
   await expect(writer.save()).rejects.toMatchObject({ code: 'no-space' });
   expect(await group.copy()).toMatchObject({ index: 5 });
-  writer.leaderChanged(false);
+  workers.leaderChanged(false);
   expect(await writer.save()).toBe(false);
 });

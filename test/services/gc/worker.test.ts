@@ -2,11 +2,15 @@
 
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
+import type { LeaderWorkers } from '../../../src/cluster/leader-workers.ts';
 import type { GcResult, RemovalsResult } from '../../../src/cluster/protocol.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import type { Command, CommandValues } from '../../../src/registry/index.ts';
-import { GcSchedule } from '../../../src/services/gc/worker.ts';
+import type { GcWorkerOptions } from '../../../src/services/gc/options.ts';
+import { ScopedGcWorker } from '../../../src/services/gc/removal-worker.ts';
+import { GcWorker } from '../../../src/services/gc/worker.ts';
 import { epoch, RegistryHarness } from '../../registry/harness.ts';
 
 const INTERVAL_MS = 60_000;
@@ -14,7 +18,8 @@ const INTERVAL_MS = 60_000;
 class ScheduledNode {
   readonly clock = new ManualClock();
   readonly story = new RegistryHarness();
-  readonly schedule: GcSchedule;
+  readonly gc: GcWorker;
+  readonly workers: LeaderWorkers;
   /** The cycles of the data process. The test ends each one. */
   readonly cycles: { resolve: (collected: RemovalsResult) => void; reject: (error: Error) => void }[] = [];
   readonly jobs = new JobTable({ node: 'a', runId: '00000000', clock: this.clock, log: silentLog });
@@ -26,9 +31,9 @@ class ScheduledNode {
 
   constructor(intervalMs = INTERVAL_MS) {
     this.story.startNode('a');
-    this.schedule = new GcSchedule({
+    const options: GcWorkerOptions = {
       node: 'a',
-      config: { intervalMs, maxOperationsPerSecond: 1000, memoryBytes: 1 << 20 },
+      config: { gc: { intervalMs, maxOperationsPerSecond: 1000, memoryBytes: 1 << 20 } },
       registry: this.story.registry,
       livenessEpoch: () => (this.alive ? (1 as LivenessEpoch) : null),
       request: (method) => this.request(method) as Promise<never>,
@@ -37,10 +42,9 @@ class ScheduledNode {
       jobs: this.jobs,
       clock: this.clock,
       log: silentLog,
-    });
-    this.story.registry.onChange(({ kind }) => {
-      if (kind === 'collection') this.schedule.changed();
-    });
+    };
+    this.gc = new GcWorker(options);
+    this.workers = startWorkers(options, new ScopedGcWorker(options), this.gc);
   }
 
   private request(method: string): Promise<unknown> {
@@ -88,7 +92,7 @@ class ScheduledNode {
 it('a leader runs GC periodically, and soon after a removal', async () => {
   const node = new ScheduledNode();
   expect(await node.pass(3 * INTERVAL_MS)).toBe(0);
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   expect(await node.pass(INTERVAL_MS - 1)).toBe(0);
   expect(await node.pass(1)).toBe(1);
   await node.end(7);
@@ -97,7 +101,7 @@ it('a leader runs GC periodically, and soon after a removal', async () => {
     last: { cycle: 1, freedObjects: 7, error: null },
     totals: { cycles: 1, freedBytes: 3584 },
   });
-  expect(node.schedule.seen).toBe(14);
+  expect(node.gc.seen).toBe(14);
   node.remove();
   expect(await node.pass(4000)).toBe(2);
   // A removal during a cycle is left for the next cycle.
@@ -112,14 +116,14 @@ it('a leader runs GC periodically, and soon after a removal', async () => {
 
 it('with an interval of 0, GC runs only on request, and then immediately', async () => {
   const node = new ScheduledNode(0);
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   node.remove();
   expect(await node.pass(10 * INTERVAL_MS)).toBe(0);
   node.story.do({ type: 'requestCollection' });
-  node.schedule.collectNow();
+  node.gc.collectNow();
   expect(await node.pass(1)).toBe(1);
   // A request during a cycle needs another one: the running cycle may have started too early.
-  node.schedule.collectNow();
+  node.gc.collectNow();
   await node.end(1);
   expect(await node.pass(1)).toBe(2);
   await node.end(1);
@@ -128,19 +132,19 @@ it('with an interval of 0, GC runs only on request, and then immediately', async
 
 it('only the leader accepts a request', () => {
   const node = new ScheduledNode();
-  expect(() => node.schedule.collectNow()).toThrow(ArchipelagoError);
+  expect(() => node.gc.collectNow()).toThrow(ArchipelagoError);
 });
 
 it('a deposed leader stops its cycle without recording its end, and the next leader starts another', async () => {
   const node = new ScheduledNode();
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   await node.pass(INTERVAL_MS);
-  node.schedule.leaderChanged(false);
+  node.workers.leaderChanged(false);
   expect(node.stops).toBe(1);
   await node.end(3, { code: 'unavailable', message: 'stopped', hint: null });
   expect(node.record).toMatchObject({ running: { cycle: 1 }, last: null });
   expect(await node.pass(INTERVAL_MS)).toBe(1);
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   expect(await node.pass(4000)).toBe(2);
   await node.end(3);
   expect(node.record).toMatchObject({ running: null, last: { cycle: 2, freedObjects: 3 } });
@@ -148,7 +152,7 @@ it('a deposed leader stops its cycle without recording its end, and the next lea
 
 it('a cycle whose data process has died is retried soon', async () => {
   const node = new ScheduledNode();
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   await node.pass(INTERVAL_MS);
   node.cycles[0]?.reject(new ArchipelagoError('timeout', 'the other process has ended'));
   await node.pass(0);
@@ -158,7 +162,7 @@ it('a cycle whose data process has died is retried soon', async () => {
 
 it('records why a cycle ended early', async () => {
   const node = new ScheduledNode();
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   await node.pass(INTERVAL_MS);
   await node.end(2, { code: 'corrupt', message: 'a map cannot be read', hint: null });
   expect(node.record.last).toMatchObject({ freedObjects: 2, error: { code: 'corrupt' } });
@@ -168,7 +172,7 @@ it('a cycle waits for the checkpoints of the owners, and also runs if they fail'
   const node = new ScheduledNode();
   const { promise, reject } = Promise.withResolvers<void>();
   node.checkpoints = () => promise;
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   expect(await node.pass(INTERVAL_MS)).toBe(0);
   reject(new ArchipelagoError('timeout', 'the node does not respond'));
   expect(await node.pass(0)).toBe(1);
@@ -180,7 +184,7 @@ it.each([
 ])('at level %d, a cancelled job stops its cycle, which is recorded as %s and not retried', async (level, code) => {
   const node = new ScheduledNode();
   while (node.story.registry.level < level) node.story.do({ type: 'raiseLevel', level: node.story.registry.level + 1 });
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   await node.pass(INTERVAL_MS);
   await node.pass(250);
   const [job] = node.jobs.list(1);
@@ -200,7 +204,7 @@ it.each([
 function leaderAtLevel4(intervalMs = INTERVAL_MS): ScheduledNode {
   const node = new ScheduledNode(intervalMs);
   for (const level of [2, 3, 4]) node.story.do({ type: 'raiseLevel', level });
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   return node;
 }
 
@@ -235,9 +239,9 @@ it('a removal outlives a leader, and passes to a full scan if its scoped cycle f
   const node = leaderAtLevel4();
   node.remove();
   await node.pass(4000);
-  node.schedule.leaderChanged(false);
+  node.workers.leaderChanged(false);
   await node.end(0, { code: 'unavailable', message: 'stopped', hint: null });
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   await node.pass(4000);
   await node.end(0, { code: 'corrupt', message: 'a map cannot be read', hint: null });
   await node.pass(4000);

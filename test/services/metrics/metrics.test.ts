@@ -30,7 +30,7 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
     clock: systemClock,
     registry,
     accounts: { list: async () => [] },
-    schedule: { seen: 0 },
+    seenByGc: () => 0,
     raft: {
       status: () => ({
         id: 'a',
@@ -80,9 +80,9 @@ it('reports no used space before the store has a status', async () => {
 it("reports the registry's current GC statistics at each scrape", async () => {
   const story = new RegistryHarness();
   story.startNode('a');
-  const schedule = { seen: 0 };
+  let seen = 0;
   const links = { memberNames: () => [], ...NO_LINKS, call: () => Promise.reject(new Error('nobody')) };
-  const metrics = nodeMetrics(story, { schedule, links });
+  const metrics = nodeMetrics(story, { seenByGc: () => seen, links });
   const told = () => values(metrics, 'archipelago_collection_');
   const nothing = {
     cycles_total: 0,
@@ -104,7 +104,7 @@ it("reports the registry's current GC statistics at each scrape", async () => {
     startedAt: AT(1),
   });
   expect(await told()).toEqual({ ...nothing, running: 1 });
-  schedule.seen = 9;
+  seen = 9;
   const error = { code: 'corrupt', message: 'planted', hint: null } as const;
   story.do({ type: 'finishCollection', cycle, finishedAt: AT(4), freedObjects: 2, freedBytes: 8192, error });
   const ended = {

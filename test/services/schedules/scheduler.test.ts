@@ -105,7 +105,7 @@ it('continues after a volume has failed, and prunes nothing of that volume', asy
 
 it('runs once while two nodes act as the leader', async () => {
   const { node, passTo, snapshots } = await setUp({ keep: 9 });
-  node.scheduler.leaderChanged(true);
+  node.leaderChanged(true);
   expect((await passTo(2)).lastRun).toMatchObject({ ok: true, succeeded: 1 });
   expect(snapshots()).toEqual([nameAt(1), nameAt(2)]);
 });
@@ -134,7 +134,7 @@ it('finishes the run of a leader that has crashed', async () => {
 
 it('makes up for missed runs with one', async () => {
   const { cluster, passTo, snapshots } = await setUp({ keep: 9 });
-  cluster.nodes.get('n1')!.scheduler.leaderChanged(false);
+  cluster.nodes.get('n1')!.leaderChanged(false);
   await passTo(4);
   cluster.elect('n2');
   await passTo(5);

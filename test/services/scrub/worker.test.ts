@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { onAbort } from '../../../src/api/job.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import type { NodeConfig } from '../../../src/daemon/config.ts';
@@ -10,7 +11,7 @@ import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import type { Command } from '../../../src/registry/index.ts';
 import { SCRUB_START, type ScrubProgress } from '../../../src/registry/scrub.ts';
 import { scrubMetrics } from '../../../src/services/scrub/metrics.ts';
-import { ScrubSchedule } from '../../../src/services/scrub/worker.ts';
+import { ScrubWorker } from '../../../src/services/scrub/worker.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
 
 const HOUR_MS = 3_600_000;
@@ -39,7 +40,7 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
     return process.promise;
   }) satisfies RunJob;
   const jobs = new JobTable({ node: 'a', runId: '00000000', clock, log: silentLog });
-  const schedule = new ScrubSchedule({
+  const worker = new ScrubWorker({
     jobs,
     config: { scrub: { intervalMs } } as NodeConfig,
     registry,
@@ -49,14 +50,14 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
     log: silentLog,
     runJob,
   });
-  registry.onChange((change) => schedule.registryChanged(change));
-  schedule.leaderChanged(true);
+  const workers = startWorkers({ registry, clock }, worker);
+  workers.leaderChanged(true);
   const settle = async () => {
     for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
   };
   return {
     registry,
-    schedule,
+    workers,
     jobs,
     processes,
     createIndex: () => harness.do({ type: 'createTable', createdAt: now() }),
@@ -98,9 +99,9 @@ it('continues from the recorded progress after a change of the leader', async ()
   node.request();
   await node.pass(2000);
   node.processes[0]!.report(HALFWAY);
-  node.schedule.leaderChanged(false);
+  node.workers.leaderChanged(false);
   expect([await node.pass(HOUR_MS), node.processes[0]!.signal.aborted]).toEqual([1, true]);
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   expect([await node.pass(0), node.processes[1]?.from]).toEqual([2, HALFWAY]);
 });
 
@@ -147,9 +148,9 @@ it('is a job on each leader, and the cancellation of that job ends the run', asy
   const node = leader();
   node.request();
   await node.pass(0);
-  node.schedule.leaderChanged(false);
+  node.workers.leaderChanged(false);
   await node.pass(0);
-  node.schedule.leaderChanged(true);
+  node.workers.leaderChanged(true);
   await node.pass(0);
   node.processes[1]!.report(HALFWAY);
   const [current, previous] = node.jobs.list(10);

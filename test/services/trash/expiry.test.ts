@@ -1,7 +1,9 @@
 /** Expiry from the trash, with a wall clock that jumps. */
+
 import { expect, it } from 'vitest';
 import { Host } from '../../../chaos/sim/host.ts';
 import { Time } from '../../../chaos/sim/model/cluster/time.ts';
+import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { silentLog } from '../../../src/base/index.ts';
 import { TrashExpiry } from '../../../src/services/trash/expiry.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
@@ -17,8 +19,9 @@ function setUp() {
   const host = new Host('a', time.scheduler, 1, () => undefined).clock;
   const offsets = { wallMs: Date.parse(NOON), nowMs: 0 };
   const clock = { ...host, wallMs: () => host.nowMs() + offsets.wallMs, nowMs: () => host.nowMs() + offsets.nowMs };
-  const expiry = new TrashExpiry({ registry, clock, log: silentLog, propose: async (command) => harness.do(command) });
-  expiry.leaderChanged(true);
+  const worker = new TrashExpiry({ registry, clock, log: silentLog, propose: async (command) => harness.do(command) });
+  const workers = startWorkers({ registry, clock }, worker);
+  workers.leaderChanged(true);
   const remove = (name: string, seconds: number) => {
     const { id, epoch } = harness.create(name);
     const removedAt = new Date(clock.wallMs()).toISOString();
@@ -28,7 +31,7 @@ function setUp() {
     await time.pass(seconds * 1000);
     return registry.trashed.records().map(({ trashed }) => trashed.name);
   };
-  return { harness, expiry, offsets, remove, namesAfter };
+  return { harness, workers, offsets, remove, namesAfter };
 }
 
 it('purges each entry after its own retention, whatever the retention has become', async () => {
@@ -61,12 +64,12 @@ it('a pause of the leader does not count for an entry from after the pause', asy
 });
 
 it('the time under earlier leaders counts, and the time without a leader does not', async () => {
-  const { expiry, remove, namesAfter } = setUp();
+  const { workers, remove, namesAfter } = setUp();
   remove('disk', 300);
   await namesAfter(241);
-  expiry.leaderChanged(false);
+  workers.leaderChanged(false);
   await namesAfter(1000);
-  expiry.leaderChanged(true);
+  workers.leaderChanged(true);
   expect(await namesAfter(55)).toEqual(['disk']);
   expect(await namesAfter(6)).toEqual([]);
 });

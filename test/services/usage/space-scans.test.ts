@@ -113,6 +113,6 @@ it('a removal outdates only the rows that share blocks, and a recovery makes all
   harness.do({ type: 'remove', id, epoch });
   expect(await accuracies()).toEqual(['exact', 'outdated']);
   const recovered = Object.create(registry) as typeof registry;
-  recovered.collection = () => ({ ...registry.collection(), suspended: true });
+  Object.defineProperty(recovered, 'awaitsAdoption', { value: true });
   expect(await accuracies(recovered)).toEqual(['upper-bound', 'upper-bound']);
 });

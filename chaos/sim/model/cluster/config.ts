@@ -6,7 +6,7 @@ import { LATEST_LEVEL, versionOf } from '../../../../src/registry/levels.ts';
 export const VERSION = versionOf(LATEST_LEVEL);
 
 export interface Settings {
-  /** Garbage collection also runs by itself, shortly after each removal. */
+  /** Garbage collection also runs by itself, shortly after each removal, and so do periodic scrubs. */
   readonly collectsByItself: boolean;
   /** Seeds the delays of log entries and of registry notices. Without it, both arrive at once. */
   readonly lagSeed?: number;
@@ -23,6 +23,7 @@ export function configOf(name: string, { collectsByItself }: Settings, directory
     ioTimeoutMs = 5000
     store = { kind = "file", directory = "store" }
     volume = { mergeBytesPerSecond = 0 }
+    scrub = { intervalMs = ${collectsByItself ? 600_000 : 0} }
     gc = { ${collectsByItself ? '' : 'intervalMs = 0'} }`;
   return parseConfig(text, join(directory, 'node.toml'));
 }

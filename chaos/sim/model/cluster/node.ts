@@ -1,32 +1,23 @@
-/**
- * One start of a simulated node: the production admin handlers, registry backup writer, GC schedule and drain over its
- * data process.
- */
+/** One start of a simulated node: the production services of a control process, over its data process. */
 
 import type { AdoptionView } from '../../../../src/api/admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
 import { startJob } from '../../../../src/api/job.ts';
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
-import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../../../src/cluster/cluster-links.ts';
 import { NodeLiveness } from '../../../../src/cluster/leases/liveness.ts';
 import { nodeHandlers } from '../../../../src/cluster/node-handlers.ts';
 import { type DataMethods, NODE_METHODS, type NodeMethods } from '../../../../src/cluster/protocol.ts';
 import type { NodeConfig } from '../../../../src/daemon/config.ts';
-import { runJob } from '../../../../src/daemon/job/run.ts';
-import { type AdminOptions, adminHandlers } from '../../../../src/node/control/handlers.ts';
+import type { AdminOptions } from '../../../../src/node/control/handlers.ts';
+import { createServices, type Services } from '../../../../src/node/control/services.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
-import { BackupWriter } from '../../../../src/recovery/registry-backup/writer.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
 import type { Caller, Handlers } from '../../../../src/rpc/index.ts';
 import { PendingCalls } from '../../../../src/rpc/pending-calls.ts';
 import { AccountRemoval } from '../../../../src/services/accounts/removal.ts';
-import { BackupProcesses } from '../../../../src/services/backups/processes.ts';
-import { GcSchedule } from '../../../../src/services/gc/worker.ts';
-import { Draining } from '../../../../src/services/nodes/draining.ts';
-import { Scheduler } from '../../../../src/services/schedules/scheduler.ts';
-import { TrashExpiry } from '../../../../src/services/trash/expiry.ts';
 import { Host } from '../../host.ts';
+import { inProcessJobs } from '../../in-process-jobs.ts';
 import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import type { Cluster } from './cluster.ts';
 import { configOf, VERSION } from './config.ts';
@@ -41,13 +32,11 @@ export class Node {
   readonly gateway: Gateway;
   readonly admin: LocalAdmin;
   readonly accountRemoval: AccountRemoval;
-  readonly backups: BackupWriter;
-  readonly scheduler: Scheduler;
+  readonly services: Services;
   /** The committed entries, on their way to this node's registry. While they stall, so do proposals and the lease. */
   readonly entries: Delivery;
   /** The notices, calls and responses on their way to the data process. */
   readonly dataInbox: Delivery;
-  wasDrained = false;
   private appliedIndex: number;
   private readonly calls: PendingCalls;
   private readonly methods: Partial<Handlers<NodeMethods>>;
@@ -56,9 +45,6 @@ export class Node {
   private readonly host: Host;
   private readonly registry: Registry;
   private readonly life: NodeLiveness;
-  private readonly trashExpiry: TrashExpiry;
-  private readonly schedule: GcSchedule;
-  private readonly draining: Draining;
 
   constructor(cluster: Cluster, name: string) {
     this.cluster = cluster;
@@ -79,7 +65,7 @@ export class Node {
       child: () => log,
     };
     const shared = { node: name, registry, clock, log };
-    const control = { propose, barrier, copied: () => this.backups.settle(), registerClients() {} };
+    const control = { propose, barrier, copied: () => this.services.registryBackup.settle(), registerClients() {} };
     this.data = new DataProcess({ config, openStore, inbox: this.dataInbox, clock, registry, control });
     this.gateway = new Gateway({
       config,
@@ -91,56 +77,33 @@ export class Node {
       route: (fileRequest) => this.data.services.routes.route(fileRequest),
     });
     this.life = new NodeLiveness({ ...shared, propose, leases: () => null, restartData: () => undefined });
-    this.trashExpiry = new TrashExpiry({ ...shared, propose });
-    this.schedule = new GcSchedule({
+    this.services = createServices({
       ...shared,
-      config: config.gc,
-      jobs: { add: () => 'gc' },
+      runId: cluster.log.last.position.toString(16).padStart(8, '0'),
+      // A scrub would look for the directory of a file store.
+      config: { ...config, store: { kind: 'memory' } },
+      raft: () => this.raft,
+      links: () => ({ memberNames: () => cluster.names, call }),
+      propose,
+      barrier,
       livenessEpoch: () => this.life.livenessEpoch,
       request,
-      links: () => ({ call }),
-      propose,
-    });
-    this.backups = new BackupWriter({
-      ...shared,
-      clusterId: config.clusterId,
-      raft: () => this.raft,
-      store: {
-        writePart: (part, bytes) => request('writeCopy', { ...part, bytes: Buffer.from(bytes).toString('base64') }),
-        hasPart: (part) => request('hasCopy', part),
-        listSets: () => request('listCopies', {}),
-        removeSets: (sets) => request('removeCopies', { sets }),
-      },
-    });
-    this.draining = new Draining({
-      ...shared,
-      child: { request },
+      runJob: inProcessJobs({
+        clock,
+        openNode: async () => ({ store: openStore(), log, callIndex: this.gateway.ask }),
+      }),
       others: () => cluster.names.filter((other) => other !== name),
-      stateOf: (other) => call(other, 'drainState', {}),
-    });
-    const access = new ClusterAccess({
-      ...shared,
-      raft: this.raft,
-      links: {
-        memberNames: () => cluster.names,
-        call,
-      },
-      livenessEpoch: () => this.life.livenessEpoch,
     });
     this.methods = this.createMethods();
-    this.admin = this.createAdmin(access);
-    const backupProcesses = new BackupProcesses(config, clock, runJob);
-    this.scheduler = new Scheduler({ cluster: access, jobs: { add: () => 'schedule' }, backupProcesses, log });
-    this.accountRemoval = new AccountRemoval(access, this.gateway.ask);
+    this.admin = this.createAdmin();
+    this.accountRemoval = new AccountRemoval(this.services.cluster, this.gateway.ask);
   }
 
   async start(): Promise<void> {
     const { name, registry, life } = this;
     this.cluster.log.replicas.add(this.receive);
-    registry.onChange((change) => {
-      life.registryChanged(change);
-      if (change.kind === 'collection') this.schedule.changed();
-    });
+    registry.onChange((change) => life.registryChanged(change));
+    this.services.workers.start();
     const peerId = registry.node(name)?.peerId ?? `peer${name}`;
     const start = {
       type: 'startNode',
@@ -171,19 +134,16 @@ export class Node {
   }
 
   leaderChanged(isLeader: boolean): void {
-    this.scheduler.leaderChanged(isLeader);
-    this.trashExpiry.leaderChanged(isLeader);
-    this.schedule.leaderChanged(isLeader);
-    this.backups.leaderChanged(isLeader);
+    this.services.workers.leaderChanged(isLeader);
   }
 
   /** Runs a scoped cycle at once, also if garbage collection does not run by itself. This node must be the leader. */
   async collectRemovals(): Promise<unknown> {
     await this.barrier();
-    const schedule = this.schedule['removals'];
+    const { scopedGc } = this.services;
     const removals = [...this.registry.removals.values()];
-    if (schedule['cycle'] !== null) return;
-    return startJob('gc', null, (job) => schedule['runCycle'](removals, job)).result;
+    if (scopedGc['cycle'] !== null) return;
+    return startJob('gc', null, (job) => scopedGc['runCycle'](removals, job)).result;
   }
 
   /** This method and the next exist so that planted bugs can replace them. */
@@ -234,15 +194,7 @@ export class Node {
       hasLease: () => this.data.services.lease.current.valid,
       request: this.request,
       barrier: this.barrier,
-      handlers: {
-        drain: async () => {
-          this.wasDrained = true;
-          await this.request('avoidIndex', {});
-          return { node: this.name, ...(await this.draining.drainBatch()) };
-        },
-        drainState: () => this.draining.state,
-        collectNow: () => this.schedule.collectNow(),
-      } satisfies Partial<Handlers<NodeMethods>> as never,
+      handlers: this.services.methods as never,
     });
   }
 
@@ -269,17 +221,16 @@ export class Node {
       return undefined;
     });
 
-  private createAdmin(access: ClusterAccess): LocalAdmin {
-    const { config, raft, gateway } = this;
-    // Membership, diagnostics and exports are not simulated here.
+  private createAdmin(): LocalAdmin {
+    const { raft, gateway } = this;
+    // Membership, diagnostics and events are not simulated here. Without `runJob`, adoption plans in this process.
     const options: Partial<AdminOptions> = {
-      config,
       raft,
       request: (method, parameters) => this.requestForAdoption(method, parameters) as never,
       files: gateway.ask,
       localBases: this.cluster.localBasesOf(this.name),
       layOut: (request) => gateway.disks.layOut(request),
     };
-    return localAdmin(adminHandlers(access, options as AdminOptions));
+    return localAdmin(this.services.createAdmin(options as AdminOptions));
   }
 }

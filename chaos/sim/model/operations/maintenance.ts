@@ -41,7 +41,7 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
 async function collectRemovals(run: Run): Promise<void> {
   const { cluster, registry } = run;
   const leader = cluster.nodes.get(cluster.log.leader ?? '');
-  if (leader === undefined || registry.removals.size === 0 || registry.collection().suspended) return;
+  if (leader === undefined || registry.removals.size === 0 || registry.awaitsAdoption) return;
   run.note('scoped cycle', `for ${registry.removals.size} removals`);
   await run.attempt(leader.collectRemovals(), run.mayFail('read', ...run.damaged) || cluster.faults.refusesBackups);
 }
@@ -57,7 +57,7 @@ async function drain(run: Run): Promise<void> {
   )
     return;
   await checkObject(run, run.pick(OBJECT_NAMES)!, node);
-  const hasAlternative = [...run.cluster.nodes.values()].some(({ wasDrained }) => !wasDrained);
+  const hasAlternative = [...run.cluster.nodes.values()].some(({ services }) => !services.draining.wasDrained);
   if (hasAlternative && !run.mayFail('read') && run.registry.table()?.owner?.node === node.name) {
     run.violate('available', `the drained node ${node.name} owns the object index`);
   }

@@ -1,4 +1,5 @@
-/** The control process of a simulated node, assembled as in `src/node/control/main.ts`. */
+/** The control process of a simulated node, assembled as in `src/node/control`. */
+
 import { ArchipelagoError, type ErrorBody, type Prng, silentLog } from '../../../../src/base/index.ts';
 import { ClusterAccess, type ClusterAccessOptions } from '../../../../src/cluster/cluster-access.ts';
 import type { DataChannel } from '../../../../src/cluster/data-child.ts';
@@ -11,7 +12,7 @@ import {
   type DataMethods,
   type NodeMethods,
 } from '../../../../src/cluster/protocol.ts';
-import { SealSchedule } from '../../../../src/cluster/seal-worker.ts';
+import { SealWorker } from '../../../../src/cluster/seal-worker.ts';
 import { RaftNode, type RaftStorage } from '../../../../src/raft/index.ts';
 import {
   type Command,
@@ -33,6 +34,7 @@ import { revertVolume } from '../../../../src/services/volumes/reverting.ts';
 import type { Host } from '../../host.ts';
 import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import { onTransmit } from '../../raft/inside.ts';
+import { startWorkers } from '../../workers.ts';
 import type { Setting } from './setting.ts';
 
 const VOLUME = 'v';
@@ -117,13 +119,13 @@ export class ControlProcess implements ControlBugTarget {
 
   async start(): Promise<void> {
     const { name, host, setting, random, openStorage } = this.options;
-    const seals = new SealSchedule({
+    const seals = new SealWorker({
       registry: this.registry,
       clock: host.clock,
       log: silentLog,
       sealLogs: (seals) => this.toData('sealLogs', { seals }),
     });
-    this.registry.onChange((change) => seals.registryChanged(change));
+    const workers = startWorkers({ registry: this.registry, clock: host.clock }, seals);
     this.raft = await RaftNode.open({
       id: name,
       directory: '',
@@ -141,7 +143,7 @@ export class ControlProcess implements ControlBugTarget {
       openStorage,
       onLeaderChange: (leader) => {
         this.leases?.leaderChanged();
-        seals.leaderChanged(leader === name);
+        workers.leaderChanged(leader === name);
       },
       onApplied: (index) => {
         this.leases?.applied(index);

@@ -1,0 +1,41 @@
+/** The order in which a new data process is put into use: the store, admission, and a new liveness epoch. */
+
+import { ArchipelagoError } from '../../base/index.ts';
+import type { DataChannel } from '../../cluster/data-child.ts';
+import { advertisedAddresses } from '../../daemon/announced.ts';
+import { bootId } from '../../daemon/boot-id.ts';
+import { VERSION } from '../../daemon/version.ts';
+import type { Components } from './components.ts';
+
+/** The store errors that a restart of the data process cannot fix. */
+const PERMANENT_STORE_ERRORS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
+
+export async function activateDataProcess(node: Components, channel: DataChannel): Promise<void> {
+  node.liveness.end();
+  const { config } = node;
+  // Once this node has joined or started, a missing store means a wrong path or mount, and must not be created again.
+  const storeExists = config.join !== null || node.registry.node(config.name) !== null;
+  const started = await channel.request('start', { config, bootId: bootId(), storeExists }).catch((error: unknown) => {
+    const { code, message, hint } = ArchipelagoError.from(error, 'starting the data process');
+    // A new data process would fail in the same way.
+    if (!PERMANENT_STORE_ERRORS.includes(code)) throw error;
+    node.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
+    process.exit(1);
+  });
+  if (node.services.draining.wasDrained) channel.notify('avoidIndex', {});
+  await node.admission.admit(channel);
+  node.leaderNotice.use(channel);
+  node.space.opened(started.store);
+  await node.mountCheck?.begin(channel);
+  await node.membership.placement.publishBeforeStart();
+  node.clientNotes.processStarted();
+  const livenessEpoch = await node.liveness.begin(channel, {
+    type: 'startNode',
+    name: config.name,
+    peerId: node.links.ownPeerId,
+    controlAddresses: advertisedAddresses(config, 'control', node.links.addresses),
+    dataAddresses: advertisedAddresses(config, 'data', started.addresses),
+    version: VERSION,
+  });
+  node.initialLevel?.registered(livenessEpoch);
+}

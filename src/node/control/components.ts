@@ -1,0 +1,194 @@
+/** Constructs and connects the components of a control process. `main.ts` starts and stops them. */
+
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import type { Clock, Log } from '../../base/index.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import { DataChild } from '../../cluster/data-child.ts';
+import { Fanout } from '../../cluster/fanout/fanout.ts';
+import { IndexClient } from '../../cluster/index-client.ts';
+import type { NodeLeases } from '../../cluster/leases/leases.ts';
+import { NodeLiveness } from '../../cluster/leases/liveness.ts';
+import { Admission } from '../../cluster/membership/admission.ts';
+import { exitRefused } from '../../cluster/membership/exits.ts';
+import { InitialLevel } from '../../cluster/membership/initial-level.ts';
+import { Invitations } from '../../cluster/membership/invitations.ts';
+import { LastAddresses } from '../../cluster/membership/last-addresses.ts';
+import type { LeaderNotice } from '../../cluster/membership/leader-notice.ts';
+import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
+import { MountCheck } from '../../cluster/membership/mount-check.ts';
+import { StoreHosts } from '../../cluster/membership/store-hosts.ts';
+import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
+import { type Propose, proposeUntilKnown } from '../../cluster/proposing.ts';
+import { systemClock } from '../../daemon/clock.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import type { FrontLink } from '../../daemon/front/link.ts';
+import { runJob } from '../../daemon/job/run.ts';
+import { DATA_PID_FILE } from '../../daemon/start-checks.ts';
+import { VERSION } from '../../daemon/version.ts';
+import { AuditLog } from '../../gateway/admin/audit-log.ts';
+import type { HttpServer } from '../../gateway/admin/server.ts';
+import type { IndexCaller } from '../../objects/index.ts';
+import type { RaftNode } from '../../raft/index.ts';
+import { Registry, type RegistryChange } from '../../registry/index.ts';
+import { NodeEvents } from '../../services/events/events.ts';
+import { ControlCounts } from '../../services/metrics/counts.ts';
+import { StoreSpace } from '../../services/metrics/store-space.ts';
+import { Diagnostics } from '../../services/nodes/diagnostics.ts';
+import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
+import { StatusReporter } from '../../services/nodes/status.ts';
+import { ClientNotes } from '../../services/volumes/client-notes.ts';
+import { activateDataProcess } from './activation.ts';
+import { ObjectGateway } from './object-gateway.ts';
+import { createServices, type Services } from './services.ts';
+
+/** How long a child process's read barrier waits for a quorum by default. */
+const BARRIER_TIMEOUT_MS = 10_000;
+
+export class Components {
+  readonly config: NodeConfig;
+  readonly log: Log;
+  readonly registry = new Registry();
+  /** The options that most components take. */
+  readonly shared: { node: string; version: string; config: NodeConfig; registry: Registry; clock: Clock; log: Log };
+
+  readonly hosts: StoreHosts;
+  readonly addresses: LastAddresses;
+  readonly invitations: Invitations;
+  readonly admission: Admission;
+  readonly liveness: NodeLiveness;
+  readonly fanout: Fanout;
+  readonly mountCheck: MountCheck | null;
+  readonly initialLevel: InitialLevel | null;
+
+  readonly child: DataChild;
+  readonly objectGateway: ObjectGateway;
+  readonly callIndex: IndexCaller;
+
+  readonly services: Services;
+  readonly clientNotes: ClientNotes;
+  readonly space = new StoreSpace(systemClock, () => this.child.request('storeStatus', {}));
+  readonly reporter: StatusReporter;
+  readonly counts: ControlCounts;
+  readonly diagnostics: Diagnostics;
+  readonly audit: AuditLog;
+  readonly events: NodeEvents;
+
+  // The start sets these in this order. Calls from other nodes arrive as soon as the links exist.
+  links!: ClusterLinks;
+  raft!: RaftNode;
+  front!: FrontLink;
+  leaderNotice!: LeaderNotice;
+  membership!: Membership;
+  members!: MemberOperations;
+  leases: NodeLeases | null = null;
+  http!: HttpServer;
+
+  constructor(config: NodeConfig, log: Log, keepLevel: boolean) {
+    this.config = config;
+    this.log = log;
+    const shared = { node: config.name, version: VERSION, config, registry: this.registry, clock: systemClock, log };
+    this.shared = shared;
+    const propose: Propose = (command) => proposeUntilKnown(this.raft, systemClock, command);
+    const [raft, links] = [() => this.raft, () => this.links];
+    const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
+    this.counts = new ControlCounts(config.name);
+    this.clientNotes = new ClientNotes({ ...shared, propose });
+    this.fanout = new Fanout({
+      ...shared,
+      renewMs: config.lease.renewMs,
+      raft,
+      links,
+      status: () => this.reporter.processes(),
+      attachments: () => this.child.request('attachments', {}),
+      onAttachments: (attachments) => this.clientNotes.update(attachments),
+    });
+    this.events = new NodeEvents({ ...shared, raft, links });
+    this.audit = new AuditLog(shared);
+    this.addresses = new LastAddresses(config.dataDirectory, () => this.registry.nodes(), log);
+    this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
+    const membership = () => this.membership ?? null;
+    this.invitations = new Invitations({ ...shared, raft: () => this.raft ?? null, links, membership });
+    this.admission = new Admission(config, log, raft, (error) => exitRefused(this, error));
+    this.child = new DataChild({
+      ...shared,
+      pidFile: join(config.dataDirectory, DATA_PID_FILE),
+      front: () => this.front,
+      handlers: {
+        propose,
+        barrier,
+        copied: () => this.services.registryBackup.settle(),
+        registerClients: (all) => this.fanout.reports.register(all),
+      },
+      started: (channel) => activateDataProcess(this, channel),
+    });
+    this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
+    this.objectGateway = new ObjectGateway({ ...shared, barrier }, (command) => propose<typeof command.type>(command));
+    this.liveness = new NodeLiveness({
+      ...shared,
+      leases: () => this.leases,
+      propose,
+      restartData: () => this.child.kill(),
+    });
+    const { child, fanout, admission, space, isReady } = this;
+    this.services = createServices({
+      ...shared,
+      runId: randomBytes(4).toString('hex'),
+      raft,
+      links,
+      fanout,
+      propose,
+      barrier,
+      runJob,
+      request: child.request,
+      livenessEpoch: () => this.liveness.livenessEpoch,
+      others: () => this.connectedNodes(),
+      candidates: () => drainCandidates(config.name, this.registry.nodes(), this.links),
+    });
+    const { workers, registryBackup } = this.services;
+    this.reporter = new StatusReporter({ config, child, links, admission, registryBackup, space, isReady });
+    this.diagnostics = new Diagnostics({ ...shared, links, workers, relay: fanout.relay, dataPid: () => child.pid });
+    this.mountCheck = config.store.kind === 'file' && config.store.sharedDirectory ? this.createMountCheck() : null;
+    const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);
+    const raise = () => this.members.finishUpgrade();
+    this.initialLevel = keepLevel ? null : new InitialLevel({ ...shared, firstMembers, raise });
+  }
+
+  /** True if the data process is in use and the lease is valid. */
+  readonly isReady = (): boolean => this.child.channel !== null && this.leases?.valid === true;
+
+  registryChanged(change: RegistryChange): void {
+    this.liveness.registryChanged(change);
+    this.counts.registryChanged(change);
+    if (change.kind === 'nodeRemoved') this.fanout.reports.forget(change.name);
+    this.initialLevel?.registryChanged(change);
+    this.objectGateway.registryChanged(change);
+    if (change.kind === 'collection') this.objectGateway.collected();
+    if (change.kind === 'level') this.links.replan();
+    if (change.kind === 'users' || change.kind === 'reset') this.objectGateway.update();
+    if (change.kind === 'node' || change.kind === 'nodeRemoved' || change.kind === 'reset') this.membershipChanged();
+  }
+
+  private membershipChanged(): void {
+    this.addresses.membersChanged();
+    this.membership.membersChanged();
+  }
+
+  private createMountCheck(): MountCheck {
+    return new MountCheck({
+      self: this.config.name,
+      member: (name) => this.links.member(name),
+      reachable: () => this.links.memberNames().filter((name) => this.links.isConnected(name)),
+      change: (node, id) => this.links.call(node, 'changeShared', { id }),
+      clock: systemClock,
+      log: this.log,
+      end: (error) => exitRefused(this, error),
+    });
+  }
+
+  private connectedNodes(): string[] {
+    const names = this.registry.nodes().map(({ name }) => name);
+    return names.filter((name) => name !== this.config.name && this.links.isConnected(name));
+  }
+}

@@ -1,0 +1,63 @@
+/** Connects the admin API and the metrics to the components. */
+
+import { systemClock } from '../../daemon/clock.ts';
+import { runJob } from '../../daemon/job/run.ts';
+import { VERSION } from '../../daemon/version.ts';
+import { startHttpServer } from '../../gateway/admin/server.ts';
+import { localBasesOf } from '../../recovery/registry-backup/base.ts';
+import { AccountList } from '../../services/accounts/handlers.ts';
+import { NodeMetrics } from '../../services/metrics/metrics.ts';
+import { adminGate } from './admin-gate.ts';
+import type { Components } from './components.ts';
+
+export async function serveHttp(node: Components): Promise<void> {
+  const { config, raft, links, services, log } = node;
+  const handlers = services.createAdmin({
+    raft,
+    links,
+    invitations: node.invitations,
+    members: node.members,
+    diagnostics: node.diagnostics,
+    events: node.events,
+    request: node.child.request,
+    files: node.callIndex,
+    localBases: localBasesOf(config),
+    runJob,
+    gatewayStarted: () => node.objectGateway.started(),
+    layOut: (request, job) => node.objectGateway.layOut(request, job),
+  });
+  node.events.addFeeds(handlers);
+  const { socket: socketPath, access, listen, tokenFile } = config.http;
+  const metrics = createMetrics(node);
+  node.http = await startHttpServer({
+    handlers,
+    jobs: services.jobs,
+    socketPath,
+    access,
+    tcp: listen,
+    gate: adminGate({ ...node.shared, tokenFile, raft, links, audit: node.audit }),
+    metrics,
+    isReady: node.isReady,
+    clock: systemClock,
+    log,
+    version: VERSION,
+  });
+}
+
+function createMetrics(node: Components): NodeMetrics {
+  const { registry, raft, links, counts, child } = node;
+  return new NodeMetrics({
+    ...node.shared,
+    accounts: new AccountList({ registry, files: node.callIndex, clock: systemClock }),
+    seenByGc: () => node.services.gc.seen + node.services.scopedGc.seen,
+    raft,
+    links,
+    counts,
+    liveness: node.liveness,
+    isReady: node.isReady,
+    store: () => node.reporter.store(),
+    dataStatistics: () => child.request('figures', {}),
+    volumeSeries: () => child.request('volumeSeries', { limit: node.config.metrics.maxVolumes }),
+    gatewayStatistics: () => node.objectGateway.statistics(),
+  });
+}

@@ -1,0 +1,101 @@
+/**
+ * The parts of a control process that need no socket: leader workers, jobs, the drain and the admin handlers. The daemon
+ * and the model test both run this assembly.
+ */
+
+import type { Clock, LivenessEpoch, Log } from '../../base/index.ts';
+import { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import type { Fanout } from '../../cluster/fanout/fanout.ts';
+import { LeaderWorkers } from '../../cluster/leader-workers.ts';
+import type { Propose } from '../../cluster/proposing.ts';
+import type { DataMethods, NodeMethods } from '../../cluster/protocol.ts';
+import { SealWorker } from '../../cluster/seal-worker.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import type { RunJob } from '../../daemon/job/run.ts';
+import { JobTable } from '../../gateway/admin/job-table.ts';
+import type { RaftNode } from '../../raft/index.ts';
+import { backupStoreOf, RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
+import type { Registry } from '../../registry/index.ts';
+import type { Caller, Handlers } from '../../rpc/index.ts';
+import { BackupProcesses } from '../../services/backups/processes.ts';
+import { BackupSweeper } from '../../services/backups/sweeper.ts';
+import { ScopedGcWorker } from '../../services/gc/removal-worker.ts';
+import { GcWorker } from '../../services/gc/worker.ts';
+import { jobMethods } from '../../services/jobs/handlers.ts';
+import { Draining, type DrainingOptions } from '../../services/nodes/draining.ts';
+import { ScheduleWorker } from '../../services/schedules/scheduler.ts';
+import { ScrubWorker } from '../../services/scrub/worker.ts';
+import { TrashExpiry } from '../../services/trash/expiry.ts';
+import { ExportSnapshots } from '../../services/volumes/export-snapshots.ts';
+import { ShrinkSweeper } from '../../services/volumes/shrink-sweeper.ts';
+import { type AdminOptions, adminHandlers } from './handlers.ts';
+
+export interface ServicesOptions extends Pick<DrainingOptions, 'others' | 'candidates'> {
+  readonly node: string;
+  readonly runId: string;
+  readonly config: NodeConfig;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Raft and the links start later, because the links serve the `methods` of the services. */
+  readonly raft: () => Pick<RaftNode, 'propose' | 'readBarrier' | 'status'>;
+  readonly links: () => Pick<ClusterLinks, 'call' | 'memberNames'>;
+  readonly fanout?: Fanout;
+  /** Waits for a quorum without a timeout. */
+  readonly propose: Propose;
+  /** Resolves when this node has applied everything that was committed before the call. */
+  readonly barrier: () => Promise<void>;
+  /** Null while the data process is starting. */
+  readonly livenessEpoch: () => LivenessEpoch | null;
+  /** Calls this node's data process. */
+  readonly request: Caller<DataMethods>;
+  readonly runJob: RunJob;
+}
+
+export type Services = ReturnType<typeof createServices>;
+
+export function createServices(options: ServicesOptions) {
+  const { node, config, clock, raft, links, request } = options;
+  const cluster = new ClusterAccess({
+    ...options,
+    raft: { propose: (...call) => raft().propose(...call), readBarrier: (...call) => raft().readBarrier(...call) },
+    links: { call: (...call) => links().call(...call), memberNames: () => links().memberNames() },
+  });
+  const jobs = new JobTable(options);
+  const backupProcesses = new BackupProcesses(config, clock, options.runJob);
+  const exports = new ExportSnapshots(cluster);
+  const stateOf = (other: string) => cluster.atNode(other, 'drainState', {});
+  const draining = new Draining({ ...options, child: { request }, stateOf });
+
+  const context = { ...options, clusterId: config.clusterId, cluster, jobs, backupProcesses };
+  const scopedGc = new ScopedGcWorker(context);
+  const gc = new GcWorker(context);
+  const registryBackup = new RegistryBackupWriter({ ...context, store: backupStoreOf(request) });
+  const workers = new LeaderWorkers(context, [
+    new TrashExpiry(context),
+    scopedGc,
+    gc,
+    new ScrubWorker(context),
+    new ScheduleWorker(context),
+    registryBackup,
+    new SealWorker({ ...context, sealLogs: (seals) => request('sealLogs', { seals }) }),
+    new BackupSweeper(context),
+    new ShrinkSweeper(context),
+  ]);
+
+  const methods = {
+    ...jobMethods(jobs),
+    drain: async (task) => ({ node, ...(await draining.drainOnRequest(task)) }),
+    drainTask: (query) => draining.tasks.status(query),
+    drainState: () => draining.state,
+    saveBackup: () => registryBackup.save(),
+    checkBackupTarget: (target) => backupProcesses.problemOf(target),
+    collectNow: () => gc.collectNow(),
+  } satisfies Partial<Handlers<NodeMethods>>;
+
+  const own = { config, jobs, backupProcesses, exports };
+  const createAdmin = (others: Omit<AdminOptions, keyof typeof own>) => adminHandlers(cluster, { ...own, ...others });
+
+  return { cluster, jobs, exports, draining, workers, gc, scopedGc, registryBackup, methods, createAdmin };
+}
