@@ -10,7 +10,7 @@ import { indexHandlers } from '../../services/accounts/index-maintenance.ts';
 import { backupHandlers } from '../../services/backups/handlers.ts';
 import { backupSessionHandlers } from '../../services/backups/sessions.ts';
 import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
-import { type GcOptions, gcHandlers } from '../../services/gc/handlers.ts';
+import { type GcHandlerOptions, gcHandlers } from '../../services/gc/handlers.ts';
 import { jobHandlers } from '../../services/jobs/handlers.ts';
 import { type ClusterOptions, clusterHandlers } from '../../services/nodes/handlers.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules/handlers.ts';
@@ -29,7 +29,7 @@ import { ioLimitHandlers } from '../../services/volumes/io-limits.ts';
 import { loadHandlers } from '../../services/volumes/load.ts';
 import { lockHandlers } from '../../services/volumes/locks.ts';
 
-export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions, ScheduleOptions {
+export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
   readonly exports: ExportSnapshots;
   readonly jobs: JobTable;
   readonly runJob: RunJob;

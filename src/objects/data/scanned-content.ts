@@ -1,5 +1,5 @@
 /** Reads the content records of all objects from the index owner, page by page. */
-import { next, type ObjectKey } from '../core/keys.ts';
+import type { ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 
 const PAGE_RECORDS = 100;

@@ -19,7 +19,7 @@ import type { Caller } from '../../rpc/index.ts';
 const START_TIMEOUT_MS = 10_000;
 const PROGRESS_TIMEOUT_MS = 1000;
 
-export interface GcOptions {
+export interface GcHandlerOptions {
   readonly config: NodeConfig;
   readonly raft: RaftNode;
   /** Calls this node's data process. */
@@ -31,7 +31,10 @@ export interface GcOptions {
   readonly runJob?: RunJob;
 }
 
-export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files, localBases, runJob }: GcOptions) {
+export function gcHandlers(
+  cluster: ClusterAccess,
+  { config, raft, request, files, localBases, runJob }: GcHandlerOptions,
+) {
   const { registry, clock } = cluster;
   return {
     async collect({ query }) {
