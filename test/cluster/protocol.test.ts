@@ -2,11 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, EMPTY, type VolumeId } from '../../src/base/index.ts';
+import { IndexRoutes } from '../../src/cluster/index-routes.ts';
 import { NODE_CODEC } from '../../src/cluster/node-codec.ts';
 import { nodeHandlers } from '../../src/cluster/node-handlers.ts';
 import { type IndexCall, NODE_METHODS, type NodeMethods } from '../../src/cluster/protocol.ts';
 import type { Handler, Link, Responder } from '../../src/net/index.ts';
-import { IndexRoutes } from '../../src/node/data/index-routes.ts';
 import type { VolumeRecord } from '../../src/registry/index.ts';
 import { fromJson, type Handlers, LinkCalls, toJson } from '../../src/rpc/index.ts';
 

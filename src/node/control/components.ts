@@ -38,9 +38,9 @@ import { StoreSpace } from '../../services/metrics/store-space.ts';
 import { Diagnostics } from '../../services/nodes/diagnostics.ts';
 import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
 import { StatusReporter } from '../../services/nodes/status.ts';
+import { ObjectGateway } from '../../services/object-gateway/gateway.ts';
 import { ClientNotes } from '../../services/volumes/client-notes.ts';
 import { activateDataProcess } from './activation.ts';
-import { ObjectGateway } from './object-gateway.ts';
 import { createServices, type Services } from './services.ts';
 
 /** How long a child process's read barrier waits for a quorum by default. */

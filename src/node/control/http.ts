@@ -7,7 +7,7 @@ import { startHttpServer } from '../../gateway/admin/server.ts';
 import { localBasesOf } from '../../recovery/registry-backup/base.ts';
 import { AccountList } from '../../services/accounts/handlers.ts';
 import { NodeMetrics } from '../../services/metrics/metrics.ts';
-import { adminGate } from './admin-gate.ts';
+import { adminGate } from '../../services/tokens/gate.ts';
 import type { Components } from './components.ts';
 
 export async function serveHttp(node: Components): Promise<void> {

@@ -4,14 +4,14 @@
  */
 import type { LivenessEpoch } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
+import type { Peers } from '../../cluster/data-peers.ts';
+import type { IndexChild } from '../../cluster/index-child.ts';
+import type { IndexRoutes } from '../../cluster/index-routes.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
 import { damageKey } from '../../registry/index.ts';
 import type { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
-import type { IndexChild } from './index-child.ts';
-import type { IndexRoutes } from './index-routes.ts';
-import type { Peers } from './peers.ts';
 
 /** The receivers of notices that concern the object index and garbage collection. */
 interface IndexParts {

@@ -1,4 +1,5 @@
 /** Creates index processes, and ends the one that an earlier data process has left behind. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -7,20 +8,15 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Clock, type Log, pause } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
+import type { IndexInstance } from '../../cluster/index-child.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { INDEX_NODE_FLAGS } from '../../daemon/flags.ts';
 import { identityOf, isRunning, readPidFile, signalProcess } from '../../daemon/processes.ts';
 import { INDEX_PID_FILE } from '../../daemon/start-checks.ts';
 import { POLL_MS } from '../../daemon/supervisor.ts';
 import { wasUpgraded } from '../../daemon/upgrade-guard.ts';
-import { LinePort, type MemoryPort, memoryPorts } from '../../rpc/index.ts';
+import { LinePort, memoryPorts } from '../../rpc/index.ts';
 import { serveIndex } from '../index/services.ts';
-
-/** `pid` is null if the services run in the data process. */
-export interface IndexInstance {
-  readonly pid: number | null;
-  readonly port: LinePort | MemoryPort;
-}
 
 export interface LauncherOptions {
   readonly config: Pick<NodeConfig, 'dataDirectory'>;

@@ -5,6 +5,7 @@
 import { Socket } from 'node:net';
 import { type Log, supports, Turns } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
+import { Peers } from '../../cluster/data-peers.ts';
 import { SharedMount } from '../../cluster/membership/shared-mount.ts';
 import {
   type Activate,
@@ -38,7 +39,6 @@ import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.t
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
 import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
-import { Peers } from './peers.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
 
 /** How long passing clients to the front may take after the control process has exited. */

@@ -5,6 +5,9 @@
 
 import { supports, type VolumeId } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
+import type { Peers } from '../../cluster/data-peers.ts';
+import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
+import { IndexRoutes } from '../../cluster/index-routes.ts';
 import type { ControlMethods, DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { Tasks } from '../../daemon/tasks.ts';
@@ -26,9 +29,6 @@ import {
   Volumes,
 } from '../../volume/index.ts';
 import type { ControlNotices } from './control-notices.ts';
-import { IndexChild, type IndexChildOptions } from './index-child.ts';
-import { IndexRoutes } from './index-routes.ts';
-import type { Peers } from './peers.ts';
 
 export interface DataServicesOptions
   extends Pick<

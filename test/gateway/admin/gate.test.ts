@@ -10,7 +10,7 @@ import { AuditLog } from '../../../src/gateway/admin/audit-log.ts';
 import { COMMAND_LIMITS } from '../../../src/gateway/admin/command-queue.ts';
 import { RequestSlots } from '../../../src/gateway/admin/request-slots.ts';
 import { generateToken } from '../../../src/gateway/admin/token-format.ts';
-import { adminGate } from '../../../src/node/control/admin-gate.ts';
+import { adminGate } from '../../../src/services/tokens/gate.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
 import { memoryLog } from '../../support/memory-log.ts';
 import { waitFor } from '../../support/wait.ts';

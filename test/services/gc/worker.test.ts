@@ -9,7 +9,7 @@ import type { GcResult, RemovalsResult } from '../../../src/cluster/protocol.ts'
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import type { Command, CommandValues } from '../../../src/registry/index.ts';
 import type { GcWorkerOptions } from '../../../src/services/gc/options.ts';
-import { ScopedGcWorker } from '../../../src/services/gc/removal-worker.ts';
+import { ScopedGcWorker } from '../../../src/services/gc/scoped-worker.ts';
 import { GcWorker } from '../../../src/services/gc/worker.ts';
 import { epoch, RegistryHarness } from '../../registry/harness.ts';
 

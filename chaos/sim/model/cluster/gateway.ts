@@ -12,7 +12,6 @@ import type { HttpResponse } from '../../../../src/gateway/object-http/exchange.
 import { S3 } from '../../../../src/gateway/s3/s3.ts';
 import { Swift } from '../../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
-import { ObjectChild } from '../../../../src/node/control/object-child.ts';
 import { s3KeysOf } from '../../../../src/objects/auth/access-keys.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
@@ -28,6 +27,7 @@ import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
 import { DiskLayouts } from '../../../../src/services/disk-objects/disk-layouts.ts';
 import { SnapshotObjects } from '../../../../src/services/disk-objects/snapshot-objects.ts';
+import { ObjectChild } from '../../../../src/services/object-gateway/child.ts';
 import { signedHeaders } from '../../../process/s3-requests.ts';
 import { VERSION } from './config.ts';
 

@@ -3,21 +3,15 @@
  * process, so this supervisor must end the ownership of one that has died (ADR 17).
  */
 
-import { ArchipelagoError, type Clock, type Log, pause, type VolumeId, withTimeout } from '../../base/index.ts';
-import {
-  INDEX_PROCESS,
-  type IndexParentMethods,
-  type IndexProcessMethods,
-  type IndexState,
-} from '../../cluster/index-methods.ts';
-import type { ControlMethods } from '../../cluster/protocol.ts';
-import type { NodeConfig } from '../../daemon/config.ts';
-import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../../daemon/processes.ts';
-import { Supervisor } from '../../daemon/supervisor.ts';
-import type { TaskQuery } from '../../daemon/tasks.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
-import type { Caller, Channel, Handlers, MessagePort, ParametersOf } from '../../rpc/index.ts';
-import type { IndexInstance } from './index-launcher.ts';
+import { ArchipelagoError, type Clock, type Log, pause, type VolumeId, withTimeout } from '../base/index.ts';
+import type { NodeConfig } from '../daemon/config.ts';
+import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../daemon/processes.ts';
+import { Supervisor } from '../daemon/supervisor.ts';
+import type { TaskQuery } from '../daemon/tasks.ts';
+import type { VolumeRecord } from '../registry/index.ts';
+import type { Caller, Channel, Handlers, LinePort, MemoryPort, MessagePort, ParametersOf } from '../rpc/index.ts';
+import { INDEX_PROCESS, type IndexParentMethods, type IndexProcessMethods, type IndexState } from './index-methods.ts';
+import type { ControlMethods } from './protocol.ts';
 
 const PING_MS = 500;
 /** The intervals without a response after which a process is killed, if a signal or a debugger has stopped it. */
@@ -29,6 +23,12 @@ const START_TIMEOUT_MS = 30_000;
 
 type IndexChannel = Channel<IndexParentMethods, IndexProcessMethods>;
 type Notice = 'table' | 'registry' | 'lease' | 'liveness' | 'collected' | 'stopCollecting';
+
+/** `pid` is null if the services run in the data process. */
+export interface IndexInstance {
+  readonly pid: number | null;
+  readonly port: LinePort | MemoryPort;
+}
 
 export interface IndexChildOptions {
   readonly config: NodeConfig;

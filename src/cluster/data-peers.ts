@@ -1,7 +1,7 @@
 /** The links to the data processes of the other nodes in the registry. From level 4 on, they connect on demand. */
-import { ArchipelagoError, supports } from '../../base/index.ts';
-import type { Link, NetHost } from '../../net/index.ts';
-import type { NodeRecord } from '../../registry/index.ts';
+import { ArchipelagoError, supports } from '../base/index.ts';
+import type { Link, NetHost } from '../net/index.ts';
+import type { NodeRecord } from '../registry/index.ts';
 
 export class Peers {
   private readonly self: string;

@@ -5,19 +5,11 @@
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, supports, type VolumeId } from '../../base/index.ts';
-import {
-  INDEX_CLIENT,
-  INDEX_ROUTER,
-  type IndexClientMethods,
-  type IndexRouterMethods,
-} from '../../cluster/index-methods.ts';
-import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
-import type { IndexCall } from '../../cluster/protocol.ts';
-import type { NodeConfig } from '../../daemon/config.ts';
-import { listenForOwner } from '../../daemon/own-socket.ts';
-import type { Handler, Link } from '../../net/index.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
+import { ArchipelagoError, type Clock, supports, type VolumeId } from '../base/index.ts';
+import type { NodeConfig } from '../daemon/config.ts';
+import { listenForOwner } from '../daemon/own-socket.ts';
+import type { Handler, Link } from '../net/index.ts';
+import type { VolumeRecord } from '../registry/index.ts';
 import {
   Channel,
   fromJson,
@@ -27,9 +19,12 @@ import {
   type LinkFormat,
   LinkRequests,
   toJson,
-} from '../../rpc/index.ts';
-import type { RegistryPort } from '../../volume/index.ts';
+} from '../rpc/index.ts';
+import type { RegistryPort } from '../volume/index.ts';
 import type { IndexChild } from './index-child.ts';
+import { INDEX_CLIENT, INDEX_ROUTER, type IndexClientMethods, type IndexRouterMethods } from './index-methods.ts';
+import { FILES_SOCKET } from './objects-methods.ts';
+import type { IndexCall } from './protocol.ts';
 
 const REPLY_BYTES = [256 << 10, 16 << 20];
 /** Long listings have their own lane. All lanes leave credit for VMs; on a link to version 0.4.0, any two do. */

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { GatewayStatistics } from '../../../src/cluster/objects-methods.ts';
 import { NbdSockets } from '../../../src/daemon/front/nbd-sockets.ts';
-import { GatewaySocket } from '../../../src/node/control/gateway-socket.ts';
 import { GatewayTotals } from '../../../src/services/metrics/gateway-totals.ts';
+import { GatewaySocket } from '../../../src/services/object-gateway/socket.ts';
 
 /** The other program offers to share its port. */
 async function occupyPort() {

@@ -9,8 +9,8 @@ import { Supervisor } from '../../daemon/supervisor.ts';
 import type { DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import { type Registry, type RegistryChange, refuseDoubtful } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
-import { isSnapshotOf, snapshotPage, snapshotTotals } from '../../services/accounts/snapshots.ts';
-import type { GatewaySocket } from './gateway-socket.ts';
+import { isSnapshotOf, snapshotPage, snapshotTotals } from '../accounts/snapshots.ts';
+import type { GatewaySocket } from './socket.ts';
 
 export interface ObjectChildOptions {
   readonly config: NodeConfig;
@@ -56,7 +56,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     const { socket, exited } = this.group!;
     const fd = await socket.acquire();
     try {
-      const child = fork(new URL('../objects/main.ts', import.meta.url), {
+      const child = fork(new URL('../../node/objects/main.ts', import.meta.url), {
         execArgv: [...OBJECT_NODE_FLAGS],
         env: { ...OBJECT_ENVIRONMENT, ...env },
         // The last entry becomes `LISTENER_DESCRIPTOR`.

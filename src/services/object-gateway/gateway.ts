@@ -5,9 +5,9 @@ import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster
 import { runTask } from '../../daemon/tasks.ts';
 import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
-import { GatewayTotals } from '../../services/metrics/gateway-totals.ts';
-import { GatewaySocket } from './gateway-socket.ts';
-import { ObjectChild, type ObjectChildOptions } from './object-child.ts';
+import { GatewayTotals } from '../metrics/gateway-totals.ts';
+import { ObjectChild, type ObjectChildOptions } from './child.ts';
+import { GatewaySocket } from './socket.ts';
 
 const START_WAIT_MS = 10_000;
 

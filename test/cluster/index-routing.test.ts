@@ -3,16 +3,16 @@
  * responses of any size.
  */
 import { afterEach, describe, expect, it } from 'vitest';
-import { retrying } from '../../../src/cluster/index-client.ts';
-import type { IndexProcessMethods } from '../../../src/cluster/index-methods.ts';
-import type { IndexCall } from '../../../src/cluster/protocol.ts';
-import { systemClock } from '../../../src/daemon/clock.ts';
-import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
-import { objectsIn } from '../../../src/objects/index.ts';
-import { type Caller, fromJson, toJson } from '../../../src/rpc/index.ts';
-import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/hosts.ts';
-import { CONTAINER, OwnerCluster } from '../../objects/owner-cluster.ts';
-import { settle } from '../../objects/support.ts';
+import { retrying } from '../../src/cluster/index-client.ts';
+import type { IndexProcessMethods } from '../../src/cluster/index-methods.ts';
+import { IndexRoutes } from '../../src/cluster/index-routes.ts';
+import type { IndexCall } from '../../src/cluster/protocol.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { objectsIn } from '../../src/objects/index.ts';
+import { type Caller, fromJson, toJson } from '../../src/rpc/index.ts';
+import { echo, introduce, linkBetween, startMembers, stopAll } from '../net/hosts.ts';
+import { CONTAINER, OwnerCluster } from '../objects/owner-cluster.ts';
+import { settle } from '../objects/support.ts';
 
 const LOOK = { ...CONTAINER, name: null };
 

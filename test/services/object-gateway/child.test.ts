@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import type { NodeConfig } from '../../../src/daemon/config.ts';
-import { ObjectChild } from '../../../src/node/control/object-child.ts';
 import { ACCOUNT_LABEL, doubtLabel } from '../../../src/registry/index.ts';
+import { ObjectChild } from '../../../src/services/object-gateway/child.ts';
 import { MIB } from '../../registry/harness.ts';
-import { newAccountCluster } from '../../services/accounts/account-cluster.ts';
+import { newAccountCluster } from '../accounts/account-cluster.ts';
 
 it('serves no doubtful snapshot as an object until it is accepted, and hides it from other accounts', async () => {
   const { admin, registry, clock, snapshot } = await newAccountCluster();
