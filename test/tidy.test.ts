@@ -99,7 +99,7 @@ const RULES: readonly Rule[] = [
   },
   {
     name: 'has a feature level outside base/features.ts',
-    appliesTo: inSourceExcept('src/mapper/', 'src/gateway/dashboard/web/'),
+    appliesTo: inSourceExcept('src/mapper/'),
     pattern:
       /\bconst (?!FIRST_)\w*LEVEL = \d|\blevel(\(\)\)?)?( [<>]=?| [=!]==|:) [2-9]\b|[<>]=? FEATURES\b(?<!=> FEATURES)(?!\[)/,
     breaks: [
@@ -278,6 +278,13 @@ describe('the tree', () => {
   it('is read', () => {
     expect(files.filter(({ path }) => inSource(path)).length).toBeGreaterThan(5);
     expect(files.some(({ path }) => inCore(path))).toBe(true);
+  });
+
+  it('exports no two classes of one name', () => {
+    const names = files
+      .filter(({ path }) => inSource(path))
+      .flatMap(({ text }) => text.match(/(?<=^export (abstract )?class )\w+/gm) ?? []);
+    expect(names.filter((name, index) => names.indexOf(name) !== index)).toEqual([]);
   });
 
   for (const rule of RULES) {

@@ -15,7 +15,7 @@ import { StatusRecorder } from '../status-records/status-recorder.ts';
 /** The errors that a retry cannot fix. */
 const FINAL: readonly string[] = ['corrupt', 'in-use', 'removed', 'unsupported-version'];
 
-export class Admission {
+export class RaftAdmission {
   /** Resolves when this node may take part in Raft. */
   readonly granted: Promise<void>;
   /** Resolves when no other process can be running as this node. That is at once if its last run ended cleanly here. */

@@ -9,7 +9,7 @@ import { Fanout } from '../../cluster/fanout/fanout.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
 import type { NodeLeases } from '../../cluster/leases/leases.ts';
 import { NodeLiveness } from '../../cluster/leases/liveness.ts';
-import { Admission } from '../../cluster/membership/admission.ts';
+import { RaftAdmission } from '../../cluster/membership/admission.ts';
 import { exitRefused } from '../../cluster/membership/exits.ts';
 import { InitialLevel } from '../../cluster/membership/initial-level.ts';
 import { Invitations } from '../../cluster/membership/invitations.ts';
@@ -34,7 +34,7 @@ import type { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import { NodeEvents } from '../../services/events/events.ts';
 import { ControlCounts } from '../../services/metrics/counts.ts';
-import { StoreSpace } from '../../services/metrics/store-space.ts';
+import { StoreSpaceMonitor } from '../../services/metrics/store-space.ts';
 import { Diagnostics } from '../../services/nodes/diagnostics.ts';
 import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
 import { StatusReporter } from '../../services/nodes/status.ts';
@@ -56,7 +56,7 @@ export class Components {
   readonly hosts: StoreHosts;
   readonly addresses: LastAddresses;
   readonly invitations: Invitations;
-  readonly admission: Admission;
+  readonly admission: RaftAdmission;
   readonly liveness: NodeLiveness;
   readonly fanout: Fanout;
   readonly mountCheck: MountCheck | null;
@@ -68,7 +68,7 @@ export class Components {
 
   readonly services: Services;
   readonly clientNotes: ClientNotes;
-  readonly space = new StoreSpace(systemClock, () => this.child.request('storeStatus', {}));
+  readonly space = new StoreSpaceMonitor(systemClock, () => this.child.request('storeStatus', {}));
   readonly reporter: StatusReporter;
   readonly counts: ControlCounts;
   readonly diagnostics: Diagnostics;
@@ -110,7 +110,7 @@ export class Components {
     this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
     const membership = () => this.membership ?? null;
     this.invitations = new Invitations({ ...shared, raft: () => this.raft ?? null, links, membership });
-    this.admission = new Admission(config, log, raft, (error) => exitRefused(this, error));
+    this.admission = new RaftAdmission(config, log, raft, (error) => exitRefused(this, error));
     this.child = new DataChild({
       ...shared,
       pidFile: join(config.dataDirectory, DATA_PID_FILE),

@@ -4,7 +4,7 @@ import type { StoreStatus } from '../../blocker/index.ts';
 
 const RESPONSE_TIMEOUT_MS = 500;
 
-export class StoreSpace {
+export class StoreSpaceMonitor {
   /** Null until the store has been opened. */
   private latest: StoreStatus | null = null;
   private fetching: Promise<void> | null = null;

@@ -3,14 +3,14 @@
 import type { ClusterView } from '../../api/admin.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
-import type { Admission } from '../../cluster/membership/admission.ts';
+import type { RaftAdmission } from '../../cluster/membership/admission.ts';
 import type { NodeStatus } from '../../cluster/protocol.ts';
 import { advertisedAddresses, advertisedNbdAddress } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import { VERSION } from '../../daemon/version.ts';
 import type { RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
-import type { StoreSpace } from '../metrics/store-space.ts';
+import type { StoreSpaceMonitor } from '../metrics/store-space.ts';
 
 /** How long a request for the NBD clients waits for the data process. */
 export const CLIENTS_WITHIN_MS = 300;
@@ -19,9 +19,9 @@ export interface StatusReporterOptions {
   readonly config: NodeConfig;
   readonly child: Pick<DataChild, 'pid' | 'request'>;
   readonly links: () => Pick<ClusterLinks, 'addresses'>;
-  readonly admission: Pick<Admission, 'isStoreUnresponsive'>;
+  readonly admission: Pick<RaftAdmission, 'isStoreUnresponsive'>;
   readonly registryBackup: Pick<RegistryBackupWriter, 'behindMs'>;
-  readonly space: Pick<StoreSpace, 'status'>;
+  readonly space: Pick<StoreSpaceMonitor, 'status'>;
   readonly isReady: () => boolean;
 }
 
