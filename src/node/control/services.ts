@@ -1,6 +1,6 @@
 /**
- * The parts of a control process that need no socket: leader workers, jobs, the drain and the admin handlers. The daemon
- * and the model test both run this assembly.
+ * The parts of a control process that need no socket: leader workers, jobs, the drain and the admin handlers. The
+ * daemon and the model test both run this assembly.
  */
 
 import type { Clock, LivenessEpoch, Log } from '../../base/index.ts';
