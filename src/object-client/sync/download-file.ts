@@ -214,7 +214,8 @@ export class FileDownload implements Content {
           await this.run.withBuffer(async (buffer) => {
             const data =
               (await readVerified(partial.resumed, resumedIndex, hash, buffer)) ??
-              (await readVerified(local, reusable.get(hash)?.[0], hash, buffer)) ??
+              // The local file may have shrunk since it was hashed. The server has the block too.
+              (await readVerified(local, reusable.get(hash)?.[0], hash, buffer).catch(() => null)) ??
               (await this.fetchBlock(object, missing[0]!, hash));
             for (const index of missing) {
               if (data.byteLength > blockLength(object.bytes, index)) throw this.misfitError(object);
