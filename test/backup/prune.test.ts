@@ -1,5 +1,8 @@
 /** Each step of the prune protocol. `interleavings.system.test.ts` tries every pair of pauses. */
 import { expect, it } from 'vitest';
+import { chunkKey } from '../../src/backup/chunks.ts';
+import { readUnusable } from '../../src/backup/completeness.ts';
+import { writeDeletionList } from '../../src/backup/deletion-lists.ts';
 import { listNames, sha256 } from '../../src/backup/format.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import type { Target } from '../../src/backup/target.ts';
@@ -78,6 +81,31 @@ it('a deletion that timed out stays announced until its file is gone', async () 
   await expectOneBackup(files, 'at the end');
 });
 
+it('a deletion list stays while one of its files exists, and stops backups if it is damaged', async () => {
+  const { target, context, id } = await start();
+  const names = [sha256('gone'), sha256(IMAGE)].map((hash) => `${hash}.${id}`);
+  const list = await writeDeletionList(target, names);
+  await removeBackups([], context);
+  expect([...(await readUnusable(target))]).toEqual(names);
+  for (const content of [names[1]!, 'noise\n']) {
+    await target.write(list, Buffer.from(content));
+    await expect(backUp(target, IMAGE)).rejects.toMatchObject({ code: 'corrupt' });
+  }
+});
+
+it('a prune writes no list that is too long for a backup to read', async () => {
+  const { files, target, id } = await start();
+  for (let tag = 0; tag < 1300; tag++)
+    files.files.set(chunkKey(`${sha256(IMAGE)}.${String(tag).padStart(16, '0')}`), IMAGE);
+  let announced = 0;
+  const write: Target['write'] = async (key, content) => {
+    await target.write(key, content);
+    announced += (await readUnusable(target)).size;
+  };
+  await removeBackups([id], contextOf({ ...target, write }));
+  expect(announced).toBe(1301);
+});
+
 it('a prune spares the uploads of a backup until its heartbeat expires', async () => {
   const { target, id } = await start();
   await target.write(`running/${id}`, Buffer.alloc(0));
@@ -96,8 +124,9 @@ it('a prune of a full target shortens its lists, and deletes nothing unannounced
   expect(await removeBackups([], withLimit(1))).toMatchObject({ removedChunks: 3 });
 });
 
-it('a cancelled removal removes nothing', async () => {
+it('a removal that is cancelled, or names an unknown backup, removes nothing', async () => {
   const { files, context, id } = await start();
   await expect(removeBackups([id], { ...context, signal: AbortSignal.abort() })).rejects.toThrow('aborted');
+  await expect(removeBackups([id, '0'.repeat(16)], context)).rejects.toMatchObject({ code: 'not-found' });
   await expectOneBackup(files, 'at the end');
 });

@@ -55,12 +55,12 @@ async function newBucket(headers = {}) {
       passedMs = days * DAY_MS + moreMs;
       return run();
     },
-    tag: (name: string, value: string) =>
+    tag: (name: string, value: string, key = 'state') =>
       objects.changeAttributes({
         account: 'demo',
         container: 'box',
         name,
-        change: { tags: [{ key: 'state', value }] },
+        change: { tags: [{ key, value }] },
       }),
     names: async (container = 'box') =>
       String((await session.owner('GET', `/${container}`)).body)
@@ -111,6 +111,18 @@ describe('the expiry of current objects', () => {
     expect(await names()).toEqual(Object.keys(sizes).filter((name) => name !== 'log/3'));
     await at(5);
     expect([(await names()).includes('é/1'), await names('box2')]).toEqual([false, ['é/1']]);
+  });
+
+  it('does not take the value of another tag for a match, and applies the earliest rule', async () => {
+    const { put, setRules, at, names, tag } = await newBucket();
+    for (const key of ['state', 'other']) {
+      await put(key, 'text');
+      await tag(key, 'old', key);
+    }
+    const filter = { tags: [{ key: 'state', value: 'old' }] };
+    await setRules([{ abortUploadDays: 1 }, { expiration: { days: 9 } }, { filter, ...AFTER_A_DAY }]);
+    await at(2);
+    expect(await names()).toEqual(['other']);
   });
 
   it('does not take a dynamic large object for as small as its manifest', async () => {
@@ -227,6 +239,29 @@ describe('the expiry of versions', () => {
     table.sliceEntries = 2;
     await at(9);
     expect(await versionIds()).toEqual([current, marker, ...ids.slice(0, 3)]);
+  });
+
+  it('spares a version if the rule is deleted after the scan', async () => {
+    const { put, setRules, setText, at, versionIds, afterScan } = await newBucket(VERSIONED);
+    for (const body of '12') await put('a', body);
+    await setRules([{ noncurrent: { days: 1 } }]);
+    afterScan('v', () => setText(null));
+    await at(9);
+    expect(await versionIds()).toHaveLength(2);
+  });
+
+  it('spares a version that a client restores and deletes again after the scan', async () => {
+    const { put, setRules, at, versionIds, owner, afterScan } = await newBucket(VERSIONED);
+    const [old, successor] = [await put('a', '1'), await put('a', '2')];
+    await owner('DELETE', '/box/a');
+    const [marker] = await versionIds();
+    await setRules([{ noncurrent: { days: 1 } }]);
+    afterScan('v', async () => {
+      for (const id of [marker, successor]) await owner('DELETE', `/box/a?version-id=${id}`);
+      await owner('DELETE', '/box/a');
+    });
+    await at(9);
+    expect(await versionIds()).toEqual([expect.any(String), old]);
   });
 
   it.each([

@@ -36,13 +36,18 @@ export class RegistryHarness {
     this.registry.onChange((change) => this.events.push(change));
   }
 
-  apply<Type extends Command['type']>(command: CommandOf<Type>): CommandResult<CommandValues[Type]> {
-    const { result, changes } = this.registry.apply(encodeCommand(command), ++this.index, this.term);
+  applyEncoded(command: Uint8Array) {
+    const { result, changes } = this.registry.apply(command, ++this.index, this.term);
     expect(new Set(changes.map(({ key }) => key)).size).toBe(changes.length);
     for (const { key, value } of changes) {
       if (value === null) this.stored.delete(key);
       else this.stored.set(key, value);
     }
+    return { result, changes };
+  }
+
+  apply<Type extends Command['type']>(command: CommandOf<Type>): CommandResult<CommandValues[Type]> {
+    const { result, changes } = this.applyEncoded(encodeCommand(command));
     const decoded = decodeResult<Type>(command.type, result);
     if ('error' in decoded) expect(changes).toEqual([]);
     return decoded;

@@ -1,6 +1,7 @@
 /** The rules that make the late and repeated commands of a previous leader harmless. */
 import { expect, it } from 'vitest';
 import { FEATURES } from '../../src/base/index.ts';
+import { doubtLabel } from '../../src/registry/doubt.ts';
 import { latestStartOf, type ScheduleRun } from '../../src/registry/index.ts';
 import { definition, epoch, id, NOON, ownedDisk, snapshotOf } from './harness.ts';
 
@@ -59,6 +60,20 @@ it('prunes a snapshot only if it has expired when the command is applied', () =>
   harness.do({ type: 'removeSchedule', scheduleId });
   harness.refuse({ type: 'pruneSnapshot', id: fresh.id, run }, 'not-found');
   expect(harness.reload().schedules.size).toBe(0);
+});
+
+it.each(['protected', 'renamed', 'doubtful', 'followed by a doubtful one'])('spares a snapshot that is %s', (state) => {
+  const { harness, begin, finish, snapshot } = setUp();
+  harness.do({ type: 'updateSchedule', scheduleId, cron: null, keep: 1 });
+  begin(runAt(13));
+  const old = harness.do(snapshot(runAt(13), 'old'));
+  finish(runAt(13));
+  begin(runAt(14));
+  const fresh = harness.do(snapshot(runAt(14), 'fresh'));
+  if (state === 'protected') harness.do({ type: 'protect', id: old.id, isProtected: true });
+  else if (state === 'renamed') harness.do({ type: 'rename', id: old.id, name: 'mine' });
+  else harness.do({ type: 'label', id: (state === 'doubtful' ? old : fresh).id, labels: doubtLabel('a lost page') });
+  expect(harness.do({ type: 'pruneSnapshot', id: old.id, run: runAt(14) })).toBeNull();
 });
 
 it('refuses a taken name, a schedule without a label, and more than 256 schedules', () => {

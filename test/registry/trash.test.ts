@@ -80,6 +80,7 @@ describe('a record in the trash', () => {
     harness.do({ ...trash, removedAt: LATER });
     expect(harness.do(purge(NOON))).toEqual([]);
     expect(harness.do(purge(LATER))).toEqual([DISK]);
+    expect(harness.do(purge(LATER))).toEqual([]);
     expect([...harness.registry.removals.keys()]).toEqual([DISK]);
   });
 
@@ -90,6 +91,19 @@ describe('a record in the trash', () => {
     const before = (position: string) => harness.registry.trashed.before(position).map((record) => record.id);
     expect([`${LATER}/10`, `${LATER}/1`, `${NOON}/2`].map(before)).toEqual([[BASE, DISK], [BASE], []]);
   });
+});
+
+it('a late command of a previous leader does not set the trash clock back', () => {
+  const harness = setUp();
+  for (const clockMs of [120_000, 60_000]) harness.do({ type: 'advanceTrashClock', clockMs });
+  expect(harness.do(trash).trashed?.dueMs).toBe(121_000);
+});
+
+it('an unfinished import can be neither trashed nor protected', () => {
+  const harness = setUp();
+  const { id, epoch } = harness.create('image', { importer: { node: 'a', livenessEpoch: life(1) } });
+  harness.refuse({ ...trash, id, epoch }, 'in-use', /imported/);
+  harness.refuse({ type: 'protect', id, isProtected: true }, 'in-use', /imported/);
 });
 
 it('protection refuses removal, revert and shrinking, and is not inherited', () => {

@@ -20,7 +20,29 @@ async function sharedDisk(): Promise<{ fixture: GcFixture; disk: VolumeId; base:
   return { fixture, disk, base };
 }
 
+it('keeps the log of the first volume that is created after the marking', async () => {
+  const { fixture } = await sharedDisk();
+  let late!: VolumeId;
+  fixture.onSweep = async () => {
+    if (late !== undefined) return;
+    late = fixture.create('late');
+    await fixture.open(late);
+    await fixture.write(late, 1);
+  };
+  await fixture.collect();
+  expect(await fixture.store.readLog(late)).not.toBeNull();
+});
+
 describe('closed volumes', () => {
+  it('are read again once their record is no longer clean, whatever its epoch', async () => {
+    const { fixture, disk } = await sharedDisk();
+    await fixture.release(disk);
+    await fixture.collect();
+    const record = fixture.registry.volume(disk);
+    expect(fixture.closed.recall(record)).toBeDefined();
+    expect(fixture.closed.recall({ ...record, clean: false })).toBeUndefined();
+  });
+
   it('are read once, and again only if they were opened in between', async () => {
     const { fixture, disk } = await sharedDisk();
     await fixture.release(disk);

@@ -1,7 +1,7 @@
 /** Access decisions as a table of cases, and the syntax of ACLs. */
 import { describe, expect, it } from 'vitest';
 import { normalizeAcl } from '../../../src/objects/auth/acl.ts';
-import { type Action, authorize, type Verdict } from '../../../src/objects/auth/authorize.ts';
+import { type Action, allows, authorize, type Verdict } from '../../../src/objects/auth/authorize.ts';
 
 const user = (account: string, name: string, rest: object = {}) => ({
   account,
@@ -65,7 +65,7 @@ const CASES: readonly Row[] = [
   ['bob', 'read', 'object', '*', '', 'forbidden'],
   ['bob', 'write', 'object', '', 'other:bob', 'granted'],
   ['bob', 'write', 'object', '', '*:*', 'granted'],
-  ['bob', 'write', 'container', '', 'other:bob', 'forbidden'],
+  ['anonymous', 'write', 'object', '', '.r:*', 'unauthenticated'],
   ['bob', 'write', 'container', '', 'other:bob', 'forbidden'],
   ['carl', 'read', 'object', 'demo:carl', '', 'granted'],
   ['carl', 'write', 'object', '', 'demo', 'granted'],
@@ -110,6 +110,29 @@ describe('authorize', () => {
     expect(by('other', null, 'object')).toBe('unauthenticated');
     expect(by('demo', null, 'container')).toBe('unauthenticated');
     expect(by('demo', null, 'object', 'administer')).toBe('forbidden');
+  });
+
+  it('limits a public link to reading its own object', () => {
+    const object = resource('object');
+    const client = { ...principal('anna'), link: object };
+    expect(authorize(client, 'read', object)).toBe('granted');
+    expect(authorize(client, 'write', object)).toBe('unauthenticated');
+    for (const other of [{ account: 'other' }, { container: 'other' }, { name: 'other' }, { isVirtual: true }])
+      expect(authorize(client, 'read', { ...object, ...other })).toBe('unauthenticated');
+  });
+
+  it.each([
+    ['bob', 'read', 'object', ['browse', 'read']],
+    ['bob', 'write', 'object', ['browse', 'read', 'write']],
+    ['bob', 'write', 'container', ['browse']],
+    ['carl', 'write', 'object', []],
+    ['carl', 'write', 'container', []],
+    ['anonymous', 'write', 'object', []],
+  ] as const)("gives %s, through bob's share to %s, these rights on the %s: %j", (who, access, where, rights) => {
+    const share = { grants: [{ access, text: 'other', audience: 'other' }] } as never;
+    const shared = { ...resource(where), sharing: { share, link: '', namesReader: who === 'bob', ownerHeaders: {} } };
+    const actions = ['browse', 'read', 'write', 'administer'] as const;
+    expect(actions.filter((action) => allows(authorize(principal(who), action, shared)))).toEqual(rights);
   });
 
   it('ignores ACLs and temporary URLs in a virtual container', () => {

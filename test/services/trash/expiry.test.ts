@@ -1,11 +1,11 @@
 /** Expiry from the trash, with a wall clock that jumps. */
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { Host } from '../../../chaos/sim/host.ts';
 import { Time } from '../../../chaos/sim/model/cluster/time.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
-import { silentLog } from '../../../src/base/index.ts';
-import { TrashExpiry } from '../../../src/services/trash/expiry.ts';
+import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
+import { PURGED_AT_ONCE, TrashExpiry } from '../../../src/services/trash/expiry.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const YEAR_MS = 365 * 86_400_000;
@@ -86,4 +86,30 @@ it('entries from before a recovery never expire, and later ones do', async () =>
   expect(harness.registry.trash().clockMs).toBe(clockMs);
   remove('later', 300);
   expect(await namesAfter(1000)).toEqual(['disk']);
+});
+
+it('an entry from the end of a step gets its whole retention', async () => {
+  const { remove, namesAfter } = setUp();
+  remove('first', 600);
+  await namesAfter(59);
+  remove('disk', 100);
+  expect(await namesAfter(99)).toContain('disk');
+  expect(await namesAfter(2)).not.toContain('disk');
+});
+
+it('a deposed leader purges nothing, not even with its pending check', async () => {
+  const { workers, remove, namesAfter } = setUp();
+  remove('disk', 1);
+  workers.leaderChanged(false);
+  expect(await namesAfter(5)).toEqual(['disk']);
+});
+
+it('purges in batches, and repeats one that has failed', async () => {
+  const { harness, remove, namesAfter } = setUp();
+  for (let number = 0; number <= PURGED_AT_ONCE; number++) remove(`disk${number}`, 1);
+  vi.spyOn(harness, 'do').mockImplementationOnce(() => {
+    throw new ArchipelagoError('unavailable', 'no quorum');
+  });
+  expect(await namesAfter(2.5)).toHaveLength(1);
+  expect(await namesAfter(1)).toEqual([]);
 });
