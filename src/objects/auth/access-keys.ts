@@ -2,9 +2,9 @@
  * The access keys of S3. A signature can be verified only with the secret key itself, which is therefore derived from
  * the user's record and a secret of the cluster. Nothing is stored for it, and it changes with the user's key.
  */
-import { createHmac } from 'node:crypto';
-import type { UserRecord } from './authentication.ts';
+import { createHmac, createSecretKey } from 'node:crypto';
 import type { Identity } from '../core/identity.ts';
+import type { UserRecord } from './authentication.ts';
 
 /** Neither account names nor user names can contain a `~`, and URLs need not escape it. */
 const ACCESS_KEY = /^([\w.-]{1,64})~([\w.-]{1,64})$/;
@@ -22,7 +22,7 @@ export interface Signer extends S3Keys {
 }
 
 export function s3KeysOf(s3Secret: string, { account, name, keyHash }: UserRecord): S3Keys {
-  const digest = createHmac('sha256', Buffer.from(s3Secret, 'hex')).update(`${account}\n${name}\n${keyHash}`);
+  const digest = createHmac('sha256', createSecretKey(s3Secret, 'hex')).update(`${account}\n${name}\n${keyHash}`);
   return { accessKey: `${account}~${name}`, secretKey: digest.digest('hex').slice(0, SECRET_KEY_LENGTH) };
 }
 

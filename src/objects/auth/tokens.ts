@@ -2,7 +2,7 @@
  * Authentication tokens. A token identifies the user and the key that was presented. It is signed with a secret that
  * all nodes share, so any node can verify it and none has to store it.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac, createSecretKey, timingSafeEqual } from 'node:crypto';
 
 /** The prefix by which Swift clients recognize a token. */
 const PREFIX = 'AUTH_tk';
@@ -48,5 +48,6 @@ export function fingerprintKey(secret: string, keyHash: string): string {
 }
 
 function signature(secret: string, claims: string): string {
-  return createHmac('sha256', Buffer.from(secret, 'hex')).update(claims).digest('base64url');
+  // With a buffer as its key, `createHmac` takes twice as long.
+  return createHmac('sha256', createSecretKey(secret, 'hex')).update(claims).digest('base64url');
 }

@@ -3,7 +3,7 @@
  * expected keys are added to hash buckets, and those of stored keys subtracted. Only the keys of a bucket that does not
  * come to zero are looked up.
  */
-import { crc32 } from '../../base/index.ts';
+import { crc32, isZero } from '../../base/index.ts';
 import { type ByteString, hashOf, toByteString, toBytes } from '../../mapper/index.ts';
 import { bareEntry } from '../codec.ts';
 import { expiriesFrom } from '../core/keys.ts';
@@ -22,7 +22,7 @@ export function expiriesStep({ records, findings }: StepContext): RebuildStep {
       if (key !== null) sums[bucketOf(key)]! += (record.kind === 'o' ? 1 : -1) * (crc32(toBytes(key)) | 1);
     },
     async finish() {
-      if (sums.every((sum) => sum === 0)) return;
+      if (isZero(new Uint8Array(sums.buffer))) return;
       for await (const object of records.all('o')) {
         const key = expectedKey(object);
         if (key === null || !isSuspect(key) || (await records.get('x', [key.slice(1)])) !== null) continue;

@@ -2,7 +2,7 @@
  * Rebuilds what is derived from pieces: the holders of each piece list, and the counts of the hash index. Neither sorts
  * like the records that it counts, so both are first compared in hash buckets, like expiry keys.
  */
-import { crc32 } from '../../base/index.ts';
+import { crc32, isZero } from '../../base/index.ts';
 import { type ByteString, hashOf, toByteString, toBytes, toText } from '../../mapper/index.ts';
 import { bareEntry } from '../codec.ts';
 import { hashKey, listKey, unheldKey } from '../core/keys.ts';
@@ -38,7 +38,7 @@ class Balance {
   }
 
   get isEven(): boolean {
-    return this.sums.every((sum) => sum === 0);
+    return isZero(new Uint8Array(this.sums.buffer));
   }
 }
 
