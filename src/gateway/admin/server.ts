@@ -92,8 +92,11 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
       handler: (request, reply) => dispatcher.serve(route, gate.principalOf(request), request, reply),
     });
   }
-  const document = openApiDocument(ROUTES, options.version);
-  app.get('/v1/openapi.json', { config: { role: 'reader' } }, () => document);
+  let document: object | undefined;
+  app.get('/v1/openapi.json', { config: { role: 'reader' } }, () => {
+    document ??= openApiDocument(ROUTES, options.version);
+    return document;
+  });
   addProbes(app, options);
   addDashboardRoutes(app, sessions, (request) => gate.principalOf(request));
   await app.ready();
