@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig, type ViteUserConfig } from 'vitest/config';
+import { Sequencer } from './test/support/sequencer.ts';
 import { FAST, LONG, LONG_ON_CEPH, OWNERSHIP_ON_CEPH, SYSTEM, SYSTEM_ON_CEPH, splitIsolated } from './test/tiers.ts';
 
 /** The system's programs come first, because libnbd's Python binding is installed only for the system's Python. */
@@ -20,6 +21,7 @@ const WORKER_FLAGS = [
   '--heap-growing-percent=100',
   '--min-semi-space-size=32',
   '--single-threaded-gc',
+  '--no-memory-reducer',
 ];
 
 const FRESH_SEED = { ARCHIPELAGO_TEST_SEED: process.env['ARCHIPELAGO_TEST_SEED'] ?? String(randomInt(1e9)) };
@@ -57,6 +59,7 @@ export default defineConfig({
   test: {
     reporters: ['default', './test/support/reporter.ts'],
     setupFiles: ['./test/support/setup.ts'],
+    sequence: { sequencer: Sequencer },
     env: { PATH },
     // These timeouts only detect hangs. The machine may be busy.
     testTimeout: 8 * 60_000,

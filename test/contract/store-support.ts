@@ -59,7 +59,9 @@ export function done(start: (waiter: StoreWaiter) => boolean): Promise<void> {
 /** Returns `length` non-zero bytes that vary with position and seed. */
 export function pattern(seed: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
-  for (let i = 0; i < length; i++) bytes[i] = 1 + ((i * 7 + seed * 31 + (i >>> 8)) % 255);
+  const period = 255 * 256;
+  for (let i = 0; i < Math.min(length, period); i++) bytes[i] = 1 + ((i * 7 + seed * 31 + (i >>> 8)) % 255);
+  for (let filled = period; filled < length; filled *= 2) bytes.copyWithin(filled, 0, filled);
   return bytes;
 }
 
@@ -72,10 +74,11 @@ export async function readOf(object: BlockObject, offset: number, length: number
 
 /** Compares bytes without printing megabytes. */
 export function expectBytes(actual: Uint8Array, expected: Uint8Array): void {
+  if (Buffer.compare(actual, expected) === 0) return;
   expect(actual.byteLength).toBe(expected.byteLength);
   let at = 0;
-  while (at < expected.byteLength && actual[at] === expected[at]) at++;
-  expect(at < expected.byteLength ? `differs at ${at}: ${actual[at]} for ${expected[at]}` : 'equal').toBe('equal');
+  while (actual[at] === expected[at]) at++;
+  expect.fail(`differs at ${at}: ${actual[at]} for ${expected[at]}`);
 }
 
 export async function expectCode(promise: Promise<unknown>, code: ErrorCode): Promise<void> {

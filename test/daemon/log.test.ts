@@ -20,7 +20,10 @@ function outputOf(args: readonly string[], isJournal: boolean): string[] {
   const { dev, ino } = fstatSync(output, { bigint: true });
   spawnSync(process.execPath, args, {
     stdio: ['ignore', output, output],
-    env: { JOURNAL_STREAM: `${dev}:${isJournal ? ino : ino + 1n}` },
+    env: {
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+      JOURNAL_STREAM: `${dev}:${isJournal ? ino : ino + 1n}`,
+    },
   });
   closeSync(output);
   return readFileSync(join(directory, 'output'), 'utf8').trimEnd().split('\n');

@@ -61,7 +61,7 @@ const sources: Record<string, () => Promise<ImageSource>> = {
     const client = await NbdClient.connect(uri('v'));
     for (let at = 0; at < image.length; at += 64 * KIB) {
       const piece = image.subarray(at, at + 64 * KIB);
-      if (piece.some((byte) => byte !== 0)) await client.write(at, piece);
+      if (!piece.equals(Buffer.alloc(piece.length))) await client.write(at, piece);
     }
     return nbdSource(client);
   },

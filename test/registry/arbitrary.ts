@@ -6,10 +6,11 @@ import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
 import { SCRUB_START } from '../../src/registry/scrub.ts';
+import { anyCharacter } from '../support/arbitrary-text.ts';
 import { creation, definition, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
 
 const counter = fc.nat({ max: 2 ** 31 - 1 });
-const text = fc.string({ unit: 'binary', maxLength: 20 });
+const text = fc.string({ unit: anyCharacter, maxLength: 20 });
 const labels = fc
   .dictionary(fc.string({ maxLength: 8 }), text, { noNullPrototype: true })
   .filter((record) => !Object.hasOwn(record, '__proto__'));

@@ -42,6 +42,7 @@ export async function read(device: Device, offset: number, length = 512): Promis
   const data = new Uint8Array(length).fill(0xee);
   await submit(device, IO_READ, offset, data);
   const [value] = data;
-  if (data.some((byte) => byte !== value)) throw new Error('the read returned torn data');
+  // Only uniform data equals itself when shifted by one byte.
+  if (Buffer.compare(data.subarray(1), data.subarray(0, -1)) !== 0) throw new Error('the read returned torn data');
   return value as number;
 }

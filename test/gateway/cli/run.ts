@@ -37,8 +37,8 @@ export function bytesOf(
   { socket, cwd = '/', env = {}, input, launcher = LAUNCHER, maxFileKiB, onStart }: RunOptions = {},
 ) {
   const limits = maxFileKiB === undefined ? '' : `ulimit -f ${maxFileKiB}; `;
-  const { PATH, ARCHIPELAGO_RUN_DIR, ARCHIPELAGO_MAPPED } = process.env;
-  const inherited = { PATH, ARCHIPELAGO_RUN_DIR, ARCHIPELAGO_MAPPED };
+  const { PATH, ARCHIPELAGO_RUN_DIR, ARCHIPELAGO_MAPPED, NODE_COMPILE_CACHE } = process.env;
+  const inherited = { PATH, ARCHIPELAGO_RUN_DIR, ARCHIPELAGO_MAPPED, NODE_COMPILE_CACHE };
   const child = spawn(
     '/bin/bash',
     ['--norc', '-c', `${limits}exec "$@"`, 'bash', process.execPath, launcher, ...args],

@@ -5,7 +5,7 @@
  *     empty    no objects. The policy under test applies
  *     drop     no policy; every client reads, and every user writes
  */
-import { createHmac, hash } from 'node:crypto';
+import { createHmac, createSecretKey, hash } from 'node:crypto';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
@@ -127,7 +127,10 @@ export class Fixture {
     const canonical = [method, pathname, searchParams, ...lines, '', names.join(';'), 'UNSIGNED-PAYLOAD'].join('\n');
     const scope = `${STAMP.slice(0, 8)}/us-east-1/s3/aws4_request`;
     const signature = [...scope.split('/'), `AWS4-HMAC-SHA256\n${STAMP}\n${scope}\n${hash('sha256', canonical)}`]
-      .reduce((key, part) => createHmac('sha256', key).update(part).digest(), Buffer.from(`AWS4${secretAccessKey}`))
+      .reduce(
+        (key, part) => createHmac('sha256', createSecretKey(key)).update(part).digest(),
+        Buffer.from(`AWS4${secretAccessKey}`),
+      )
       .toString('hex');
     const fields = `Credential=${accessKeyId}/${scope}, SignedHeaders=${names.join(';')}, Signature=${signature}`;
     this.signatures.set(id, { ...added, authorization: `AWS4-HMAC-SHA256 ${fields}` });

@@ -6,6 +6,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { decodeToken, encodeToken } from '../../../src/gateway/s3/buckets/listing-query.ts';
 import { S3Error } from '../../../src/gateway/s3/errors.ts';
 import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
+import { anyCharacter } from '../../support/arbitrary-text.ts';
 import { type Caller, raw, statusOf, store } from './access.ts';
 import { type S3World, s3World } from './world.ts';
 
@@ -71,7 +72,7 @@ it('pages through any keys, with any prefix, delimiter and start', async () => {
 });
 
 it('accepts exactly the continuation tokens that it issues', () => {
-  const name = fc.string({ unit: 'binary' }).filter((text) => !text.includes('\0'));
+  const name = fc.string({ unit: anyCharacter }).filter((text) => !text.includes('\0'));
   fc.assert(fc.property(name, (marker) => decodeToken(encodeToken(marker)) === marker));
   const isSound = (token: string) => {
     try {

@@ -6,7 +6,7 @@ import { systemClock } from '../../../src/daemon/clock.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
-import { hashKey } from '../../../src/objects/auth/keys.ts';
+import { hashGeneratedKey } from '../../../src/objects/auth/keys.ts';
 import type { DamageRecord } from '../../../src/objects/damage/record.ts';
 import type { ObjectCore, VirtualContainers } from '../../../src/objects/index.ts';
 import {
@@ -35,7 +35,7 @@ const authentication = new Authentication(
 export async function signedIn(): Promise<Record<string, string>> {
   const tokens: Record<string, string> = {};
   const add = async (account: string, name: string, role: UserRecord['role']) => {
-    users.push({ account, name, role, keyHash: await hashKey('key'), changedAtMs: 0 });
+    users.push({ account, name, role, keyHash: hashGeneratedKey('key'), changedAtMs: 0 });
     const issued = await authentication.authenticate(account, name, 'key');
     tokens[name] = (issued as { token: string }).token;
   };

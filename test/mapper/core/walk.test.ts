@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert/strict';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PageRef } from '../../../src/base/index.ts';
@@ -131,10 +132,11 @@ describe('a diff', () => {
             }
             const ranges = diff(store, older.root, newer.root);
             const got = ranges.flatMap(subBlocksOf);
-            expect(got).toEqual(expected);
+            deepStrictEqual(got, expected);
             // Resuming in the middle yields the rest.
             const [start] = expected[Math.floor(expected.length / 2)] ?? [0];
-            expect(diff(store, older.root, newer.root, start).flatMap(subBlocksOf)).toEqual(
+            deepStrictEqual(
+              diff(store, older.root, newer.root, start).flatMap(subBlocksOf),
               expected.filter(([at]) => at >= start),
             );
             for (const [place, range] of ranges.entries()) {
