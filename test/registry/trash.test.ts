@@ -72,6 +72,15 @@ describe('a record in the trash', () => {
     harness.do({ type: 'release', ...owned });
   });
 
+  it('can lose the grant of one client, and keeps those of the others', () => {
+    const harness = setUp();
+    const grants = ['revoked', 'kept'].map((client) => ({ client, readOnly: false, snapshots: true }));
+    for (const grant of grants) harness.do({ type: 'grantAccess', id: DISK, grant });
+    harness.do(trash);
+    harness.do({ type: 'revokeAccess', id: DISK, client: 'revoked' });
+    expect(harness.do(restore).access).toEqual(grants.slice(1));
+  });
+
   it('is not purged by a command from before its restore', () => {
     const harness = setUp();
     harness.do(trash);

@@ -49,6 +49,12 @@ it('keeps a device only while the grant covers its mode', async () => {
   expect(devices.map((device) => host.mayKeep(device))).toEqual([false, false]);
 });
 
+it('attaches the granted volume even if its name leads to another one by then', async () => {
+  const { host, change } = start();
+  change('disk', { ...grant(), name: 'other' });
+  expect((await host.attach('other')).volumeId).toBe(1);
+});
+
 it('closes a device whose grant has ended during the attachment', async () => {
   const { host, change, volumes } = start();
   change('disk', grant());

@@ -70,6 +70,7 @@ it('does not trust a copy of the registry that lacks the label', async () => {
 it.each([true, false])('removes only the bases together with their volume (leader: %s)', async (isLeader) => {
   const { harness, workers, take, leftAfter } = setUp();
   const all = [take(BASE), take(), take(sessionAt('a/1')), take(BASE, 'disk@mine')];
+  expect(await leftAfter(0)).toEqual(all);
   workers.leaderChanged(isLeader);
   harness.do({ type: 'remove', id: DISK, epoch: harness.volume(DISK).epoch });
   expect(await leftAfter(0)).toEqual(isLeader ? all.slice(1) : all);
