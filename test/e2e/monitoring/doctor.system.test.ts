@@ -8,6 +8,8 @@ import { run } from '../support/processes.ts';
 it('finds nothing in a healthy cluster, and then open sockets, a low file limit and nodes that are down', async () => {
   const cluster = await startCluster({ store: 'file' });
   expect(await problems(cluster)).toEqual([]);
+  const { nodes } = await cluster.admin('n2').request('diagnostics');
+  expect(nodes.flatMap(({ workers = [] }) => workers)).toContainEqual(expect.objectContaining({ name: 'gc' }));
 
   chmodSync(cluster.node('n2').nbdSocket, 0o666);
   await run('prlimit', ['--pid', String(cluster.dataPid('n3')), '--nofile=1024:1024']);
