@@ -299,10 +299,13 @@ def raise_deferred():
 # ---- copies of a disk without a device ----
 #
 # A conversion runs `dd if=DEVICE | dd of=DEVICE`, with the name None for a missing device, and then removes the old
-# disk. Ganeti ignores a failure of the first `dd`. Its request is the only one that attaches twice and does nothing
-# else, so a disk without a device has a record of its last request's actions.
+# disk. Ganeti ignores a failure of the first `dd`. Only this request and the dry run of `grow` attach twice and do
+# nothing else, so a disk without a device has a record of its last request's actions. In it, "attach" has reported no
+# device, and "lookup" one with the minor number 0, which Ganeti also attaches again.
 
-COPY = ["attach", "attach"]
+COPIES = (["attach", "attach"], ["lookup", "attach"])
+# This request precedes the copy for its target. For its source, a `detach` does.
+CREATION = ["attach", "open", "setinfo"]
 
 
 def placeholder_device():
@@ -326,20 +329,29 @@ def actions_path():
 
 
 def record_action(action):
-    """Returns the actions of this request, and whether an earlier one has tried a copy since the disk's last use."""
+    """Returns the actions of this request, and whether an earlier one has tried to copy from the disk since its last use."""
     path, request = actions_path(), request_of(os.getppid())
     if request is None:
         return [action], False
-    last = read_values(path) if os.path.exists(path) else {"request": "", "actions": "", "copied": "no"}
-    actions, copied = last["actions"].split("+"), last["copied"] == "yes"
+    last = read_values(path) if os.path.exists(path) else {"request": "", "actions": "", "state": "used"}
+    actions, state = last["actions"].split("+"), last["state"]
     if last["request"] != request:
-        actions, copied = [], copied or actions == COPY
-    actions, copied = [*actions, action], copied and action not in ("open", "grow")
+        actions, state = [], state_after(actions, state)
+    actions.append(action)
     os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
     with open(path + "." + request, "w", encoding="ascii") as file:
-        file.write("request %s\nactions %s\ncopied %s\n" % (request, "+".join(actions), "yes" if copied else "no"))
+        file.write("request %s\nactions %s\nstate %s\n" % (request, "+".join(actions), state))
     os.rename(path + "." + request, path)
-    return actions, copied
+    return actions, state == "copied"
+
+
+def state_after(actions, state):
+    if actions == CREATION:
+        return "new"
+    # Ganeti drops a converted disk from its configuration first, so a second request to remove one is the operator's.
+    if state == "new" or {"open", "grow", "remove"}.intersection(actions):
+        return "used"
+    return "copied" if actions in COPIES else state
 
 
 def guard_deviceless(action):
@@ -349,10 +361,16 @@ def guard_deviceless(action):
     _, copied = record_action(action)
     if action != "remove":
         return
-    remove_file(actions_path())
-    if copied:
-        message = "Ganeti has tried to copy disk %s without a device, so the copy is EMPTY; the volume is kept" % disk()
-        raise Failure("conflict", message, "if the volume was the source, adopt it again with reuse_data=true; otherwise remove it")
+    if not copied:
+        return remove_file(actions_path())
+    # The record stays, because the request retries for 30 seconds. The label would prevent an adoption.
+    ask("POST", found() + "/labels", {INFO_LABEL: None})
+    message = "disk %s has no device: if Ganeti has just converted it, the copy is EMPTY; the volume is kept" % disk()
+    raise Failure("conflict", message, "after a conversion, adopt it again with reuse_data=true; otherwise repeat the removal")
+
+
+def has_minor_zero(device):
+    return os.path.exists(device) and os.minor(os.stat(device).st_rdev) == 0
 
 
 # ---- the cleanup of a migration ----
@@ -630,7 +648,8 @@ def attach():
     try:
         attach_volume()
     except Failure as failure:
-        if not defer(failure):
+        # After a second `attach`, Ganeti would copy from the placeholder.
+        if not defer(failure) or record_action("lookup")[0] != ["lookup"]:
             raise
         print(placeholder_device())
 
@@ -648,6 +667,10 @@ def attach_volume():
     # What is there for reading only may be right, as for a snapshot, or not: that is told when it is mapped again.
     known = record is not None and record["server"] == server and record["readOnly"] == "no"
     device = record["device"] if known else new_device(own)
+    if not device:
+        device = placeholder_device() if record_action("attach")[0] in COPIES else ""
+    elif has_minor_zero(device):
+        record_action("lookup")
     seconds = text[text.index('"reconnectSeconds":') + 19 :].partition(",")[0]
     node = '{"driver":"nbd","server":{"type":"unix","path":%s},"export":"id:%s","reconnect-delay":%s}'
     # Ganeti reuses the URI on the target of a migration.
@@ -665,8 +688,7 @@ def new_device(volume_id):
             raise
         # QEMU goes to the node by itself, and an empty line says that there is no device.
         print("archipelago: attach: no block device: %s" % failure, file=sys.stderr)
-        actions, _ = record_action("attach")
-        return placeholder_device() if actions == COPY else ""
+        return ""
 
 
 def detach():
