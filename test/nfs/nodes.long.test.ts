@@ -62,13 +62,22 @@ requireTools([...NFS_TOOLS, 'qemu-io', 'curl'])('nodes on NFS', () => {
     await cluster.api(1, 'GET', 'usage/store');
   });
 
-  it('fence a paused owner', async () => {
+  it('fence a paused owner, while another program has the blocks open', async () => {
     const volume = await createVolume(2);
     await cluster.writer('start', 'a', { uri: uriOf(2, volume), ...LOW });
+    await cluster.run(
+      1,
+      `for block in ${MOUNT}/blocks/*/*; do exec {fd}<$block; done
+      setsid -f sh -c 'echo $$ >/run/test/reader; exec sleep infinity'`,
+    );
     await cluster.signal(2, 'STOP');
     await cluster.writer('start', 'b', { uri: uriOf(1, volume), ...HIGH }).finally(() => cluster.signal(2, 'CONT'));
     for (const name of ['a', 'b']) await cluster.writer('progress', name);
+    // A fence that renames over the block leaves the open file in `blocks` instead.
+    await cluster.until(`ls ${EXPORT}/volumes/*/*/claims/.nfs*`);
+    await cluster.api(1, 'POST', `volumes/${volume}/migrate`, { to: 'n3' });
     for (const name of ['a', 'b']) await cluster.writer('stop', name, { uri: uriOf(3, volume) });
+    await guest.run('kill $(</run/test/reader)');
   });
 
   it('serve the volume of a lost leader before the server gives its host up', async () => {
