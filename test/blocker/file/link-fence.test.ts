@@ -1,5 +1,5 @@
 /** Fences on NFS, interrupted at each step. `test/nfs` has the delayed requests of a real client. */
-import { globSync, rmdirSync, statSync } from 'node:fs';
+import { globSync, linkSync, rmdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../src/blocker/file/layout.ts';
@@ -20,7 +20,8 @@ async function setUp(isAllowed = true) {
   const takeOver = async (epoch: number) => {
     const { promises } = systemFiles;
     const calls = { rename: vi.fn(promises.rename), link: vi.fn(promises.link), unlink: vi.fn(promises.unlink) };
-    const files = onServer({ ...systemFiles, promises: { ...promises, ...calls } });
+    const renameSync = vi.fn(systemFiles.renameSync);
+    const files = onServer({ ...systemFiles, renameSync, promises: { ...promises, ...calls } });
     const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
     const store = await openFileStore(
       { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
@@ -34,8 +35,10 @@ async function setUp(isAllowed = true) {
     const object = volume.object(GENERATION, 0);
     return {
       calls,
+      renameSync,
       fence: () => done((waiter) => object.fence(waiter)),
       write: () => done((waiter) => object.write(0, NEW, waiter)),
+      create: () => done((waiter) => object.create(0, OLD, waiter)),
       read: () => readOf(object, 0, 4096),
       /** Replaces the next call of a step. */
       at: (step: (typeof STEPS)[number], instead: (call: () => Promise<void>) => Promise<unknown>) =>
@@ -75,20 +78,44 @@ describe.each(STEPS)('the %s of a fence', (step) => {
   });
 
   it('may be sent twice', async () => {
-    const { first, staged } = await setUp();
+    const { first, staged, path } = await setUp();
     first.at(step, (call) => call().then(call));
     await first.fence();
+    expect(first.renameSync).not.toHaveBeenCalledWith(expect.anything(), path);
     expectBytes(await first.read(), OLD);
     expect(staged()).toEqual([]);
   });
 
   it.each(['the same', 'the next'])('may fail at a quota, and %s owner repeats the fence', async (who) => {
-    const { first, takeOver, staged } = await setUp();
+    const { first, takeOver, staged, path } = await setUp();
     first.at(step, () => Promise.reject(systemError('EDQUOT')));
     await expectCode(first.fence(), 'no-space');
     const next = who === 'the same' ? first : await takeOver(2);
     await next.fence();
+    expect(next.renameSync).not.toHaveBeenCalledWith(expect.anything(), path);
     expectBytes(await next.read(), OLD);
+    expect(staged()).toEqual([]);
+  });
+});
+
+describe.each(['create', 'link'])("a previous owner's late %s that takes the free name", (request) => {
+  it.each(['the same', 'the next'])('is undone by %s owner', async (who) => {
+    const { first, takeOver, path, staged } = await setUp();
+    // NFS links by file handle, so any remaining name of the old file will do.
+    linkSync(path, `${path}.old`);
+    const second = await takeOver(2);
+    await second.fence();
+    await second.write();
+    const third = await takeOver(3);
+    let reader = third;
+    third.at('link', async (call) => {
+      if (request === 'create') await first.create();
+      else linkSync(`${path}.old`, path);
+      if (who === 'the next') reader = await takeOver(4);
+      await call();
+    });
+    await (who === 'the same' ? third.fence() : expectCode(third.fence(), 'stale-epoch'));
+    expectBytes(await reader.read(), NEW);
     expect(staged()).toEqual([]);
   });
 });

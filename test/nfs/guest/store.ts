@@ -1,8 +1,9 @@
 /** The `file` store on the mounts of the hosts of `../store.long.test.ts`. */
 import { execSync } from 'node:child_process';
-import { closeSync, globSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, globSync, openSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { objectPath } from '../../../src/blocker/file/layout.ts';
+import { hex16 } from '../../../src/base/index.ts';
+import { fenceCopyPath, objectPath, volumePath } from '../../../src/blocker/file/layout.ts';
 import { changeProbeFiles, type NodeStore, startCoherenceProbe } from '../../../src/blocker/index.ts';
 import { openFiles } from '../../blocker/support.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
@@ -94,6 +95,18 @@ it.each([
   expect(renamed).toEqual([expect.stringMatching(renamedIn)]);
   await done((waiter) => object.write(4096, PAGE, waiter));
   expectBytes(await readOf((await owner(second, 1, 3, false)).object(GENERATION, 0), 4096, 4096), PAGE);
+});
+
+it.each([1, 3])('puts back the objects that host %i has displaced, even if a name is taken', async (host) => {
+  const { first, second, name } = await openForTest(host);
+  await busyOwner(first);
+  const directory = `${mountOf(host)}/${name}`;
+  const log = `${volumePath(directory, volumeId(1))}/${hex16(2)}`;
+  for (const index of [0, 1])
+    renameSync(objectPath(directory, GENERATION, index), `${fenceCopyPath(log, GENERATION, index)}.1`);
+  writeFileSync(objectPath(directory, GENERATION, 1), '');
+  const next = await owner(second, 1, 3, false);
+  for (const index of [0, 1]) expectBytes(await readOf(next.object(GENERATION, index), 0, 4096), PAGE);
 });
 
 it('acknowledges none of the concurrent writes that exceed a quota', async () => {

@@ -222,7 +222,8 @@ function cancelFences(parts: LogParts, directory: string, drained: boolean): voi
     try {
       const names = files.readdirSync(directory);
       if (drained && names.length === 0) return;
-      for (const name of names) cancelFence(parts, directory, name);
+      // A displaced object must precede its copy.
+      for (const name of names.sort()) cancelFence(parts, directory, name);
       files.rmdirSync(directory);
       return;
     } catch (error) {
@@ -231,7 +232,9 @@ function cancelFences(parts: LogParts, directory: string, drained: boolean): voi
       if (!isSystemError(error, 'ENOTEMPTY', 'EBUSY')) throw error;
     }
   }
-  throw new ArchipelagoError('unavailable', `cannot empty ${directory}: a previous owner is still fencing objects`);
+  throw new ArchipelagoError('unavailable', `cannot empty ${directory}: a previous owner is still fencing objects`, {
+    hint: 'on NFS, a program of this host may instead have a file in it open; `fuser` on its .nfs files names it',
+  });
 }
 
 function cancelFence(parts: LogParts, directory: string, name: string): void {

@@ -1,20 +1,22 @@
 /**
  * The variant of `fence.ts` for NFS, which never renames over the object. If any process of this host uses the object,
  * the NFS client would first rename it to `.nfs…`. No takeover can cancel that request: delayed by a partition, it
- * removes the file of a later owner. Both steps below need the `claims` directory, so they fail after a takeover:
+ * removes the file of a later owner. Both steps below fail once a takeover has emptied and removed `claims`:
  *
  * 1. The object is displaced: renamed into `claims`.
  * 2. The copy is linked from `claims` to the object's name. A link replaces nothing.
  *
- * Between the steps the name is missing, which only the owner could notice. The next fence or takeover puts a displaced
- * object back. That is never outdated, because the owner removes it before it writes to the copy. Each attempt has its
- * own file names, so a takeover that has put one object back cannot remove that of the next attempt.
+ * Between the steps the name is missing. The next fence or takeover puts a displaced object back, even if another file
+ * has taken its name. It is never outdated, because the owner removes it durably before it writes to the copy. Each
+ * attempt has its own file names, so a takeover that has put one object back cannot remove that of the next attempt.
  */
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
 import { displacedFrom } from '../layout.ts';
+import { copyPathOf } from '../log/displaced.ts';
 import type { FileStoreParts } from '../parts.ts';
-import { closeFile, syncData, syncDirectory } from '../system/durability.ts';
+import { syncAndClose } from '../sync/pending-sync.ts';
+import { syncDirectory } from '../system/durability.ts';
 import { openCopy } from './fence.ts';
 
 const ATTEMPTS = 3;
@@ -29,30 +31,41 @@ export async function replaceByLink(
 ): Promise<void> {
   const { fenceFiles: files } = parts;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    if (!(await restore(parts, dirname(temporary), path))) continue;
+    if (!(await restore(parts, temporary, path))) continue;
     const displaced = `${temporary}.${parts.process.store}-${++lastAttempt}`;
-    const copy = `${displaced}.copy`;
+    const copy = copyPathOf(displaced);
     try {
       const fd = await openCopy(parts, path, copy);
       // NFS cannot remove a name through which this host has the file open.
-      await syncData(files, fd).finally(() => closeFile(files, fd));
+      await syncAndClose(files, fd);
       await mayBeReplaced();
-      if (await exchange(parts, path, displaced, copy)) return;
-    } finally {
-      await files.promises.unlink(copy).catch(() => {
-        // The file was never created, or the next takeover removes it.
-      });
+    } catch (error) {
+      await removeCopy(parts, copy);
+      throw error;
     }
+    // After a failure the copy stays, so that `restoreDisplaced` can recognize it.
+    if (await exchange(parts, path, displaced, copy)) return removeCopy(parts, copy);
   }
   // This must not be `not-found`, which would let the volume give the block up as damaged.
   throw new ArchipelagoError('io-error', `fencing ${path}: the file server refused to replace it ${ATTEMPTS} times`);
 }
 
-/** Puts back what an earlier attempt has displaced. Returns false if that must be repeated. */
-async function restore(parts: FileStoreParts, claims: string, path: string): Promise<boolean> {
-  const names = await parts.files.promises.readdir(claims);
-  const name = names.find((each) => displacedFrom(parts.directory, each) === path);
-  return name === undefined || parts.runLogTask('restoreDisplaced', `${claims}/${name}`, path);
+function removeCopy({ files }: FileStoreParts, copy: string): Promise<void> {
+  return files.promises.unlink(copy).catch(() => {
+    // The file was never created, or the next takeover removes it.
+  });
+}
+
+/** Puts back what an earlier attempt has displaced, and removes its copy. Returns false if that must be repeated. */
+async function restore(parts: FileStoreParts, temporary: string, path: string): Promise<boolean> {
+  const claims = dirname(temporary);
+  for (const name of (await parts.files.promises.readdir(claims)).sort()) {
+    const staged = `${claims}/${name}`;
+    if (!staged.startsWith(`${temporary}.`)) continue;
+    if (displacedFrom(parts.directory, name) === null) await removeCopy(parts, staged);
+    else if (!(await parts.runLogTask('restoreDisplaced', staged, path))) return false;
+  }
+  return true;
 }
 
 /** Returns false if the outcome is unknown: a request that the client sends twice fails although it took effect. */
@@ -62,6 +75,7 @@ async function exchange({ files }: FileStoreParts, path: string, displaced: stri
     await files.promises.link(copy, path);
     await syncDirectory(files, dirname(path));
     await files.promises.unlink(displaced);
+    await syncDirectory(files, dirname(displaced));
     return true;
   } catch (error) {
     if (isSystemError(error, 'ENOENT', 'EEXIST', 'ESTALE')) return false;
