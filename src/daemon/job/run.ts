@@ -16,6 +16,8 @@ export interface JobOptions<Parent> {
   readonly startMs?: number;
   /** Returns the error of a stalled job. */
   readonly stalled: () => ArchipelagoError;
+  /** Replaces the error of a process that ends without a response. The default is `timeout`: an unknown outcome. */
+  readonly crashed?: (message: string) => ArchipelagoError;
   /** How long an aborted job may clean up. If it finishes in that time, its result counts. */
   readonly graceMs?: number;
   /** The default is `nodeJobOptions()`. */
@@ -44,11 +46,12 @@ export const runJob = jobRunner(forkJobProcess);
 
 /** Simulations pass a `start` that runs the job within their own process. */
 export function jobRunner(start: typeof forkJobProcess): RunJob {
-  return async ({ name }, request, { handlers, clock, signal, stallMs, startMs, stalled, graceMs, forkOptions }) => {
+  return async ({ name }, request, options) => {
+    const { handlers, clock, signal, stallMs, startMs, stalled, crashed, graceMs, forkOptions } = options;
     if (signal?.aborted) throw abortError(name, signal);
     const child = start(name, forkOptions);
     const { promise: failure, reject } = Promise.withResolvers<never>();
-    void child.ended.then(reject);
+    void child.ended.then((cause) => reject(crashed && cause.code === 'timeout' ? crashed(cause.message) : cause));
     const watchdog = new Watchdog(clock, { stallMs, startMs: startMs ?? stallMs }, () => reject(stalled()));
     const peer = { name: `the ${name} process`, methods: JOB_PROCESS_METHODS };
     const channel = new Channel(child.port, watchdog.watch(handlers), peer, clock);

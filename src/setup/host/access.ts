@@ -22,6 +22,7 @@ export function checkAccess(config: NodeConfig, user: SystemUser, isNewCluster: 
     clock,
     stallMs: TIMEOUT_MS,
     stalled: () => noResponse(store),
+    crashed: (message) => new ArchipelagoError('internal', message),
     forkOptions: { ...CHECK_OPTIONS, cwd: '/', env: { PATH, NODE_OPTIONS } },
   });
 }
