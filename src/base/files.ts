@@ -56,7 +56,9 @@ export function writeAtomically(
   const directory = dirname(path);
   if (createsDirectory) mkdirSync(directory, { recursive: true });
   const temporary = join(directory, `.${basename(path).slice(0, MAX_STEM_LENGTH)}.${process.pid}.new`);
-  const file = openSync(temporary, 'w', mode);
+  // An existing file would keep its owner and mode, and a link would redirect the content.
+  rmSync(temporary, { force: true });
+  const file = openSync(temporary, 'wx', mode);
   try {
     try {
       writeFileSync(file, content);

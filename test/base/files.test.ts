@@ -1,4 +1,4 @@
-import { linkSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { linkSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
@@ -17,6 +17,16 @@ it('replaces a file of the longest name without changing the old one', () => {
   writeAtomically(path, 'second', { mode: 0o600 });
   expect([old, path].map((each) => readFileSync(each, 'utf8'))).toEqual(['first', 'second']);
   expect(statSync(path).mode & 0o777).toBe(0o600);
+});
+
+it('does not reuse a temporary file that another process has left', () => {
+  const [path, readable] = [join(directory, 'file'), join(directory, 'readable')];
+  writeFileSync(readable, 'stale', { mode: 0o644 });
+  linkSync(readable, join(directory, `.file.${process.pid}.new`));
+  writeAtomically(path, 'secret', { mode: 0o600 });
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+  expect(readFileSync(readable, 'utf8')).toBe('stale');
+  expect(readdirSync(directory).sort()).toEqual(['file', 'readable']);
 });
 
 it('creates the directory unless that is declined', () => {
