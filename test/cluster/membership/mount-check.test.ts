@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { ArchipelagoError, type Clock, type ErrorCode, silentLog } from '../../../src/base/index.ts';
 import type { DataChannel } from '../../../src/cluster/data-child.ts';
 import { MountCheck } from '../../../src/cluster/membership/mount-check.ts';
+import { DATA_PROCESS } from '../../../src/cluster/protocol.ts';
 import { realClock, until } from '../../net/hosts.ts';
 
 /** A node's first letter stands for its host. */
@@ -116,4 +117,8 @@ it('refuses unsafe options once another host connects, even if that cannot chang
   mount.stale = ['data'];
   await nextRound();
   expect(ended).toEqual(["the mount of the store's directory lacks `noac`"]);
+});
+
+it.each(['lookAtShared', 'judgeShared'])('does not serve %s, whose result a parent of 0.4.0 would misread', (name) => {
+  expect(DATA_PROCESS.methods).not.toHaveProperty(name);
 });
