@@ -16,6 +16,11 @@ it('no file of the fast tier needs root, a system tool or a download', () => {
   expect(FAST.filter(needsMore)).toEqual([]);
 });
 
+it('the shortcut for equal buffers accepts no others', () => {
+  expect({ data: Buffer.of(1, 2) }).toEqual({ data: Buffer.of(0, 1, 2).subarray(1) });
+  for (const other of [Buffer.of(1, 3), Buffer.of(1), Uint8Array.of(1, 2)]) expect(Buffer.of(1, 2)).not.toEqual(other);
+});
+
 it('property tests use the seed of the run', () => {
   expect(fc.sample(fc.integer(), 20)).toEqual(fc.sample(fc.integer(), { numRuns: 20, seed: SEED }));
 });

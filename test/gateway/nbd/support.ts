@@ -76,7 +76,8 @@ export async function serve(
 /** A client that sends arbitrary bytes. */
 export class RawClient {
   readonly socket: Socket;
-  private received: Buffer = Buffer.alloc(0);
+  private chunks: Buffer[] = [];
+  private unreadBytes = 0;
   private isClosed = false;
   private wake: () => void = () => undefined;
 
@@ -95,10 +96,17 @@ export class RawClient {
     });
   }
 
+  /** The chunks are joined only on demand: doing so for each chunk would copy gigabytes. */
+  private get received(): Buffer {
+    if (this.chunks.length !== 1) this.chunks = [Buffer.concat(this.chunks)];
+    return this.chunks[0]!;
+  }
+
   /** Starts to read. */
   resume(): void {
-    this.socket.on('data', (chunk) => {
-      this.received = Buffer.concat([this.received, chunk]);
+    this.socket.on('data', (chunk: Buffer) => {
+      this.chunks.push(chunk);
+      this.unreadBytes += chunk.length;
       this.wake();
     });
   }
@@ -108,17 +116,18 @@ export class RawClient {
   }
 
   async read(length: number): Promise<Buffer> {
-    while (this.received.length < length) {
+    while (this.unreadBytes < length) {
       if (this.isClosed)
         throw new Error(
-          `closed after ${this.received.length} of ${length} bytes: ${this.received.toString('hex', 0, 100)}`,
+          `closed after ${this.unreadBytes} of ${length} bytes: ${this.received.toString('hex', 0, 100)}`,
         );
       await new Promise<void>((resolve) => {
         this.wake = resolve;
       });
     }
     const bytes = this.received.subarray(0, length);
-    this.received = this.received.subarray(length);
+    this.chunks = [this.received.subarray(length)];
+    this.unreadBytes -= length;
     return bytes;
   }
 
