@@ -156,13 +156,6 @@ export class FileCalls implements FileSystem {
     this.disk.rename({ ...place, to: this.find(existing) });
   }
 
-  isSameFile(path: string, other: string): boolean {
-    const [first, second] = [this.place(path), this.place(other)].map(({ directory, name }) =>
-      directory.entries.get(name),
-    );
-    return first !== undefined && first === second;
-  }
-
   renameSync(from: string, to: string): void {
     const node = this.find(from);
     const [before, after] = [this.place(from), this.place(to)];

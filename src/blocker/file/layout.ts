@@ -18,7 +18,7 @@
  *       lost                             an owner's writes that failed write-back, until they have been copied
  *       unsealed/                        exists until the log is sealed, see `seal.ts`
  *       claims/<generation>.<index>      copies that are about to replace objects, see `fence.ts`
- *       claims/<same>.<attempt>[.copy]   on NFS, displaced objects and their copies, see `link-fence.ts`
+ *       claims/<same>.<attempt>[.*]      on NFS, displaced objects and their temporary files, see `link-fence.ts`
  *       claims/question                  in a shared directory, exists until a takeover, see `shared-fence.ts`
  *     volumes/<id>/<epoch>.tmp/          an unfinished takeover
  *     syncs/                             markers of syncfs calls, see `syncfs.ts` and `ext4-warnings.ts`

@@ -17,11 +17,11 @@ const STEPS = ['rename', 'link', 'unlink'] as const;
 async function setUp(isAllowed = true) {
   const directory = freshDirectory();
   onTestFinished(() => removeDirectory(directory));
-  const takeOver = async (epoch: number) => {
+  const takeOver = async (epoch: number, link = systemFiles.linkSync) => {
     const { promises } = systemFiles;
     const calls = { rename: vi.fn(promises.rename), link: vi.fn(promises.link), unlink: vi.fn(promises.unlink) };
     const renameSync = vi.fn(systemFiles.renameSync);
-    const files = onServer({ ...systemFiles, renameSync, promises: { ...promises, ...calls } });
+    const files = onServer({ ...systemFiles, renameSync, linkSync: link, promises: { ...promises, ...calls } });
     const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
     const store = await openFileStore(
       { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
@@ -115,9 +115,34 @@ describe.each(['create', 'link'])("a previous owner's late %s that takes the fre
       await call();
     });
     await (who === 'the same' ? third.fence() : expectCode(third.fence(), 'stale-epoch'));
+    expect(reader.renameSync).not.toHaveBeenCalledWith(expect.anything(), path);
     expectBytes(await reader.read(), NEW);
     expect(staged()).toEqual([]);
   });
+});
+
+it('puts an object back only when no previous owner can displace it again', async () => {
+  const { first, takeOver, path } = await setUp();
+  first.at('link', () => Promise.reject(systemError('EIO')));
+  await expectCode(first.fence(), 'io-error');
+  const [, displaced] = first.calls.rename.mock.calls.find(([from]) => from === path)!;
+  const second = await takeOver(2, (from, to) => {
+    linkSync(from, to);
+    expect(() => systemFiles.renameSync(path, displaced)).toThrow('ENOENT');
+  });
+  expectBytes(await second.read(), OLD);
+});
+
+it.each([2, 3])('keeps the object through a takeover that fails, until that of epoch %i', async (epoch) => {
+  const { first, takeOver, staged } = await setUp();
+  first.at('link', () => Promise.reject(systemError('EIO')));
+  await expectCode(first.fence(), 'io-error');
+  const atQuota = () => {
+    throw systemError('EDQUOT');
+  };
+  await expectCode(takeOver(2, atQuota), 'no-space');
+  expectBytes(await (await takeOver(epoch)).read(), OLD);
+  expect(staged()).toEqual([]);
 });
 
 it('survives that GC removes the directory while it is empty', async () => {

@@ -1,18 +1,42 @@
-/** Puts back an object that an unfinished fence has moved into its owner's log (`objects/link-fence.ts`). */
+/**
+ * Puts back the objects that unfinished fences have moved into a log (`objects/link-fence.ts`). An owner restores only
+ * from its own `claims`, and only after it has removed those of all previous owners. No other process can then take the
+ * object's name away, and a later owner cancels each step by removing that directory. The functions throw system errors.
+ */
 import { dirname } from 'node:path';
-import { isSystemError } from '../../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
+import { displacedFrom } from '../layout.ts';
 import type { LogParts } from '../parts.ts';
 import { unlinkIfPresent } from '../system/durability.ts';
+import type { FileSystem } from '../system/file-system.ts';
 import { syncNow } from '../system/shared-files.ts';
 
-export const copyPathOf = (displaced: string): string => `${displaced}.copy`;
+const ATTEMPTS = 3;
 
-/**
- * Removes `displaced` only once `object` is that file or its copy. Returns false if another process has removed
- * `displaced` or a directory meanwhile. Throws system errors.
- */
+/** Moves a displaced object from a previous owner's `claims` into ours. */
+export function adoptDisplaced(files: FileSystem, from: string, to: string): void {
+  try {
+    files.renameSync(from, to);
+  } catch (error) {
+    // Its fence has completed, or another takeover came first. Otherwise it stays, and keeps its directory.
+    if (!isSystemError(error, 'ENOENT', 'ESTALE')) throw error;
+  }
+}
+
+export function restoreAllDisplaced(parts: LogParts, claims: string): void {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const isDone = parts.files.readdirSync(claims).every((name) => {
+      const object = displacedFrom(parts.directory, name);
+      return object === null || restoreDisplaced(parts, `${claims}/${name}`, object);
+    });
+    if (isDone) return;
+  }
+  throw new ArchipelagoError('unavailable', `cannot put back the block objects in ${claims}`);
+}
+
+/** Removes `displaced` only once `object` is that file. Returns false if another process has interfered. */
 export function restoreDisplaced({ files }: LogParts, displaced: string, object: string): boolean {
-  const directory = dirname(object);
+  const [directory, evicted] = [dirname(object), `${displaced}.evicted`];
   try {
     // GC removes a directory that it finds empty.
     files.mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -20,16 +44,17 @@ export function restoreDisplaced({ files }: LogParts, displaced: string, object:
       files.linkSync(displaced, object);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST')) throw error;
-      // A previous owner's late create or link can take the free name. Only that justifies a rename over it.
-      const isIntact = [displaced, copyPathOf(displaced)].some((path) => files.isSameFile(path, object));
-      if (!isIntact) files.renameSync(displaced, object);
+      // The name has the fence's unused copy, or a file from a previous owner's late create or link.
+      unlinkIfPresent(files, evicted);
+      files.renameSync(object, evicted);
+      files.linkSync(displaced, object);
     }
     for (const path of [directory, dirname(directory)]) syncNow(files, path);
-    unlinkIfPresent(files, displaced);
+    for (const path of [evicted, displaced]) unlinkIfPresent(files, path);
     syncNow(files, dirname(displaced));
+    return true;
   } catch (error) {
-    if (isSystemError(error, 'ENOENT', 'ESTALE')) return false;
+    if (isSystemError(error, 'ENOENT', 'EEXIST', 'ESTALE')) return false;
     throw error;
   }
-  return true;
 }

@@ -49,7 +49,7 @@ import type { FileSystem } from '../system/file-system.ts';
 import { completeRename } from '../system/nfs-rename.ts';
 import { type OwnerProcess, parseOwner } from '../system/owner-process.ts';
 import { writeWholeSync } from '../system/transfer.ts';
-import { restoreDisplaced } from './displaced.ts';
+import { adoptDisplaced, restoreAllDisplaced } from './displaced.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { sealLogsSync } from './seal.ts';
 import type { UnsettledLog } from './settling.ts';
@@ -124,11 +124,13 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     const between = ownerBetween(names, namesNow, newest?.epoch ?? 0, epoch);
     const predecessor = between ?? found;
     // From here on, previous owners find our log. One that is about to install its own log finds ours too, and gives
-    // up.
-    for (const name of namesNow) {
+    // up. Displaced objects move only to later logs, so the ascending order misses none.
+    const claims = `${logDirectory}/${FENCE_COPIES}`;
+    for (const name of namesNow.sort()) {
       if ((epochOf(name) ?? epoch) < epoch)
-        cancelFences(parts, `${directory}/${name}/${FENCE_COPIES}`, clean && between === null);
+        cancelFences(parts, `${directory}/${name}/${FENCE_COPIES}`, claims, clean && between === null);
     }
+    restoreAllDisplaced(parts, claims);
     const leftovers = names.filter((name) => isLeftover(name, epoch)).map((name) => `${directory}/${name}`);
     const newMount = source?.isCached === false ? mount : null;
     // If logs exist but none is valid, they had not settled before the page cache was lost.
@@ -216,14 +218,13 @@ function predecessorOf(parts: LogParts, source: TrustedLog): TakenLog['predecess
  * `drained` owner fences nothing more and has already stopped its predecessors, so its empty directory is left to be
  * removed with its log: rmdir takes milliseconds while a disk is syncing.
  */
-function cancelFences(parts: LogParts, directory: string, drained: boolean): void {
+function cancelFences(parts: LogParts, directory: string, ownClaims: string, drained: boolean): void {
   const { files } = parts;
   for (let attempt = 0; attempt < EMPTYING_ATTEMPTS; attempt++) {
     try {
       const names = files.readdirSync(directory);
       if (drained && names.length === 0) return;
-      // A displaced object must precede its copy.
-      for (const name of names.sort()) cancelFence(parts, directory, name);
+      for (const name of names) cancelFence(parts, directory, ownClaims, name);
       files.rmdirSync(directory);
       return;
     } catch (error) {
@@ -237,11 +238,10 @@ function cancelFences(parts: LogParts, directory: string, drained: boolean): voi
   });
 }
 
-function cancelFence(parts: LogParts, directory: string, name: string): void {
+function cancelFence(parts: LogParts, directory: string, ownClaims: string, name: string): void {
   const path = `${directory}/${name}`;
-  const origin = displacedFrom(parts.directory, name);
-  if (origin !== null) {
-    restoreDisplaced(parts, path, origin);
+  if (displacedFrom(parts.directory, name) !== null) {
+    adoptDisplaced(parts.files, path, `${ownClaims}/${name}`);
     return;
   }
   const object = parts.isShared ? fencedPathOf(parts.directory, name) : null;

@@ -7,13 +7,11 @@
  * 2. The copy is linked from `claims` to the object's name. A link replaces nothing.
  *
  * Between the steps the name is missing. The next fence or takeover puts a displaced object back, even if another file
- * has taken its name. It is never outdated, because the owner removes it durably before it writes to the copy. Each
- * attempt has its own file names, so a takeover that has put one object back cannot remove that of the next attempt.
+ * has taken its name. It is never outdated, because the owner removes it durably before it writes to the copy.
  */
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
 import { displacedFrom } from '../layout.ts';
-import { copyPathOf } from '../log/displaced.ts';
 import type { FileStoreParts } from '../parts.ts';
 import { syncAndClose } from '../sync/pending-sync.ts';
 import { syncDirectory } from '../system/durability.ts';
@@ -31,41 +29,30 @@ export async function replaceByLink(
 ): Promise<void> {
   const { fenceFiles: files } = parts;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    if (!(await restore(parts, temporary, path))) continue;
+    if (!(await restore(parts, dirname(temporary), path))) continue;
     const displaced = `${temporary}.${parts.process.store}-${++lastAttempt}`;
-    const copy = copyPathOf(displaced);
+    const copy = `${displaced}.copy`;
     try {
       const fd = await openCopy(parts, path, copy);
       // NFS cannot remove a name through which this host has the file open.
       await syncAndClose(files, fd);
       await mayBeReplaced();
-    } catch (error) {
-      await removeCopy(parts, copy);
-      throw error;
+      if (await exchange(parts, path, displaced, copy)) return;
+    } finally {
+      await files.promises.unlink(copy).catch(() => {
+        // The file was never created, or the next takeover removes it.
+      });
     }
-    // After a failure the copy stays, so that `restoreDisplaced` can recognize it.
-    if (await exchange(parts, path, displaced, copy)) return removeCopy(parts, copy);
   }
   // This must not be `not-found`, which would let the volume give the block up as damaged.
   throw new ArchipelagoError('io-error', `fencing ${path}: the file server refused to replace it ${ATTEMPTS} times`);
 }
 
-function removeCopy({ files }: FileStoreParts, copy: string): Promise<void> {
-  return files.promises.unlink(copy).catch(() => {
-    // The file was never created, or the next takeover removes it.
-  });
-}
-
-/** Puts back what an earlier attempt has displaced, and removes its copy. Returns false if that must be repeated. */
-async function restore(parts: FileStoreParts, temporary: string, path: string): Promise<boolean> {
-  const claims = dirname(temporary);
-  for (const name of (await parts.files.promises.readdir(claims)).sort()) {
-    const staged = `${claims}/${name}`;
-    if (!staged.startsWith(`${temporary}.`)) continue;
-    if (displacedFrom(parts.directory, name) === null) await removeCopy(parts, staged);
-    else if (!(await parts.runLogTask('restoreDisplaced', staged, path))) return false;
-  }
-  return true;
+/** Puts back what an earlier attempt has displaced. Returns false if that must be repeated. */
+async function restore(parts: FileStoreParts, claims: string, path: string): Promise<boolean> {
+  const names = await parts.files.promises.readdir(claims);
+  const name = names.find((each) => displacedFrom(parts.directory, each) === path);
+  return name === undefined || parts.runLogTask('restoreDisplaced', `${claims}/${name}`, path);
 }
 
 /** Returns false if the outcome is unknown: a request that the client sends twice fails although it took effect. */

@@ -74,8 +74,6 @@ export interface FileSystem {
     writeFile(path: string, data: string | Uint8Array, options: WriteOptions): Promise<void>;
   };
 
-  /** Returns true if both paths exist, and are names of one file. */
-  isSameFile(path: string, other: string): boolean;
   /** Identifies the mount of the file system that holds `path` (see `mount.ts`). Returns '' if that is unknown. */
   mountOf(path: string): string;
   /**
@@ -102,10 +100,6 @@ export const systemFiles: FileSystem = {
   // Node also accepts numeric flags here, although its types omit them.
   writeFileSync: fs.writeFileSync as unknown as FileSystem['writeFileSync'],
   linkSync: fs.linkSync,
-  isSameFile: (...paths) => {
-    const [first, second] = paths.map((path) => fs.statSync(path, { bigint: true, throwIfNoEntry: false })?.ino);
-    return first !== undefined && first === second;
-  },
   renameSync: fs.renameSync,
   rmSync: fs.rmSync,
   rmdirSync: fs.rmdirSync,
