@@ -44,6 +44,9 @@ suite('a clean clone', () => {
     const packages = await inside("fs.readdirSync('/opt/archipelago/node_modules').join()");
     expect(packages.split(',')).toContain('libp2p');
     expect(packages.split(',')).not.toContain('vitest');
+    expect(packages).not.toContain('node-linux');
+    const bundler = "require('/opt/archipelago/src/gateway/dashboard/bundle.ts')";
+    expect(await inside(`${bundler}.buildBundle('token').page.html`)).toContain('/main.js');
   });
 
   it('serves a volume from its containers, which stop cleanly', async () => {
