@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { cpSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
@@ -65,6 +65,17 @@ async function expectRoundTrip(service: FileService, name: string): Promise<void
   expect((await request({ method: 'GET' })).body.equals(CONTENT)).toBe(true);
 }
 
+/** Announces more manifests than fit into an account's default share, and sends none of their bodies. */
+async function expectDocumentLimit({ storageUrls, token }: FileService): Promise<void> {
+  const headers = { 'x-auth-token': token, 'content-length': 8 << 20 };
+  const url = `${storageUrls[0]}/box/manifest?multipart-manifest=put`;
+  const uploads = Array.from({ length: 13 }, () => httpRequest(url, { method: 'PUT', headers }));
+  for (const upload of uploads) upload.flushHeaders();
+  const [response] = await Promise.race(uploads.map((upload) => once(upload, 'response')));
+  for (const upload of uploads) upload.destroy();
+  expect(response.statusCode).toBe(503);
+}
+
 requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () => {
   daemonTest('of version 0.4.0 keeps serving, and asks for a restart to run jobs', async () => {
     await mockS3Endpoint();
@@ -88,6 +99,7 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
 
     process.kill(cluster.filesPid('n1')!, 'SIGKILL');
     await expectRoundTrip(service, 'new-gateway');
+    await expectDocumentLimit(service);
 
     // The new data process starts its own log thread and index process.
     const killed = await cluster.killData('n1');
