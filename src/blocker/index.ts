@@ -1,11 +1,11 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
 export { localBackupParts } from './file/backup-parts.ts';
-export { countsWarnings } from './file/sync/ext4-warnings.ts';
 export { openFileStore } from './file/open.ts';
 export { openSmallReads } from './file/reads/native-reads.ts';
 export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';
+export { countsWarnings } from './file/sync/ext4-warnings.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';
 export { ObjectNames } from './object-names.ts';
 export { type PoolReport, RadosInspector } from './rados/inspect.ts';

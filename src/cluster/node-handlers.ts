@@ -2,8 +2,8 @@
 import { ArchipelagoError, type VolumeId } from '../base/index.ts';
 import type { Registry } from '../registry/index.ts';
 import type { Caller, Handlers } from '../rpc/index.ts';
-import { type Addressed, type DataMethods, FORWARDED_METHODS, type NodeMethods } from './protocol.ts';
 import type { VolumeStats } from '../volume/index.ts';
+import { type Addressed, type DataMethods, FORWARDED_METHODS, type NodeMethods } from './protocol.ts';
 
 type Forwarded = keyof typeof FORWARDED_METHODS;
 

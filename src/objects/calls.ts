@@ -16,6 +16,8 @@ import type { HeldBlock, NewPiece, Piece, PieceContent } from './core/pieces.ts'
 import type { QuotaChange } from './core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, VersionFields } from './core/records.ts';
 import type { VersionId } from './core/versions.ts';
+import type { PieceMapCalls } from './data/map-calls.ts';
+import type { ScanCalls } from './data/scanned-content.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 import type { LockCalls } from './index/locks.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
@@ -24,8 +26,6 @@ import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion 
 import { REPEATABLE_PENDING_CALLS } from './pending/calls.ts';
 import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
-import type { PieceMapCalls } from './data/map-calls.ts';
-import type { ScanCalls } from './data/scanned-content.ts';
 
 /** The reason why the owner changed nothing. */
 export type Refusal =

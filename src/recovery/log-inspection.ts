@@ -1,9 +1,9 @@
 /** Read-only inspection of logs and maps in the store, whether or not the registry has their volumes. */
 import { ArchipelagoError, type Epoch, type Generation, type PageRef, type VolumeId } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
+import type { KeptSnapshotQuery, MapReport, MapSource } from '../cluster/recovery-messages.ts';
 import { PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../objects/index.ts';
-import type { MapSource, MapReport, KeptSnapshotQuery } from '../cluster/recovery-messages.ts';
 
 /** The number of concurrent block object lookups. */
 const PARALLEL = 16;

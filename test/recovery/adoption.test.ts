@@ -4,6 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../src/base/index.ts';
 import type { NodeStore } from '../../src/blocker/index.ts';
 import { backupPartsInMemory } from '../../src/blocker/memory-backup-parts.ts';
+import type { KeptSnapshotQuery, MapSource } from '../../src/cluster/recovery-messages.ts';
 import { OpenTable, PageCache, type TableEntry } from '../../src/mapper/index.ts';
 import { bareEntry } from '../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../src/objects/core/keys.ts';
@@ -28,7 +29,6 @@ import { versionOf } from '../../src/registry/levels.ts';
 import { GcFixture } from '../mapper/gc/fixture.ts';
 import { NOON, RegistryHarness } from '../registry/harness.ts';
 import { tokenNamed } from '../registry/tokens.ts';
-import type { KeptSnapshotQuery, MapSource } from '../../src/cluster/recovery-messages.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const SET = setOf(0, 'a');

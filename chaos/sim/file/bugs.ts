@@ -1,11 +1,11 @@
 /** Planted bugs of the file driver. Most omit or reorder a sync or a fencing step. */
 import { constants } from 'node:fs';
+import { cacheName } from '../../../src/blocker/file/layout.ts';
 import type { FileVolumeStore } from '../../../src/blocker/file/volume-store.ts';
 import type { StoreWaiter } from '../../../src/blocker/index.ts';
 import type { PlantedBug } from '../scenario.ts';
 import type { Hooks } from '../volume/setting.ts';
 import type { FileCalls } from './calls.ts';
-import { cacheName } from '../../../src/blocker/file/layout.ts';
 
 export interface FileBug extends PlantedBug {
   /** Patches the file calls of each process. */

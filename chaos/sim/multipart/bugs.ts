@@ -1,6 +1,7 @@
 /** Planted bugs of the multipart scenario. Each omits a part of the rule for multipart uploads in ADR 16. */
-import { uploadKey, uploadOf } from '../../../src/objects/multipart/records.ts';
+
 import type { checkCompletion } from '../../../src/objects/index/multipart/upload-steps.ts';
+import { uploadKey, uploadOf } from '../../../src/objects/multipart/records.ts';
 import { type Bug, whenOpen } from '../table/bugs.ts';
 
 const replaceCheck = (plant: (check: typeof checkCompletion) => typeof checkCompletion) =>

@@ -3,12 +3,12 @@
  * object.
  */
 import { ArchipelagoError, type PageRef, type VolumeId } from '../../../src/base/index.ts';
+import type { BlockRun } from '../../../src/mapper/core/types.ts';
 import { PageWalk } from '../../../src/mapper/index.ts';
 import type { DiskMap } from '../../../src/objects/calls.ts';
 import type { Command } from '../../../src/registry/index.ts';
 import type { SimRegistry } from '../volume/registry.ts';
 import type { SteppedStore } from '../volume/setting.ts';
-import type { BlockRun } from '../../../src/mapper/core/types.ts';
 
 type Clone = Extract<Command, { type: 'cloneFile' }>;
 

@@ -29,7 +29,7 @@
  * Indexes and segment numbers have 8 hex digits, all other numbers 16.
  */
 import { join } from 'node:path';
-import { hex16, crc32 } from '../../base/index.ts';
+import { crc32, hex16 } from '../../base/index.ts';
 import { hex8 } from '../errors.ts';
 
 export const SUPERBLOCK = 'superblock';

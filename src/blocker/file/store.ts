@@ -34,7 +34,6 @@ import type {
 import { UploadGate } from '../upload-gate.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
-import { Ext4Warnings } from './sync/ext4-warnings.ts';
 import { sealLog } from './log/seal.ts';
 import { readLogDurably } from './log/settling.ts';
 import { type TakenLog, takeLogOver } from './log/takeover.ts';
@@ -52,6 +51,7 @@ import { filesFor } from './reserve/files.ts';
 import type { Reserve, ReserveUse } from './reserve/reserve.ts';
 import { fileSpaceMeter } from './space-meter.ts';
 import { prepareDirectory } from './superblock.ts';
+import { Ext4Warnings } from './sync/ext4-warnings.ts';
 import { HeldObjects } from './sync/held-objects.ts';
 import { defaultSyncLimits, SyncSlots } from './sync/slots.ts';
 import { FileSystemSyncs, SYNCS } from './sync/syncfs.ts';

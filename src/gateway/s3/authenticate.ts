@@ -1,12 +1,12 @@
 /** Finds the user who signed an S3 request, and opens its body. */
 import type { Identity, ObjectCore, RequestContext, Signer } from '../../objects/index.ts';
 import { firstHeader, type HttpRequest, split } from '../object-http/exchange.ts';
-import { openBody, type S3Body } from './body/body.ts';
-import { S3Error } from './errors.ts';
-import { bucketInHost, type Target } from './target.ts';
 import { headerSignatureV2, urlSignatureV2 } from './auth/signature-v2.ts';
 import { ALGORITHM, headerSignatureV4, urlSignatureV4 } from './auth/signature-v4.ts';
 import { type Signature, type SignedRequest, withQueryHeaders } from './auth/signed-request.ts';
+import { openBody, type S3Body } from './body/body.ts';
+import { S3Error } from './errors.ts';
+import { bucketInHost, type Target } from './target.ts';
 
 export interface Caller {
   /** Null for an anonymous request. */

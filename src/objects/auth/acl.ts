@@ -1,7 +1,8 @@
 /** Container ACLs and temporary URL keys. They are stored as metadata, with the names and syntax of Swift's headers. */
+
+import type { Identity } from '../core/identity.ts';
 import type { Headers } from '../core/records.ts';
 import type { UserRecord } from './authentication.ts';
-import type { Identity } from '../core/identity.ts';
 
 /** The metadata that only owners may read. */
 const SECRET = /^x-container-(read|write|canned-acl)$|-meta-temp-url-key(-2)?$/;

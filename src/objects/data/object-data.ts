@@ -5,7 +5,6 @@ import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { Healer } from '../damage/healer.ts';
-import { verifyObject } from './verification.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
 import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
@@ -15,9 +14,10 @@ import { ManifestMemory } from './manifest-memory.ts';
 import { UploadMemory } from './memory.ts';
 import { DraftRefused, PieceDraft } from './piece-draft.ts';
 import { PieceWriter, type PieceWriterOptions } from './piece-writer.ts';
-import { newUploadId } from './upload-ids.ts';
-import type { StoredObject } from './stored-object.ts';
 import type { ScanCalls } from './scanned-content.ts';
+import type { StoredObject } from './stored-object.ts';
+import { newUploadId } from './upload-ids.ts';
+import { verifyObject } from './verification.ts';
 
 /**
  * Objects of up to this many blocks share a generation. A larger one may be a disk image, which needs no placed map

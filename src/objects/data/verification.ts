@@ -1,7 +1,8 @@
 /** Verifies one object at a client's request, as a scrub would, and records its damaged blocks. */
-import { Verifier, type VerifierOptions } from './verifier.ts';
+
 import { isDamageError } from '../damage/healer.ts';
 import type { StoredObject } from './stored-object.ts';
+import { Verifier, type VerifierOptions } from './verifier.ts';
 
 type VerificationOptions = Omit<VerifierOptions, 'expectStore' | 'bytesPerSecond'>;
 

@@ -1,9 +1,10 @@
 /** The step that changes the attributes of a version, current or old. */
-import { claimBucket } from './buckets/bucket-steps.ts';
+
 import type { Attempt, Committed, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import { weakensRetention } from '../core/locks.ts';
 import { hasId, isKept } from '../core/versions.ts';
+import { claimBucket } from './buckets/bucket-steps.ts';
 import { lockProblem } from './locks.ts';
 import type { ObjectService } from './object-service.ts';
 import { OldVersions, versionKeys } from './old-versions.ts';

@@ -1,19 +1,19 @@
 /** The steps that change accounts and containers. */
 
 import { assert, type Clock } from '../../base/index.ts';
-import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
 import type { Refused, Request } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
 import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
 import { accountKey, containerKey } from '../core/keys.ts';
 import { changeQuota } from '../core/quotas.ts';
 import type { ContainerRecord } from '../core/records.ts';
-import { UploadsRemain } from './multipart/upload-steps.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { exceedsGroupLimits } from '../sharing/grants.ts';
-import { indexGroups } from './sharing/share-steps.ts';
 import { enforceLimit } from './account-counts.ts';
+import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
+import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
+import { indexGroups } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 
 export function changeAccount(

@@ -3,11 +3,11 @@
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import { next, prefixEnd } from '../core/keys.ts';
 import { idOf } from '../core/versions.ts';
+import type { ScanCalls, ScannedContent } from '../data/scanned-content.ts';
 import { PARTS, parseUploadKey, partNumberOf, uploadKey } from '../multipart/records.ts';
 import { objectOf } from '../object-codec.ts';
 import { oldVersionOf, VERSIONS } from '../version-codec.ts';
 import { unexpired } from './expiry.ts';
-import type { ScannedContent, ScanCalls } from '../data/scanned-content.ts';
 
 /** The key prefixes of parts, objects and older versions. Content that moves on during a scan is thus not missed. */
 const KINDS = [PARTS, Buffer.from('o'), VERSIONS];

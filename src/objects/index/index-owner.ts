@@ -8,10 +8,10 @@ import {
   assert,
   type Epoch,
   FEATURES,
+  type Generation,
   type Log,
   supports,
   type VolumeId,
-  type Generation,
 } from '../../base/index.ts';
 import { OpenTable, type TableState } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';

@@ -1,7 +1,6 @@
 /** The steps that create an object: uploads, copies and moves. */
 
 import { ArchipelagoError, assert } from '../../base/index.ts';
-import { claimBucket } from './buckets/bucket-steps.ts';
 import type { Attempt, Commit, Committed, NewContent, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import { evaluateConditions } from '../core/conditions.ts';
@@ -12,17 +11,18 @@ import { isManifest } from '../core/manifests.ts';
 import { hasPieces, lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
 import { lifecycleSubject } from '../lifecycle/rules.ts';
-import { endUpload, uploadKeys } from './multipart/upload-steps.ts';
 import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
-import { completePending } from './pending/pending-steps.ts';
 import { keyOfTag } from '../pending/records.ts';
-import { changeSharing, isWritableByShare } from './sharing/share-steps.ts';
+import { claimBucket } from './buckets/bucket-steps.ts';
 import { unexpired } from './expiry.ts';
 import { newPieceKeys } from './hash-index.ts';
+import { endUpload, uploadKeys } from './multipart/upload-steps.ts';
 import type { ObjectService } from './object-service.ts';
 import { readVersion, versionKeys } from './old-versions.ts';
+import { completePending } from './pending/pending-steps.ts';
 import { objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
+import { changeSharing, isWritableByShare } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import { mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
 

@@ -4,12 +4,12 @@ import { type Epoch, nextTurn, supports, type Timer } from '../../base/index.ts'
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls } from '../calls.ts';
-import { LifecycleWalk } from './lifecycle/walk.ts';
 import { accountUsage } from './account-usage.ts';
 import { DiskMaps } from './disk-maps.ts';
 import type { IndexContext } from './index-owner.ts';
 import { IndexSpace } from './index-space.ts';
 import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
+import { LifecycleWalk } from './lifecycle/walk.ts';
 import { ObjectService } from './object-service.ts';
 import { PieceMaps } from './piece-maps.ts';
 import { findDisk, storeDisk } from './stored-disks.ts';

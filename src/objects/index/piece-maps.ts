@@ -9,10 +9,10 @@ import type { ObjectCalls } from '../calls.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { ObjectBlocks } from '../core/records.ts';
 import { blockAt } from '../data/content-reader.ts';
+import type { MapPart, ObjectRange, PieceMapCalls } from '../data/map-calls.ts';
 import { writePages } from './disk-maps.ts';
 import { TOMBSTONE_MS } from './tombstones.ts';
 import type { UploadGenerations } from './upload-generations.ts';
-import type { ObjectRange, MapPart, PieceMapCalls } from '../data/map-calls.ts';
 
 /** The generation of a map must be closed well before the tombstone of an object that it has read can expire. */
 const MAX_BUILD_MS = TOMBSTONE_MS / 4;

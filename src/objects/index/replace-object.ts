@@ -8,13 +8,13 @@ import { isLocked } from '../core/locks.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from '../core/records.ts';
 import { isKept, nextNumber } from '../core/versions.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
-import { endSharingOfObject } from './sharing/share-steps.ts';
 import { addToCount, enforceLimit } from './account-counts.ts';
 import { unexpired, updateExpiryKeys } from './expiry.ts';
 import { lockNewVersion } from './locks.ts';
 import { OldVersions } from './old-versions.ts';
 import type { PieceLists } from './piece-lists.ts';
 import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
+import { endSharingOfObject } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import type { Tombstones } from './tombstones.ts';
 

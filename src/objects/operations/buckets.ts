@@ -1,10 +1,11 @@
 /** Operations on bucket names. All accounts share them, whereas each account has its own container names. */
-import { RESERVED_BUCKETS } from '../index/buckets/bucket-steps.ts';
+
 import type { ContainerChange } from '../calls.ts';
+import type { Identity } from '../core/identity.ts';
+import { RESERVED_BUCKETS } from '../index/buckets/bucket-steps.ts';
 import { type ContainerContext, checkContainerName } from './containers.ts';
 import { enforce, type ObjectCore, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-import type { Identity } from '../core/identity.ts';
 
 /** The settings that a bucket has from its first moment. */
 export type BucketSettings = Omit<ContainerChange, 'account' | 'container' | 'mayCreate' | 'isBucket'>;

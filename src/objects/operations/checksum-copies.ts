@@ -4,10 +4,10 @@ import { type Conditions, evaluateConditions, exactTime } from '../core/conditio
 import { metadataOfCopy } from '../core/copies.ts';
 import { MANIFEST_HEADER } from '../core/manifests.ts';
 import type { Checksum } from '../core/records.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 import type { CopyOptions } from './copy.ts';
 import { type ObjectContext, putObject } from './objects.ts';
 import { ObjectError } from './types.ts';
-import type { StoredObject } from '../data/stored-object.ts';
 
 export interface Checksummer {
   update(bytes: Uint8Array): void;

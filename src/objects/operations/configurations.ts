@@ -2,10 +2,10 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import { readConfiguration } from '../buckets/configuration-cache.ts';
 import { MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
+import type { ConfigurationKind } from '../core/records.ts';
 import type { ContainerContext } from './containers.ts';
 import { enforce, isVirtual, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-import type { ConfigurationKind } from '../core/records.ts';
 
 export { readConfiguration };
 

@@ -10,6 +10,7 @@ import { type ByteRange, isManifest, MANIFEST_HEADER, parseDynamicManifest } fro
 import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 import { mayAddReaders } from '../policy/policy.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
 import { isVirtual, openOther, requireObjectFeature } from './context.ts';
@@ -32,7 +33,6 @@ import { getOwnContent } from './own-content.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 import { openVersion } from './versions.ts';
-import type { StoredObject } from '../data/stored-object.ts';
 
 /** For a source that other clients keep replacing. */
 const MAX_ATTEMPTS = 5;

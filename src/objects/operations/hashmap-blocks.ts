@@ -4,6 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import type { ObjectName } from '../../blocker/index.ts';
+import type { Identity } from '../core/identity.ts';
 import { objectKey } from '../core/keys.ts';
 import {
   BLOCK_BYTES,
@@ -23,7 +24,6 @@ import { mayUseHashIndex } from './hash-access.ts';
 import type { ObjectContext } from './objects.ts';
 import { RetainedBlocks } from './retained-blocks.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-import type { Identity } from '../core/identity.ts';
 
 /** The blocks that one request reads concurrently. */
 const VERIFIED_AT_ONCE = 4;

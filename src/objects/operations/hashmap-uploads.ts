@@ -5,6 +5,7 @@ import { withoutStaleMd5s } from '../core/client-md5s.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
 import { MerkleHash } from '../core/hashes.ts';
+import type { Identity } from '../core/identity.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import type { CommitIds } from '../data/object-data.ts';
 import { confirmAuthorized, type ObjectCore, openOther, requireObjectFeature } from './context.ts';
@@ -12,7 +13,6 @@ import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } f
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { admitHashmap, hasPendingUploads } from './pending-uploads.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-import type { Identity } from '../core/identity.ts';
 
 /** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
 export const MAX_HASHES = 2 ** 18;

@@ -8,6 +8,7 @@ import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import type { Checksum, ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 import { reachesOldVersions } from '../policy/permissions.ts';
 import {
   enforce,
@@ -27,7 +28,6 @@ import { existingRecord, getOwnContent } from './own-content.ts';
 import { rememberPolicy } from './policy-lookups.ts';
 import { checkQuota, withinQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-import type { StoredObject } from '../data/stored-object.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
 export const MAX_NAME_BYTES = 1024;

@@ -2,10 +2,10 @@
 import type { ObjectKey } from '../core/keys.ts';
 import { md5Of } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import type { StoredObject } from '../data/stored-object.ts';
 import { isMd5 } from '../object-codec.ts';
 import { enforce, isVirtual, type ObjectCore, type RequestContext } from './context.ts';
 import { ObjectError } from './types.ts';
-import type { StoredObject } from '../data/stored-object.ts';
 
 /** Returns the object's attributes. No data is read before `read` is called. */
 export async function getOwnContent(context: RequestContext<ObjectKey>): Promise<StoredObject> {

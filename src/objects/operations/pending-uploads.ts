@@ -1,6 +1,7 @@
 /** Admits, lists and aborts uploads by hashmap. See `pending/pending-index.ts`. */
 
 import { supports } from '../../base/index.ts';
+import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListedPending } from '../pending/calls.ts';
 import type { ContainerContext } from './containers.ts';
@@ -9,7 +10,6 @@ import { type HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts
 import type { ObjectContext } from './objects.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-import type { Identity } from '../core/identity.ts';
 
 export const hasPendingUploads = async (core: ObjectCore): Promise<boolean> =>
   supports((await core.level?.()) ?? 0, 'pendingUploads');

@@ -6,11 +6,11 @@ import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { BLOCK_BYTES, type HeldBlock, hasPieces, holderOf, type NewPiece, type Piece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
 import type { WritePiece } from '../data/object-data.ts';
+import type { Segment, StoredObject } from '../data/stored-object.ts';
 import { openOther } from './context.ts';
 import { SegmentError } from './large/segments.ts';
 import { getObject, type ObjectContext } from './objects.ts';
 import { ObjectError } from './types.ts';
-import type { Segment, StoredObject } from '../data/stored-object.ts';
 
 export class RetainedBlocks {
   /** By hash. */

@@ -3,8 +3,8 @@
  * is a container header of its own.
  */
 import type { StatResult } from '../calls.ts';
-import type { BucketPermission } from './permissions.ts';
 import type { Identity } from '../core/identity.ts';
+import type { BucketPermission } from './permissions.ts';
 
 export const CANNED_ACL_HEADER = 'x-container-canned-acl';
 

@@ -1,7 +1,7 @@
 /** Checks bucket claims and configurations against the records of their containers. */
 import { type ByteString, toByteString, toText } from '../../mapper/index.ts';
 import { claimEntry, configurationEntry, LOST } from '../buckets/records.ts';
-import type { ContainerRecord, ConfigurationKind } from '../core/records.ts';
+import type { ConfigurationKind, ContainerRecord } from '../core/records.ts';
 import type { IndexRecord, RecordOf, SurvivingRecords } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 

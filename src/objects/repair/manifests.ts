@@ -7,6 +7,7 @@ import type { BlockStore } from '../../blocker/index.ts';
 import { type ByteString, PageCache, toByteString, toText } from '../../mapper/index.ts';
 import type { UserRecord } from '../auth/authentication.ts';
 import { allows, authorize } from '../auth/authorize.ts';
+import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import {
   isManifest,
@@ -26,7 +27,6 @@ import { mayReadPrefix } from '../policy/prefixes.ts';
 import { nearestShare, type SharedPath } from '../sharing/paths.ts';
 import type { SurvivingRecords } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
-import type { Identity } from '../core/identity.ts';
 
 /** By `ACCOUNT:USER`. */
 export type UserRoles = Readonly<Record<string, UserRecord['role']>>;

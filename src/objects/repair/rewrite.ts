@@ -7,9 +7,9 @@ import type { Generation } from '../../base/index.ts';
 import { salvageLog } from '../../mapper/index.ts';
 import { doubtOf, expectedLog } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
+import type { ClosedIndex } from '../index/index-owner.ts';
 import type { IndexReport } from './findings.ts';
 import { type SurveyOptions, surveyIndex } from './survey.ts';
-import type { ClosedIndex } from '../index/index-owner.ts';
 
 export async function rewriteIndex(
   { blockStore: store, registry, bootId }: Pick<VolumeContext, 'blockStore' | 'registry' | 'bootId'>,

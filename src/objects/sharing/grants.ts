@@ -1,7 +1,7 @@
 /** The syntax of shares and groups, and the audiences that they name. */
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Headers } from '../core/records.ts';
 import type { Identity } from '../core/identity.ts';
+import type { Headers } from '../core/records.ts';
 
 export const SHARING_LIMITS = {
   /** Shared or published paths in one container. */

@@ -3,6 +3,7 @@
  * The history is kept in memory. A node that has loaded a state instead of applying entries copies it from its peers.
  */
 import { ArchipelagoError, type Clock, CoalescedRuns, type Log, pause, retryUntil } from '../../base/index.ts';
+import type { HistoryRequest, HistoryResponse } from '../../cluster/history-messages.ts';
 import type { AppliedCommand, Command, Registry } from '../../registry/index.ts';
 import { CLUSTER_EVENTS, describeElection, describeVoters } from './cluster-events.ts';
 import { type Describer, type Describers, type Description, fieldsOf } from './description.ts';
@@ -11,7 +12,6 @@ import { LostOwners } from './lost-owners.ts';
 import { SCHEDULE_EVENTS } from './schedule-events.ts';
 import { TRASH_EVENTS } from './trash-events.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
-import type { HistoryRequest, HistoryResponse } from '../../cluster/history-messages.ts';
 
 /** A new command needs an entry, or this is a type error. */
 const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...TRASH_EVENTS, ...CLUSTER_EVENTS, ...SCHEDULE_EVENTS };

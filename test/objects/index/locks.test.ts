@@ -5,9 +5,9 @@
 import { expect, it } from 'vitest';
 import { Prng, silentLog } from '../../../src/base/index.ts';
 import type { AttributeChange, Retention } from '../../../src/objects/core/attributes.ts';
+import { LifecycleWalk } from '../../../src/objects/index/lifecycle/walk.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { encodeLifecycle } from '../../../src/objects/lifecycle/rules.ts';
-import { LifecycleWalk } from '../../../src/objects/index/lifecycle/walk.ts';
 import { newSession, type Session } from '../../gateway/swift/session.ts';
 import { TestClock } from '../support.ts';
 

@@ -4,9 +4,9 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import { blockHash } from '../../../src/objects/core/hashes.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
 import { scanContents } from '../../../src/objects/index/content-scan.ts';
+import { ABANDONED_MS } from '../../../src/objects/index/multipart/upload-cleanup.ts';
 import { TOMBSTONE_MS } from '../../../src/objects/index/tombstones.ts';
 import { objectParts, quotaStatus } from '../../../src/objects/index.ts';
-import { ABANDONED_MS } from '../../../src/objects/index/multipart/upload-cleanup.ts';
 import { collect, keyOf, MIB, StoreFixture } from '../scrub/store.ts';
 import { beforeCall, content, maintain, md5, outcomeOf, Upload } from './fixture.ts';
 

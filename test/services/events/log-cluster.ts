@@ -3,11 +3,11 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { StreamMessage } from '../../../src/api/events.ts';
 import { type Principal, SOCKET_CLIENT } from '../../../src/api/roles.ts';
 import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
+import type { HistoryRequest } from '../../../src/cluster/history-messages.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, Registry } from '../../../src/registry/index.ts';
 import { NodeEvents, type NodeEventsOptions } from '../../../src/services/events/events.ts';
 import { memoryLog } from '../../support/memory-log.ts';
-import type { HistoryRequest } from '../../../src/cluster/history-messages.ts';
 
 type Options = Partial<Pick<NodeEventsOptions, 'limits' | 'config'>>;
 

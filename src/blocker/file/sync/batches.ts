@@ -4,7 +4,7 @@ import { ObjectNames } from '../../object-names.ts';
 import type { ObjectName } from '../../store.ts';
 import { BLOCKS } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
-import { closeKept, PendingSync, type ChangedFile } from './pending-sync.ts';
+import { type ChangedFile, closeKept, PendingSync } from './pending-sync.ts';
 
 export class SyncBatches {
   pending = new PendingSync();

@@ -9,10 +9,10 @@
  */
 import { existsSync } from 'node:fs';
 import { isSystemError } from '../../../base/index.ts';
+import { cacheName } from '../layout.ts';
+import { readOrNull } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { mountOf } from '../system/mount.ts';
-import { readOrNull } from '../system/durability.ts';
-import { cacheName } from '../layout.ts';
 
 const WARNINGS = 'warnings.';
 

@@ -1,11 +1,11 @@
 /** The work of one sync of a volume. */
 import { forEachBounded, type Generation, hex16, takeAll } from '../../../base/index.ts';
 import { ObjectNames } from '../../object-names.ts';
+import type { ObjectName } from '../../store.ts';
 import { objectPath } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
 import { closeFile, syncData, syncDirectory, syncFile, unlessGone } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
-import type { ObjectName } from '../../store.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
 
 /** An object file, as its syncs see it. */

@@ -12,10 +12,10 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, type Clock, CoalescedRuns, hex16, isSystemError, pause } from '../../../base/index.ts';
-import type { Ext4Warnings } from './ext4-warnings.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import type { OwnerProcess } from '../system/owner-process.ts';
 import { NoMarkerError } from '../system/syncfs-command.ts';
+import type { Ext4Warnings } from './ext4-warnings.ts';
 
 /** The directory of the markers, below the store directory. */
 export const SYNCS = 'syncs';

@@ -1,8 +1,8 @@
 /** Finds the user who signed the policy of a POST form. */
 import type { ObjectCore } from '../../../objects/index.ts';
 import type { HttpRequest } from '../../object-http/exchange.ts';
-import { S3Error } from '../errors.ts';
 import { accepted, type Caller, callerOf } from '../authenticate.ts';
+import { S3Error } from '../errors.ts';
 import { policySignatureV2 } from './signature-v2.ts';
 import { ALGORITHM, policySignatureV4 } from './signature-v4.ts';
 import type { Signature } from './signed-request.ts';

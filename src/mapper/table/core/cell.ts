@@ -4,9 +4,9 @@
  * byte follows.
  */
 import { assert, type Generation } from '../../../base/index.ts';
+import type { BlockRun } from '../../core/types.ts';
 import { type ByteString, toBytes } from './byte-string.ts';
 import type { TableEntry } from './types.ts';
-import type { BlockRun } from '../../core/types.ts';
 
 const NUMBER_BYTES = 8;
 const SEVEN_BITS = 128;

@@ -1,6 +1,7 @@
 /** Data types of tables: sorted keys, each with a value and the blocks that it references. */
-import type { ByteString } from './byte-string.ts';
+
 import type { BlockRun } from '../../core/types.ts';
+import type { ByteString } from './byte-string.ts';
 
 export interface TableEntry {
   /** Entries are sorted by these bytes. */

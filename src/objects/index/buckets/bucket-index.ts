@@ -1,11 +1,11 @@
 /** The index owner's side of the calls about bucket claims and configurations. */
 import type { Table } from '../../../mapper/index.ts';
+import type { ConfigurationName } from '../../buckets/calls.ts';
+import { claimantOf } from '../../buckets/records.ts';
 import type { Attempt, Request } from '../../calls.ts';
 import { bucketKey, configurationKey, containerKey } from '../../core/keys.ts';
 import type { Steps } from '../step.ts';
 import { changeConfiguration, readConfiguration } from './bucket-steps.ts';
-import type { ConfigurationName } from '../../buckets/calls.ts';
-import { claimantOf } from '../../buckets/records.ts';
 
 export class BucketIndex {
   private readonly table: Table;

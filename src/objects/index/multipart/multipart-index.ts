@@ -4,16 +4,6 @@ import type { TableEntry } from '../../../mapper/index.ts';
 import type { Attempt, Refused, Request } from '../../calls.ts';
 import { containerOf } from '../../codec.ts';
 import { containerKey, listKey, type ObjectKey } from '../../core/keys.ts';
-import { enforceLimit } from '../account-counts.ts';
-import { newPieceKeys } from '../hash-index.ts';
-import type { ObjectService } from '../object-service.ts';
-import { enforceAccountQuota, enforceContainerQuota } from '../quotas.ts';
-import { readAccount } from '../replace-object.ts';
-import { refusal } from '../results.ts';
-import { entryPages } from '../scans.ts';
-import type { Step } from '../step.ts';
-import { objectEntry, objectOf } from '../../object-codec.ts';
-import { pendingIn } from '../../pending/records.ts';
 import type { MultipartCalls } from '../../multipart/calls.ts';
 import {
   MULTIPART_LIMITS,
@@ -24,6 +14,16 @@ import {
   uploadOf,
   uploadsOf,
 } from '../../multipart/records.ts';
+import { objectEntry, objectOf } from '../../object-codec.ts';
+import { pendingIn } from '../../pending/records.ts';
+import { enforceLimit } from '../account-counts.ts';
+import { newPieceKeys } from '../hash-index.ts';
+import type { ObjectService } from '../object-service.ts';
+import { enforceAccountQuota, enforceContainerQuota } from '../quotas.ts';
+import { readAccount } from '../replace-object.ts';
+import { refusal } from '../results.ts';
+import { entryPages } from '../scans.ts';
+import type { Step } from '../step.ts';
 import { checkCompletion, countUploads, endUpload, readCompleted, UploadsRemain, uploadKeys } from './upload-steps.ts';
 
 const NO_METADATA = { snapshot: null, contentType: '', headers: {}, deleteAt: null };

@@ -1,17 +1,17 @@
 /** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
 import { ArchipelagoError, supports } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
-import { readConfiguration } from '../buckets/bucket-steps.ts';
 import { configurationKey, type ObjectKey, prefixEnd } from '../../core/keys.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../core/limits.ts';
+import { decodeLifecycle, uploadExpiry } from '../../lifecycle/rules.ts';
+import { ENDED_UPLOADS, endedOf, parseUploadKey, partsOf, UPLOADS, uploadOf } from '../../multipart/records.ts';
+import { objectOf } from '../../object-codec.ts';
+import { readConfiguration } from '../buckets/bucket-steps.ts';
 import type { ObjectService } from '../object-service.ts';
 import { contentKeys } from '../piece-lists.ts';
 import { entryPages } from '../scans.ts';
 import type { Step } from '../step.ts';
 import { TOMBSTONE_MS } from '../tombstones.ts';
-import { decodeLifecycle, uploadExpiry } from '../../lifecycle/rules.ts';
-import { objectOf } from '../../object-codec.ts';
-import { ENDED_UPLOADS, endedOf, parseUploadKey, partsOf, UPLOADS, uploadOf } from '../../multipart/records.ts';
 import { endUpload, uploadKeys } from './upload-steps.ts';
 
 const DAY_MS = 24 * 3_600_000;

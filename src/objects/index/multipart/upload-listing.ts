@@ -2,10 +2,10 @@
 import type { Table } from '../../../mapper/index.ts';
 import { LISTED_AT_ONCE, type Request } from '../../calls.ts';
 import { Listing } from '../../core/listing.ts';
-import { entryPages } from '../scans.ts';
-import { objectOf } from '../../object-codec.ts';
 import type { ListedUpload, MultipartCalls, PartQuery } from '../../multipart/calls.ts';
 import { parseUploadKey, partKey, partNumberOf, partsOf, uploadOf, uploadsOf } from '../../multipart/records.ts';
+import { objectOf } from '../../object-codec.ts';
+import { entryPages } from '../scans.ts';
 
 /** With this many parts and their pieces, a page fits into the usual response between nodes. */
 const CONTENTS_AT_ONCE = 40;

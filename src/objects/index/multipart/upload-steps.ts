@@ -4,10 +4,6 @@ import type { Refused } from '../../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../../codec.ts';
 import { accountKey, containerKey } from '../../core/keys.ts';
 import type { ObjectRecord } from '../../core/records.ts';
-import { addToCount } from '../account-counts.ts';
-import { readAccount } from '../replace-object.ts';
-import { committed, refusal } from '../results.ts';
-import type { Step } from '../step.ts';
 import type { UploadCompletion } from '../../multipart/calls.ts';
 import {
   type CompletedUpload,
@@ -20,6 +16,10 @@ import {
   uploadKey,
   uploadOf,
 } from '../../multipart/records.ts';
+import { addToCount } from '../account-counts.ts';
+import { readAccount } from '../replace-object.ts';
+import { committed, refusal } from '../results.ts';
+import type { Step } from '../step.ts';
 
 /** Ends the step that would remove a container with unfinished uploads. Unlike a refusal, it leaves no receipt. */
 export class UploadsRemain extends Error {}

@@ -1,11 +1,11 @@
 /** Decides who pays for a posted block. */
 import type { TableEntry } from '../../../mapper/index.ts';
 import type { Refused } from '../../calls.ts';
+import { hasRecord } from '../../pending/records.ts';
+import { type PostedRecord, postedOf } from '../../posted-codec.ts';
 import { refusal } from '../results.ts';
 import type { Step } from '../step.ts';
-import { type PostedRecord, postedOf } from '../../posted-codec.ts';
 import { keysOfTags, readPending } from './pending-steps.ts';
-import { hasRecord } from '../../pending/records.ts';
 
 type Charge = Pick<PostedRecord, 'isCounted' | 'payer'>;
 

@@ -4,9 +4,6 @@ import { accountEntry, accountOf, containerEntry, containerOf } from '../../code
 import { accountKey, containerKey, placeOf } from '../../core/keys.ts';
 import { containerQuota, usageOf } from '../../core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Quota } from '../../core/records.ts';
-import { addToCount } from '../account-counts.ts';
-import type { Step } from '../step.ts';
-import { TOMBSTONE_MS } from '../tombstones.ts';
 import {
   chargeOf,
   hasRecord,
@@ -16,6 +13,9 @@ import {
   pendingOf,
   tagOf,
 } from '../../pending/records.ts';
+import { addToCount } from '../account-counts.ts';
+import type { Step } from '../step.ts';
+import { TOMBSTONE_MS } from '../tombstones.ts';
 
 /** How long an upload waits for its next request, and a block for an object. */
 export const POSTED_MS = 24 * 3_600_000;

@@ -13,13 +13,13 @@ import {
   shareKey,
   sharersOf,
 } from '../../core/keys.ts';
+import { audienceOf, groupsOf, isName } from '../../sharing/grants.ts';
+import { pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey } from '../../sharing/records.ts';
 import { changeAccount } from '../container-changes.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
 import { firstEntry } from '../scans.ts';
 import type { Step, Steps } from '../step.ts';
-import { audienceOf, groupsOf, isName } from '../../sharing/grants.ts';
-import { pathsAbove, type SharedPath } from '../../sharing/paths.ts';
-import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey } from '../../sharing/records.ts';
 import { ShareQueries } from './share-queries.ts';
 import { changeSharing, removeAudience, removePath } from './share-steps.ts';
 

@@ -5,7 +5,6 @@ import { LISTED_AT_ONCE, type ListedContainer, type PackedList, type Request, ty
 import { accountOf, containerOf } from '../../codec.ts';
 import * as keys from '../../core/keys.ts';
 import { Listing, type ListQuery, listRows, type Subdirectory } from '../../core/listing.ts';
-import { entryPages, firstEntry } from '../scans.ts';
 import { objectOf } from '../../object-codec.ts';
 import { packList, type StoredRow } from '../../packed-list.ts';
 import {
@@ -26,6 +25,7 @@ import {
   tallyKey,
   tallyOf,
 } from '../../sharing/records.ts';
+import { entryPages, firstEntry } from '../scans.ts';
 
 const SHARERS_AT_ONCE = 100;
 /** For a container whose owner keeps changing its shares during a listing. */

@@ -1,11 +1,9 @@
 /** The parts of steps that change shares and links, together with all records that derive from them. */
 import type { Clock } from '../../../base/index.ts';
-import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Refused } from '../../calls.ts';
 import { accountOf, containerEntry, containerOf } from '../../codec.ts';
 import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../../core/keys.ts';
 import type { Headers, ObjectRecord } from '../../core/records.ts';
-import type { Step } from '../step.ts';
 import type { SharingChange } from '../../sharing/calls.ts';
 import {
   accessOf,
@@ -18,6 +16,8 @@ import {
 } from '../../sharing/grants.ts';
 import { isFolderMarker, isTooDeep, nearestShare, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import * as records from '../../sharing/records.ts';
+import { claimBucket } from '../buckets/bucket-steps.ts';
+import type { Step } from '../step.ts';
 
 const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
 

@@ -11,13 +11,13 @@ import type { ObjectKey } from '../../core/keys.ts';
 import { listRows } from '../../core/listing.ts';
 import { type ByteRange, MANIFEST_HEADER, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import type { Segment } from '../../data/stored-object.ts';
 import { objectsIn } from '../../packed-list.ts';
 import type { Reader } from '../../sharing/grants.ts';
 import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
 import { ObjectError } from '../types.ts';
 import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
 import { findWriter } from './writer.ts';
-import type { Segment } from '../../data/stored-object.ts';
 
 interface Page {
   /** The last name of the previous page. */

@@ -4,6 +4,7 @@ import { type Conditions, exactTime } from '../../core/conditions.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { type ByteRange, isManifest } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import type { StoredObject } from '../../data/stored-object.ts';
 import type { ConditionValues } from '../../policy/conditions.ts';
 import { NOT_LOOKED_UP, type ObjectCore, type RequestContext } from '../context.ts';
 import { ownContentOf } from '../own-content.ts';
@@ -11,7 +12,6 @@ import { ObjectError } from '../types.ts';
 import { openDynamic } from './dynamic.ts';
 import { SegmentError, SegmentWalk } from './segments.ts';
 import { findWriter } from './writer.ts';
-import type { StoredObject } from '../../data/stored-object.ts';
 
 /** `record` must be a manifest. Its segments are read with the rights of the principal of `reader`. */
 export async function openLargeObject(reader: RequestContext<ObjectKey>, record: ObjectRecord): Promise<StoredObject> {

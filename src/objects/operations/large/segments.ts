@@ -10,11 +10,11 @@ import {
   rangeOf,
 } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import type { Segment, StoredObject } from '../../data/stored-object.ts';
 import { inspectOther, openOther, type RequestContext } from '../context.ts';
 import { getOwnContent, objectWith } from '../own-content.ts';
 import { ObjectError } from '../types.ts';
 import { mayReadSegment, writerToAuthorize } from './writer.ts';
-import type { Segment, StoredObject } from '../../data/stored-object.ts';
 
 /** The content of a large object cannot be read as its manifest describes it. */
 export class SegmentError extends ArchipelagoError {

@@ -4,9 +4,9 @@ import type { NewContent, Refused } from '../../calls.ts';
 import { objectKey } from '../../core/keys.ts';
 import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
 import type { CommitIds, UploadTarget } from '../../data/object-data.ts';
+import type { LargeObject, Segment, StoredObject } from '../../data/stored-object.ts';
 import type { ObjectCore } from '../context.ts';
 import { SegmentError } from './segments.ts';
-import type { LargeObject, Segment, StoredObject } from '../../data/stored-object.ts';
 
 /** Smaller segments are written again, or the copy would be read in as many small pieces for its whole life. */
 const MIN_AVERAGE_BYTES = 1 << 20;

@@ -14,6 +14,7 @@ import {
   rangeOf,
   totalsOf,
 } from '../../core/manifests.ts';
+import type { StoredObject } from '../../data/stored-object.ts';
 import { openOther, type RequestContext } from '../context.ts';
 import { enforceEffect } from '../effects.ts';
 import { checkManifestWriter, deleteObject, MAX_OBJECT_BYTES, putObject } from '../objects.ts';
@@ -21,7 +22,6 @@ import { getOwnContent } from '../own-content.ts';
 import { ObjectError, type ObjectErrorReason } from '../types.ts';
 import { StaticReach } from './reach.ts';
 import { entriesOf } from './segments.ts';
-import type { StoredObject } from '../../data/stored-object.ts';
 
 const PARALLEL_REQUESTS = 16;
 /** The most objects that one request deletes with a manifest. */

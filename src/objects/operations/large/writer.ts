@@ -1,9 +1,10 @@
 /** The current rights of the user who stored a manifest. */
+
+import type { Identity } from '../../core/identity.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import { isVirtual, type ObjectCore, type RequestContext } from '../context.ts';
 import { allowsEffect } from '../effects.ts';
-import type { Identity } from '../../core/identity.ts';
 
 /** Returns null for an anonymous or a removed writer. */
 export async function findWriter({ authentication }: ObjectCore, { writer }: ObjectRecord): Promise<Identity | null> {

@@ -7,13 +7,13 @@ import type { ByteRange } from '../../core/manifests.ts';
 import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import { numberOf, type VersionId } from '../../core/versions.ts';
+import type { StoredObject } from '../../data/stored-object.ts';
 import { versionKey } from '../../version-codec.ts';
 import { confirmAuthorized, openOther } from '../context.ts';
 import { getObject, targetOf } from '../objects.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
 import { openVersion } from '../versions.ts';
 import { checkPart, type OpenUpload, putPart, type StoredPart } from './uploads.ts';
-import type { StoredObject } from '../../data/stored-object.ts';
 
 /** Smaller pieces are written again, or the object would be read in as many small pieces for its whole life. */
 const MIN_AVERAGE_BYTES = 1 << 20;
