@@ -55,7 +55,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 32,
+    seed: 38,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -138,7 +138,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 38,
+    seed: 371,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -217,7 +217,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'written-to-own-cache',
     isShared: true,
     mistake: "a write is acknowledged while it is only in the client host's page cache",
-    seed: 7,
+    seed: 4,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const [openSync, open] = [calls.openSync.bind(calls), calls.open];
