@@ -26,7 +26,7 @@ import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../daemon/flags.ts'
 import { FrontPort } from '../../daemon/front/port.ts';
 import { openLog } from '../../daemon/log.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
-import { openStore } from '../../daemon/open-store.ts';
+import { openStore, type StoreRole } from '../../daemon/open-store.ts';
 import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
@@ -104,20 +104,22 @@ process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
 process.on('SIGHUP', () => undefined);
 
+function storeRole(takeovers: Turns): StoreRole {
+  return {
+    reserve: 'maintain',
+    takeovers,
+    usesReadHelper: true,
+    errorDescriptor: front.storeDescriptor,
+    allowsLinkFences: () => supports(data().notices.level, 'linkFences'),
+  };
+}
+
 async function start({ config, bootId, storeExists }: StartData): Promise<DataStarted> {
   const log = openLog(config, 'data');
   becomeDaemonProcess(log);
   const takeovers = new Turns();
-  const errorDescriptor = front.storeDescriptor;
-  const allowsLinkFences = () => supports(data().notices.level, 'linkFences');
   const [store, identity] = await Promise.all([
-    openStore(config, storeExists, log, {
-      reserve: 'maintain',
-      takeovers,
-      usesReadHelper: true,
-      errorDescriptor,
-      allowsLinkFences,
-    }),
+    openStore(config, storeExists, log, storeRole(takeovers)),
     loadOrCreateIdentity(config.identityFile),
     endLeftoverIndex({ config, clock: systemClock, log }),
   ]);
