@@ -1,5 +1,5 @@
 /**
- * Runs the tasks of `log-tasks.ts` in a worker thread. While a disk is syncing, a directory operation can block for
+ * Runs the tasks of `tasks.ts` in a worker thread. While a disk is syncing, a directory operation can block for
  * seconds, and a file server can stall for minutes. The event loop must keep running meanwhile.
  */
 import { once } from 'node:events';

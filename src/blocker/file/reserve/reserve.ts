@@ -2,7 +2,7 @@
  * Space that the store allocates in advance, so that takeover, deletion and garbage collection work on a full file
  * system, whatever has filled it.
  *
- * Metadata writes release pieces as they need them (`reserve-files.ts`). The missing pieces are the deficit, which
+ * Metadata writes release pieces as they need them (`files.ts`). The missing pieces are the deficit, which
  * counts as used space: guests and uploads get no free space until it covers the deficit, and the data processes
  * recreate the pieces. The directory is the only shared state.
  */
