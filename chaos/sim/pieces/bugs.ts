@@ -67,7 +67,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-copy-does-not-hold-its-list',
     mistake: 'a copy names the list of its source without being counted',
-    seed: 23,
+    seed: 53,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service: { lists } }) => {
       const hold = lists.hold.bind(lists);
