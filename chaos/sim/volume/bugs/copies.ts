@@ -13,7 +13,7 @@ export const COPY_BUGS: readonly Bug[] = [
   {
     name: 'record-names-copy-in-flight',
     mistake: 'a record includes the sub-blocks of copies whose data is not complete',
-    seed: 33,
+    seed: 23,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {

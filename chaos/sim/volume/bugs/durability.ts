@@ -71,7 +71,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-syncs-journal-only',
     mistake: 'a flush syncs the journal and not the data',
-    seed: 3,
+    seed: 7,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -116,7 +116,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
-    seed: 28,
+    seed: 2,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -129,7 +129,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'handover-forgets-unsynced',
     mistake: "the new owner does not sync the previous owner's writes",
-    seed: 3,
+    seed: 13,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

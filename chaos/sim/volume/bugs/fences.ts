@@ -47,7 +47,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'read-does-not-claim',
     mistake: 'a read does not fence its object',
-    seed: 18,
+    seed: 24,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B reads 0 without fencing; v1 lands; B reads v1',
     hooks: {
@@ -74,7 +74,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'failover-goes-on-naming',
     mistake: 'a failover keeps the previous naming generation',
-    seed: 12,
+    seed: 1,
     caughtBy: 'snapshots-never-change',
     history: 'A submits v1 to a new name; takeover; B writes v2 to the same name, acknowledged; v1 lands',
     hooks: {

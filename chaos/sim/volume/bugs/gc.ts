@@ -17,7 +17,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'scope-lacks-descendants',
     mistake: 'a scoped cycle marks only the volume and its own snapshots',
-    seed: 1,
+    seed: 18,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -77,7 +77,7 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'collect-unfinished-folds',
     mistake:
       "GC treats all pages of a volume's current generation as superseded, including those of a running checkpoint",
-    seed: 3,
+    seed: 2,
     caughtBy: 'no-live-object-freed',
     history:
       'a checkpoint writes its pages; GC reads the log with the old header; the header is written; ' +

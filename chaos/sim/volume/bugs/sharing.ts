@@ -82,7 +82,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-outlives-first-write',
     mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
-    seed: 23,
+    seed: 21,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       served(served) {
