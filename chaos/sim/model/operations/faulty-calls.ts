@@ -2,6 +2,7 @@
 import { ArchipelagoError, supports } from '../../../../src/base/index.ts';
 import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import { VolumeChange } from '../../../../src/services/volumes/volume-change.ts';
+import { GROUP_TIMEOUT_MS } from '../../../../src/volume/group-members.ts';
 import { BLOCK_BYTES, MAX_BLOCKS } from '../cells.ts';
 import type { Cluster, NodeCall } from '../cluster/cluster.ts';
 import type { Disk } from '../model.ts';
@@ -12,8 +13,8 @@ import { resize, write } from './volumes.ts';
 /** The model has no owners, so the effect of these is compared separately. */
 const MOVING: readonly NodeCall['method'][] = ['handOver', 'own', 'release'];
 const CHANGING: readonly NodeCall['method'][] = [...MOVING, 'snapshot', 'resize', 'remove', 'groupStep', 'sealLogs'];
-/** By then no volume is moving because of an earlier step. */
-const QUIET_MS = 500;
+/** By then no volume is moving because of an earlier step. A late step of a group keeps its volume until a timeout. */
+const QUIET_MS = GROUP_TIMEOUT_MS + 500;
 
 export function loseResponse(): Promise<never> {
   return Promise.reject(new ArchipelagoError('timeout', 'the connection was lost'));
