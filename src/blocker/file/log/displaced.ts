@@ -1,7 +1,8 @@
 /**
  * Puts back the objects that unfinished fences have moved into a log (`objects/link-fence.ts`). An owner restores only
  * from its own `claims`, and only after it has removed those of all previous owners. No other process can then take the
- * object's name away, and a later owner cancels each step by removing that directory. The functions throw system errors.
+ * object's name away, and a later owner cancels each step by removing that directory. The functions throw system
+ * errors.
  */
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
