@@ -1,6 +1,7 @@
 /** Operations on the cluster, its members and its invitations. */
 import { nodeName, queryFlag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
+import { indexProbe, nodeProbes } from './probes.ts';
 import { trashView } from './trash.ts';
 
 const MIN_INVITATION_MS = 1000;
@@ -14,7 +15,14 @@ const nodeView = (z: Zod) =>
     role: z.enum(['voter', 'learner']),
     zone: z.string().exactOptional().describe('absent if the node has none, and below feature level 4'),
     mayVote: z.literal(false).exactOptional().describe('present if the node is configured with `voter = false`'),
+    host: z.string().exactOptional().describe('the host name, as last reported; since 0.5.0'),
+    address: z.string().exactOptional().describe('HOST:PORT for other nodes; since 0.5.0'),
     up: z.boolean(),
+    slow: z
+      .literal(true)
+      .exactOptional()
+      .describe('the node is up, but did not respond in time: its details are from an earlier report, or absent'),
+    drained: z.enum(['until-restart', 'maintenance']).exactOptional().describe('absent unless the node is drained'),
     lease: z.boolean(),
     volumes: z.number().describe('the number of volumes that the node owns'),
     version: z.string(),
@@ -23,6 +31,7 @@ const nodeView = (z: Zod) =>
       .object({ attached: z.number(), limit: z.number() })
       .exactOptional()
       .describe('NBD clients; absent if the node does not report them'),
+    probes: nodeProbes(z).exactOptional().describe('absent while the node is down, and before 0.5.0'),
   });
 
 export type ClusterView = Infer<typeof clusterView>;
@@ -38,7 +47,12 @@ const clusterView = (z: Zod) =>
       .describe('present if the failure of one zone would end the quorum: it has `votes` of `all` votes'),
     level: z.number().describe('the feature level of the cluster'),
     latestLevel: z.number().describe('the highest feature level that the responding node supports'),
-    volumes: z.number(),
+    volumes: z.number().describe('the number of volumes and snapshots'),
+    snapshots: z.number().exactOptional().describe('how many of `volumes` are snapshots; since 0.5.0'),
+    objectIndex: indexProbe(z)
+      .extend({ node: z.string().nullable().describe('the node that reports the fault, or else the owner') })
+      .exactOptional()
+      .describe('since 0.5.0'),
     trash: trashView(z).exactOptional().describe('absent while the trash is off and empty'),
     store: z.object({
       kind: z.string(),

@@ -80,6 +80,10 @@ const clientView = (z: Zod) =>
   z.object({
     node: z.string().describe('the node to which the client is attached'),
     address: z.string().describe('HOST:PORT; for a client on a Unix socket, the node and a number'),
+    host: z
+      .string()
+      .exactOptional()
+      .describe("the client's IP address or, on a Unix socket, the host of the node; since 0.5.0"),
   });
 
 export type HoldView = Infer<typeof holdView>;
@@ -265,7 +269,7 @@ export const volumeOperations = {
     response: (z) =>
       z.object({
         name: z.string(),
-        from: z.string(),
+        from: z.string().describe('equals `to` if the volume had no other owner'),
         to: z.string(),
         epoch: z.string(),
         pauseMs: z.number().describe('how long I/O was paused'),

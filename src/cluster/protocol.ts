@@ -3,7 +3,7 @@
  * JSON, so they contain no bytes and no `undefined`.
  */
 
-import type { AuditView, ClusterView, MembersView, NodeView } from '../api/admin.ts';
+import type { AuditView, ClusterView, MembersView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import {
   type Epoch,
@@ -51,7 +51,7 @@ import type {
   SeriesReport,
   VolumeStats,
 } from '../volume/index.ts';
-import { type Attachments, FANOUT_METHODS, type NodeReport } from './fanout/methods.ts';
+import { type Attachments, FANOUT_METHODS, type MemberStatus, type NodeReport } from './fanout/methods.ts';
 import type { HistoryRequest, HistoryResponse } from './history-messages.ts';
 import { JOB_METHODS } from './job-methods.ts';
 import type { Standing } from './joining.ts';
@@ -122,11 +122,7 @@ export interface GcResult extends FreedSpace {
 }
 
 /** The status that a node reports. */
-export interface NodeStatus {
-  readonly lease: boolean;
-  readonly version: string;
-  readonly control: number;
-  readonly data: number[];
+export interface NodeStatus extends MemberStatus {
   readonly nbdSocket: string;
   /** The path of that socket on every host. Null if it leads to another socket. Absent if unused, and before 0.5. */
   readonly nbdAlias?: string | null;
@@ -135,8 +131,6 @@ export interface NodeStatus {
   /** Set if that address requires TLS. */
   readonly nbdTls?: true;
   readonly store: ClusterView['store'];
-  /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
-  readonly clients?: NodeView['clients'];
 }
 
 /** The statistics of a data process since its start, for the node's metrics. */

@@ -58,11 +58,12 @@ export interface Attachments {
 }
 
 /** The part of a node's status that `cluster status` shows for every member. */
-export interface MemberStatus {
+export interface MemberStatus extends Pick<NodeView, 'host' | 'drained' | 'probes'> {
   readonly lease: boolean;
   readonly version: string;
   readonly control: number;
   readonly data: number[];
+  /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
   readonly clients?: NodeView['clients'];
 }
 

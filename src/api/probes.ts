@@ -1,0 +1,73 @@
+/**
+ * What a node measures about itself. A state changes to a faulty one only after a grace period, so readers need not
+ * filter out brief disturbances.
+ */
+import { timestamp } from './fields.ts';
+import type { Infer, Zod } from './operation.ts';
+
+const cause = (z: Zod) => z.string().exactOptional().describe('the cause of a faulty state, if it is known');
+
+export type ProcessProbe = Infer<typeof processProbe>;
+const processProbe = (z: Zod) =>
+  z.object({ state: z.enum(['starting', 'serving', 'hung', 'crash-looping']), error: cause(z) });
+
+export type GatewayProbe = Infer<typeof gatewayProbe>;
+const gatewayProbe = (z: Zod) =>
+  z.object({
+    state: z
+      .enum(['off', 'starting', 'serving', 'hung', 'crash-looping', 'cannot-listen'])
+      .describe('that of the worst process; `off` without `objects.listen`, and until the first user exists'),
+    url: z.string().nullable().describe('null without `objects.listen`'),
+    processes: z.number().describe('the configured number'),
+    servingProcesses: z.number(),
+    requestsPerSecond: z.number().nullable().describe('a recent average; null if unknown'),
+    errorsPerSecond: z.number().nullable().describe('of those, the responses with a status of 500 or more'),
+    error: cause(z),
+  });
+
+export type FrontProbe = Infer<typeof frontProbe>;
+const frontProbe = (z: Zod) =>
+  z.object({
+    state: z.enum(['embedded', 'serving', 'hung', 'crash-looping', 'absent']),
+    version: z.string().nullable().describe('null if unknown; fronts before 0.5.0 report none'),
+    outdated: z.boolean().describe('the front runs an older version than its node'),
+  });
+
+export type IndexProbe = Infer<typeof indexProbe>;
+export const indexProbe = (z: Zod) =>
+  z.object({
+    state: z
+      .enum(['unused', 'idle', 'serving', 'unknown', 'no-owner', 'hung', 'failing', 'damaged'])
+      .describe('`unused`: never created; `idle`: the next request gives it an owner; `no-owner`: that has failed'),
+    error: cause(z),
+  });
+
+export type StoreProbe = Infer<typeof storeProbe>;
+const storeProbe = (z: Zod) =>
+  z.object({
+    state: z.enum(['ok', 'unknown', 'unresponsive', 'failing']),
+    usedBytes: z.number().nullable(),
+    availableBytes: z.number().nullable(),
+    error: cause(z),
+  });
+
+export type CertificateProbe = Infer<typeof certificateProbe>;
+const certificateProbe = (z: Zod) =>
+  z.object({
+    listener: z.string().describe('the table of node.toml: `http`, `nbd` or `objects`'),
+    kind: z.enum(['certificate', 'ca']),
+    file: z.string(),
+    expiresAt: timestamp(z).nullable().describe('of what is in use, which the file may not hold; null if nothing is'),
+    error: z.string().exactOptional().describe('why the current files cannot be loaded'),
+  });
+
+export type NodeProbes = Infer<typeof nodeProbes>;
+export const nodeProbes = (z: Zod) =>
+  z.object({
+    dataProcess: processProbe(z),
+    front: frontProbe(z),
+    gateway: gatewayProbe(z),
+    objectIndex: indexProbe(z).describe("this node's part; the cluster status has the overall state"),
+    store: storeProbe(z),
+    certificates: z.array(certificateProbe(z)),
+  });
