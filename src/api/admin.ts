@@ -7,6 +7,7 @@ import { accessOperations } from './access.ts';
 import { accountOperations } from './accounts.ts';
 import { backupSessionOperations } from './backup-sessions.ts';
 import { backupOperations } from './backups.ts';
+import { bucketOperations } from './buckets.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
@@ -59,6 +60,7 @@ export const OPERATIONS = {
   ...loadOperations,
   ...accessOperations,
   ...accountOperations,
+  ...bucketOperations,
   ...tokenOperations,
   ...jobOperations,
 };

@@ -10,6 +10,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../registry/index.ts';
+import { bucketHandlers } from './buckets.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';
 import { userHandlers } from './users.ts';
@@ -43,6 +44,7 @@ export function accountHandlers(cluster: ClusterAccess, { config, files, gateway
   const removal = new AccountRemoval(cluster, files);
   return {
     ...userHandlers(cluster, config, removal, gatewayStarted),
+    ...bucketHandlers(cluster, files),
     ...quotaHandlers(cluster, files),
     async listAccounts() {
       await cluster.barrier();

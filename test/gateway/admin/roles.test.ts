@@ -90,6 +90,8 @@ const EXPECTED = {
     'POST /v1/volumes/:name/unprotect',
   ],
   admin: [
+    'GET /v1/accounts/:account/buckets',
+    'GET /v1/accounts/:account/objects',
     'POST /v1/accounts/:account/purge',
     'POST /v1/accounts/:account/quota',
     'GET /v1/audit',

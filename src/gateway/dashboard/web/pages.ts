@@ -3,6 +3,7 @@
 import type { FunctionComponent } from 'preact';
 import type { OperationId } from '../../../api/admin.ts';
 import type { IconName } from './components/icon.tsx';
+import { BucketsPage } from './pages/accounts/buckets.tsx';
 import { AccountsPage } from './pages/accounts/list.tsx';
 import { BackupsPage } from './pages/backups/list.tsx';
 import { EventsPage } from './pages/events.tsx';
@@ -40,5 +41,6 @@ export const PAGES: readonly PageEntry[] = [
   { path: '/space', view: SpacePage, link: { text: 'Space', icon: 'space' } },
   { path: '/trash', view: TrashPage, link: { text: 'Trash', icon: 'remove' } },
   { path: '/accounts', view: AccountsPage, link: { text: 'Accounts', icon: 'account' } },
+  { path: '/accounts/:id', view: BucketsPage, needs: 'listBuckets' },
   { path: '/tokens', view: TokensPage, link: { text: 'Tokens', icon: 'token' }, needs: 'listTokens' },
 ];

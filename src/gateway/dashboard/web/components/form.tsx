@@ -119,6 +119,8 @@ export function Search({ label, value, onChange }: { label: string; value: strin
         maxlength={255}
         value={value}
         onInput={(event) => onChange(event.currentTarget.value)}
+        // In a dialog, Enter would submit the form.
+        onKeyDown={(event) => event.key === 'Enter' && event.preventDefault()}
       />
     </div>
   );

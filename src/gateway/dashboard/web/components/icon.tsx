@@ -7,6 +7,7 @@ const PATHS = {
   volume: 'M4 5c0-3 12-3 12 0S4 8 4 5v10c0 3 12 3 12 0V5M4 10c0 3 12 3 12 0',
   snapshot: 'M2.5 6.5h3.5l1.5-2.5h5L14 6.5h3.5V16h-15zM10 8.5a2.5 2.5 0 1 0 0 5 2.5 2.5 0 0 0 0-5z',
   image: `${RING}M10 8a2 2 0 1 0 0 4 2 2 0 0 0 0-4z`,
+  folder: 'M2.5 4.5h5l2 2h8V16h-15z',
   family: 'M3 2.5h6v4H3zM11 8.5h6v3.5h-6zM11 14h6v3.5h-6zM6 6.5v9.3h5M6 10.3h5',
   node: 'M3 3.5h14v5.5H3zM3 11h14v5.5H3zM6 6.3h.5M6 13.8h.5',
   job: `${RING}M10 6v4.3l2.8 1.7`,

@@ -130,9 +130,16 @@ function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
   const volumes = ({ account, volumes }: AccountView) =>
     volumes === 0 ? '0' : <a href={`#/volumes?${new URLSearchParams({ account })}`}>{formatCount(volumes)}</a>;
   return [
-    { header: 'Account', kind: 'main', cell: ({ account }) => <Name text={account} /> },
+    {
+      header: 'Account',
+      kind: 'main',
+      cell: ({ account }) => (
+        <Name text={account} href={can('listBuckets') ? `#/accounts/${encodeURIComponent(account)}` : undefined} />
+      ),
+    },
     { header: 'Users', kind: 'number', cell: ({ users }) => formatCount(users) },
     { header: 'Volumes', kind: 'number', cell: volumes },
+    { header: 'Buckets', kind: 'number', cell: ({ containers }) => formatCount(containers) },
     { header: 'Objects', kind: 'number', cell: ({ usedObjects }) => formatCount(usedObjects) },
     { header: 'Size of objects', kind: 'number', cell: ({ usedBytes }) => formatBytes(usedBytes) },
     { header: 'Quota', cell: quotaCell },

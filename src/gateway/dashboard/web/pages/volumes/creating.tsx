@@ -6,6 +6,7 @@ import { formatBytes, formatDateTime, sentence } from '../../format.ts';
 import { navigate, path } from '../../router.ts';
 import { Checkbox, Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
 import { AccountField, optionalSizeFrom, SizeField, sizeFrom } from './fields.tsx';
+import { ImageField } from './image-field.tsx';
 import { addressOf, type Target } from './target.ts';
 import { labelChanges } from './texts.ts';
 
@@ -88,15 +89,8 @@ export function cloneImage(image = ''): void {
     return openWhenCreated(api('cloneFile', { body }));
   };
   showDialog(
-    <FormDialog title="Clone a stored image" action="Clone" onSubmit={submit}>
-      <Field
-        name="file"
-        label="Object"
-        initial={image}
-        placeholder="/ACCOUNT/CONTAINER/NAME"
-        required
-        hint="The first clone unpacks an image such as qcow2. That may take minutes, and continues as a job."
-      />
+    <FormDialog wide title="Clone a stored image" action="Clone" onSubmit={submit}>
+      <ImageField initial={image} />
       <Field name="name" label="Name" required />
       <SizeField fallback="the size of the disk in the image" />
       <AccountField fallback="that of the object, unless other accounts may read it" />
