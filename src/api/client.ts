@@ -187,6 +187,7 @@ function encodeRequest({ route }: Operation, input: { query?: object; body?: unk
   const path = template.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(input, name)));
   // False is the default of every flag. It is omitted, because an older node rejects parameters that it lacks.
   const query = Object.entries(input.query ?? {})
+    .flatMap(([name, values]) => [values].flat().map((value) => [name, value]))
     .filter(([, value]) => value !== undefined && value !== false)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
   return { method, path: query.length === 0 ? path : `${path}?${query.join('&')}`, body: input.body };

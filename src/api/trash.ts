@@ -1,5 +1,6 @@
 /** Operations on the trash, and the protection of volumes and snapshots. */
 import { timestamp, volumeName } from './fields.ts';
+import { repeatable } from './filters.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { nameOnly, volumeView } from './volumes.ts';
 
@@ -54,7 +55,9 @@ export const trashOperations = {
     role: 'reader',
     query: (z) =>
       z.strictObject({
-        search: z.string().max(255).optional().describe('text in the name or a label value, in any case'),
+        search: repeatable(z, z.string().max(255)).describe(
+          'text in the name or a label value, in any case; if repeated, all must match',
+        ),
         limit: z.coerce.number().int().min(1).max(MAX_TRASH_PAGE).optional().describe('the page size'),
         after: z
           .string()

@@ -1,6 +1,7 @@
 /** Operations that measure the space that volumes and snapshots occupy in the store. */
 import { labelKeyProblem } from '../base/index.ts';
 import { accountName, timestamp, volumeName } from './fields.ts';
+import { labelFilter, repeatable } from './filters.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 const MAX_ROWS = 1_000_000;
@@ -72,11 +73,8 @@ export const usageOperations = {
     query: (z) =>
       z.strictObject({
         name: volumeName(z).optional().describe('only this volume or snapshot, by name or as id:42'),
-        label: z
-          .string()
-          .regex(/^[^=]+=/, 'must have the form KEY=VALUE')
-          .optional(),
-        account: accountName(z).optional(),
+        label: labelFilter(z),
+        account: repeatable(z, accountName(z)),
         limit: limit(z),
         maxAgeMs: maxAgeMs(z),
       }),

@@ -1,5 +1,6 @@
 /** The filters of volume lists, and the operations that count volumes and show their families. */
 import { accountName, nodeName, timestamp, volumeName } from './fields.ts';
+import { labelFilter, repeatable } from './filters.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 const MAX_SEARCH_LENGTH = 255;
@@ -13,25 +14,20 @@ export type VolumeState = (typeof VOLUME_STATES)[number];
 
 export const volumeFilters = (z: Zod) =>
   z.strictObject({
-    label: z
-      .string()
-      .regex(/^[^=]+=/, 'must have the form KEY=VALUE')
-      .optional(),
-    origin: volumeName(z).optional().describe('only the children of this volume or snapshot, by name or as id:42'),
-    search: z
-      .string()
-      .max(MAX_SEARCH_LENGTH)
-      .optional()
-      .describe('text in the name or in a label value, in any case; or an id, as id:42'),
-    kind: z.enum(VOLUME_KINDS).optional(),
-    owner: nodeName(z).optional().describe('only the volumes that this node owns'),
-    account: accountName(z).optional(),
-    state: z.enum(VOLUME_STATES).optional(),
-    image: z
-      .string()
-      .max(MAX_OBJECT_PATH_LENGTH)
-      .optional()
-      .describe('only the descendants of this object, as /ACCOUNT/CONTAINER/NAME'),
+    label: labelFilter(z),
+    origin: repeatable(z, volumeName(z)).describe(
+      'only the children of these volumes or snapshots, by name or as id:42',
+    ),
+    search: repeatable(z, z.string().max(MAX_SEARCH_LENGTH)).describe(
+      'text in the name or in a label value, in any case; or an id, as id:42; if repeated, all must match',
+    ),
+    kind: repeatable(z, z.enum(VOLUME_KINDS)),
+    owner: repeatable(z, nodeName(z)).describe('only the volumes that these nodes own'),
+    account: repeatable(z, accountName(z)),
+    state: repeatable(z, z.enum(VOLUME_STATES)).describe('if repeated, all must match'),
+    image: repeatable(z, z.string().max(MAX_OBJECT_PATH_LENGTH)).describe(
+      'only the descendants of these objects, as /ACCOUNT/CONTAINER/NAME',
+    ),
   });
 
 export type FamilyMember = Infer<typeof familyMember>;

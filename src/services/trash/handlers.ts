@@ -1,5 +1,6 @@
 /** The handlers for the trash and for protection. */
 import type { TrashEntryView, TrashView } from '../../api/admin.ts';
+import { valuesOf } from '../../api/filters.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -72,11 +73,12 @@ async function listTrash(cluster: ClusterAccess, query: Input<'listTrash'>['quer
   await cluster.barrier();
   const { trashed } = cluster.registry;
   const records = query.after === undefined ? trashed.records() : trashed.before(query.after);
-  const search = query.search?.toLowerCase() ?? '';
+  const searches = valuesOf(query.search).map((search) => search.toLowerCase());
   const views: TrashEntryView[] = [];
   await visitInSlices(records.toReversed(), (record) => {
     const texts = [record.trashed.name, ...Object.values(record.labels)];
-    if (texts.some((text) => text.toLowerCase().includes(search))) views.push(entryView(cluster, record));
+    if (searches.every((search) => texts.some((text) => text.toLowerCase().includes(search))))
+      views.push(entryView(cluster, record));
     return views.length !== query.limit;
   });
   return views;

@@ -6,6 +6,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
 import { ACCOUNT_LABEL, logOf, type VolumeRecord } from '../../registry/index.ts';
+import { queryFilter } from '../volumes/filters.ts';
 import { type ScanResult, scanInChild } from './space-scan-child.ts';
 import { type ScanRequest, SpaceScans } from './space-scans.ts';
 import { UsageViews } from './views.ts';
@@ -22,11 +23,8 @@ export function usageHandlers(cluster: ClusterAccess, config: NodeConfig, runJob
       startJob('usage', name ?? null, async (job) => {
         const named = name === undefined ? null : await cluster.find(name);
         job.target = named?.name ?? null;
-        const [key, value] = label?.split(/=(.*)/s) ?? [];
-        const matches = ({ id, labels }: VolumeRecord) =>
-          (named === null || id === named.id) &&
-          (key === undefined || labels[key] === value) &&
-          (account === undefined || labels[ACCOUNT_LABEL] === account);
+        const passes = queryFilter(cluster.registry, { label, account });
+        const matches = (record: VolumeRecord) => (named === null || record.id === named.id) && passes(record);
         const accepts = ({ volumes }: ScanResult) =>
           named === null || volumes.some(({ logId, isHidden }) => logId === logOf(named) && !isHidden);
         const views = await (await scan(job, { maxAgeMs, accepts })).volumes(matches, limit);

@@ -1,5 +1,6 @@
 /** The filters that listing and counting volumes share. */
 import type { VolumeState } from '../../api/admin.ts';
+import { combineTests, type FilterValues, valuesOf } from '../../api/filters.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, type VolumeId, volumeIdIn } from '../../base/index.ts';
 import {
@@ -36,18 +37,26 @@ export function isListed({ name, importer }: VolumeRecord): boolean {
   return importer === null && !isHidden(name);
 }
 
-/** Returns a test for all filters of the query. Throws `not-found` for an unknown origin. */
+/** Like `queryFilter`, for the records that lists show. */
 export function volumeFilter(registry: Registry, query: Query): Predicate {
-  const { label, origin, search, kind, owner, account, state, image } = query;
-  const tests = [isListed];
-  if (kind !== undefined) tests.push((record) => record.kind === kind);
-  if (owner !== undefined) tests.push((record) => record.owner?.node === owner);
-  if (account !== undefined) tests.push(({ labels }) => labels[ACCOUNT_LABEL] === account);
-  if (state !== undefined) tests.push(IS_IN_STATE[state]);
-  if (image !== undefined) tests.push((record) => record.image === image);
-  if (origin !== undefined) tests.push(hasOrigin(registry, origin));
-  if (label !== undefined) tests.push(hasLabel(label));
-  if (search) tests.push(hasText(search));
+  const matches = queryFilter(registry, query);
+  return (record) => isListed(record) && matches(record);
+}
+
+/** Returns a test for all filters of the query. Throws `not-found` for an unknown origin. */
+export function queryFilter(registry: Registry, query: Partial<Query>): Predicate {
+  const tests: Predicate[] = [];
+  const add = <Value>(filter: keyof Query, values: FilterValues<Value>, testFor: (value: Value) => Predicate) => {
+    if (values !== undefined) tests.push(combineTests(filter, valuesOf<Value>(values).map(testFor)));
+  };
+  add('kind', query.kind, (kind) => (record) => record.kind === kind);
+  add('owner', query.owner, (owner) => (record) => record.owner?.node === owner);
+  add('account', query.account, (account) => (record) => record.labels[ACCOUNT_LABEL] === account);
+  add('state', query.state, (state) => IS_IN_STATE[state]);
+  add('image', query.image, (image) => (record) => record.image === image);
+  add('origin', query.origin, (origin) => hasOrigin(registry, origin));
+  add('label', query.label, hasLabel);
+  add('search', query.search || undefined, hasText);
   return (record) => tests.every((test) => test(record));
 }
 
@@ -62,13 +71,11 @@ export function candidatesOf(registry: Registry, query: Query, after = ''): read
   const consider = <Key>(index: IdLookup<Key>, key: Key | null | undefined) => {
     if (key != null && index.count(key) < (best?.length ?? MAX_SORTED)) best = index.ids(key);
   };
-  consider(indexes.byNode, owner);
-  consider(indexes.byLabel(ACCOUNT_LABEL), account);
-  if (origin !== undefined) consider(indexes.byOrigin, registry.idOf(origin));
-  if (label !== undefined) {
-    const [key, value] = splitLabel(label);
-    consider(indexes.byLabel(key), value);
-  }
+  // No single group has the matches of several alternatives.
+  if (typeof owner === 'string') consider(indexes.byNode, owner);
+  if (typeof account === 'string') consider(indexes.byLabel(ACCOUNT_LABEL), account);
+  if (typeof origin === 'string') consider(indexes.byOrigin, registry.idOf(origin));
+  for (const [key, value] of valuesOf(label).map(splitLabel)) consider(indexes.byLabel(key), value);
   if (best === null) return registry.sortedRecords(after);
   const records = registry.byIds(best).filter(({ name }) => name > after);
   return records.sort((a, b) => (a.name < b.name ? -1 : 1));
