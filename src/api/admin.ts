@@ -13,6 +13,7 @@ import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
 import { gcOperations } from './gc.ts';
 import { groupSnapshotOperations } from './group-snapshots.ts';
+import { healthOperations } from './health.ts';
 import { ioLimitOperations } from './io-limits.ts';
 import { jobOperations } from './jobs.ts';
 import { loadOperations } from './load.ts';
@@ -30,6 +31,7 @@ export type * from './cluster.ts';
 export type * from './diagnostics.ts';
 export type * from './events.ts';
 export type * from './gc.ts';
+export type * from './health.ts';
 export type * from './jobs.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
@@ -55,6 +57,7 @@ export const OPERATIONS = {
   ...scheduleOperations,
   ...scrubOperations,
   ...clusterOperations,
+  ...healthOperations,
   ...diagnosticsOperations,
   ...eventOperations,
   ...loadOperations,

@@ -1,5 +1,6 @@
 /** Operations on the cluster, its members and its invitations. */
 import { nodeName, queryFlag, timestamp } from './fields.ts';
+import { healthView } from './health.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { indexProbe, nodeProbes } from './probes.ts';
 import { trashView } from './trash.ts';
@@ -40,6 +41,7 @@ const clusterView = (z: Zod) =>
     leader: z.string().nullable().describe('null if the leader is unknown'),
     term: z.number(),
     quorum: z.boolean(),
+    health: healthView(z).exactOptional().describe('as from `GET /v1/health`; since 0.5.0'),
     nodes: z.array(nodeView(z)),
     majorityZone: z
       .object({ zone: z.string(), votes: z.number(), all: z.number() })

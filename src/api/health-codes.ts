@@ -1,0 +1,57 @@
+/** The codes of health findings. A released code must keep its meaning, because mutes and alert rules refer to it. */
+
+/** The most severe first. Critical means that data or a service is lost, or about to be. A note needs no action. */
+export const SEVERITIES = ['critical', 'warning', 'note'] as const;
+export type Severity = (typeof SEVERITIES)[number];
+
+const code = (title: string, ...severities: [Severity, ...Severity[]]) => ({ title, severities });
+
+/** Each code has a title and its possible severities, the usual one first. Causes precede their consequences. */
+export const HEALTH_CODES = {
+  'node-starting': code('This node is starting', 'critical'),
+  'no-quorum': code('No quorum', 'critical'),
+  'no-leader': code('No leader', 'critical'),
+  'store-unresponsive': code('The store is unresponsive', 'critical'),
+  'store-failing': code('The store is failing', 'critical'),
+  'store-full': code('The store is full', 'critical'),
+  'store-nearly-full': code('The store is nearly full', 'warning', 'critical'),
+  'store-space-unknown': code('Free space is unknown', 'note'),
+  'data-damaged': code('Data is damaged', 'critical'),
+  'writes-lost': code('Writes were lost', 'critical'),
+  'node-down': code('Node down', 'warning'),
+  'data-process-failing': code('Data process failing', 'critical'),
+  'front-failing': code('Front failing', 'critical'),
+  'node-no-lease': code('Node without a lease', 'warning'),
+  'client-limit': code('Client limit reached', 'warning'),
+  'object-index-failing': code('The object index is failing', 'critical'),
+  'gateway-failing': code('Object gateway failing', 'warning', 'critical'),
+  'certificate-expired': code('Certificate expired', 'critical'),
+  'certificate-unusable': code('Certificate unusable', 'warning', 'critical'),
+  'certificate-expiring': code('Certificate expiring', 'warning'),
+  'recovery-unfinished': code('The recovery is not finished', 'warning'),
+  'volumes-doubtful': code('Doubtful volumes', 'warning'),
+  'schedule-failing': code('Schedule failing', 'warning'),
+  'schedule-overdue': code('Schedule overdue', 'critical'),
+  'schedule-empty': code('Schedule without volumes', 'warning'),
+  'schedule-not-pruning': code('Schedule not pruning', 'note'),
+  'gc-failing': code('Garbage collection is failing', 'warning'),
+  'gc-disabled': code('Garbage collection is disabled', 'note', 'warning'),
+  'scrub-stalled': code('The scrub is stalled', 'warning'),
+  'registry-backup-stale': code('The registry backup is stale', 'warning'),
+  'worker-failing': code('Leader worker failing', 'warning'),
+  'worker-stalled': code('Leader worker stalled', 'warning'),
+  'zone-majority': code('One zone holds the majority', 'warning'),
+  'versions-mixed': code('Mixed versions', 'warning'),
+  'upgrade-unfinished': code('The upgrade is not finished', 'warning'),
+  'front-outdated': code('Front outdated', 'warning'),
+  'node-maintenance': code('Node in maintenance', 'note'),
+  'node-drained': code('Node drained', 'note'),
+  'check-failed': code('Not checked', 'warning'),
+  'check-unsupported': code('Not checked on older nodes', 'note'),
+};
+
+export type HealthCode = keyof typeof HEALTH_CODES;
+
+export function isHealthCode(text: string): text is HealthCode {
+  return Object.hasOwn(HEALTH_CODES, text);
+}
