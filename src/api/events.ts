@@ -1,5 +1,5 @@
 /** The changes in the cluster: a resumable stream of server-sent events, and the recent history. */
-import { timestamp } from './fields.ts';
+import { queryFlag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 export const EVENT_TYPES = [
@@ -93,6 +93,7 @@ const eventView = (z: Zod) =>
         .array(z.object({ id: z.string(), name: z.string() }))
         .describe(`the volumes and snapshots concerned, the subject first; at most ${MAX_EVENT_VOLUMES}`),
       nodes: z.array(z.string()).describe('the nodes concerned, the subject first'),
+      routine: z.literal(true).exactOptional().describe('a successful step of recurring work, such as a schedule'),
     })
     .describe('further fields depend on the type');
 
@@ -143,6 +144,7 @@ export const eventOperations = {
         limit: z.coerce.number().int().min(1).max(MAX_LISTED_EVENTS).default(100),
         before: eventId(z, 'only events older than this one'),
         after: eventId(z, 'only events newer than this one'),
+        skipRoutine: queryFlag(z, 'omit routine events; the history of the others reaches further back'),
       }),
     response: (z) =>
       z.object({

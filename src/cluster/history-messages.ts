@@ -21,6 +21,8 @@ export interface HistoryRequest {
   /** The log index of the newest event that is wanted. */
   readonly upTo: number;
   readonly withLostOwners: boolean;
+  /** A node before version 0.5.0 ignores it, and responds with all events of the page's range. */
+  readonly skipRoutine?: boolean;
 }
 
 export interface HistoryResponse {

@@ -17,6 +17,7 @@ interface EventOptions {
   follow?: true;
   after?: string;
   limit?: string;
+  skipRoutine?: true;
 }
 
 export function addEventsCommand(program: Command, session: CliSession): void {
@@ -31,6 +32,7 @@ export function addEventsCommand(program: Command, session: CliSession): void {
       new Option('-f, --follow', 'keep printing new events'),
       new Option('--after <id>', 'show all events after this one').conflicts('limit'),
       new Option('--limit <count>', `number of recent events to show (default: ${DEFAULT_LIMIT})`),
+      new Option('--skip-routine', 'omit the successful steps of schedules, backups and garbage collection'),
     ],
     examples: ['events', 'events --follow', 'events --follow --json --after 4821000000000137'],
     async run(context) {
@@ -45,13 +47,15 @@ export function addEventsCommand(program: Command, session: CliSession): void {
 }
 
 /** Returns the events oldest first, and the id from which a stream continues them. */
-async function recentEvents(api: AdminRequest, { after, limit }: EventOptions) {
+async function recentEvents(api: AdminRequest, { after, limit, skipRoutine }: EventOptions) {
   const wanted = after === undefined ? parseLimit(limit) : Number.POSITIVE_INFINITY;
   const events: EventView[] = [];
   let lastId: string | undefined;
   for (;;) {
     const query = { limit: Math.max(1, Math.min(wanted - events.length, MAX_LISTED_EVENTS)), after };
-    const page = await api('listEvents', { query: { ...query, before: events.at(-1)?.id } });
+    const page = await api('listEvents', {
+      query: { ...query, ...(skipRoutine && { skipRoutine }), before: events.at(-1)?.id },
+    });
     if (page.gap) {
       throw new ArchipelagoError('not-found', `the history does not have all events after '${after}'`, {
         hint: 'the id is too old, or of another cluster; `archipelago events --limit 10000` shows what is left',
@@ -96,7 +100,7 @@ async function follow({ options, api, client, clock, asJson }: CommandContext<Ev
   /** The interruptions since the last event. Each is reported once, although the nodes are tried again and again. */
   const reported = new Set<string>();
   for await (const next of followEvents({ nodes, after: options.after || recent.lastId, clock, signal })) {
-    if (next.kind === 'event') await print(next.event);
+    if (next.kind === 'event' && !(options.skipRoutine && next.event.routine)) await print(next.event);
     if (next.kind === 'reset')
       await print({ id: next.id, type: 'reset', time: new Date(clock.wallMs()).toISOString(), message: next.message });
     if (next.kind !== 'interrupted') reported.clear();

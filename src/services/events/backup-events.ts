@@ -17,5 +17,11 @@ export function describeBackup(
   const backup = snapshot.labels[key]!;
   const volumes = snapshot.originId === null ? [] : [registry.byId(snapshot.originId) ?? []].flat();
   const { name } = (isBackupSnapshot(snapshot) && volumes[0]) || snapshot;
-  return { type: 'volume.backedUp', message: `Backup ${backup} of ${name} was finished`, volumes, details: { backup } };
+  return {
+    type: 'volume.backedUp',
+    message: `Backup ${backup} of ${name} was finished`,
+    volumes,
+    details: { backup },
+    isRoutine: true,
+  };
 }

@@ -111,6 +111,7 @@ const MAINTENANCE_EVENTS = {
     message: `${node} ${position === undefined ? 'started' : 'resumed'} garbage collection cycle ${cycle}`,
     nodes: [node],
     details: { cycle },
+    isRoutine: true,
   }),
   finishCollection: ({ command: { cycle, freedBytes, freedObjects, error }, value }) => {
     const event = { nodes: [value.last!.node], details: { cycle, freedBytes, freedObjects } };
@@ -120,14 +121,16 @@ const MAINTENANCE_EVENTS = {
       const message = `${subject} failed: ${abbreviate(error.message, MAX_ERROR_CHARACTERS)}`;
       return { ...event, type: 'gc.failed', message };
     }
-    return { ...event, type: 'gc.finished', message: `${subject} freed ${freedText(freedBytes, freedObjects)}` };
+    const message = `${subject} freed ${freedText(freedBytes, freedObjects)}`;
+    return { ...event, type: 'gc.finished', message, isRoutine: freedObjects === 0 };
   },
   finishRemovals: ({ command: { ids, outcome, node, freedBytes, freedObjects }, value: { cycle } }) => {
     const event = { nodes: [node], details: { cycle, freedBytes, freedObjects } };
     const subject = `Garbage collection after ${plural(ids.length, 'removal')}`;
     if (outcome === 'cancelled') return { ...event, type: 'gc.cancelled', message: `${subject} was cancelled` };
     if (outcome === 'failed') return { ...event, type: 'gc.failed', message: `${subject} failed; a full scan follows` };
-    return { ...event, type: 'gc.finished', message: `${subject} freed ${freedText(freedBytes, freedObjects)}` };
+    const message = `${subject} freed ${freedText(freedBytes, freedObjects)}`;
+    return { ...event, type: 'gc.finished', message, isRoutine: true };
   },
   endAdoption: () => ({ type: 'gc.resumed', message: 'Adoption has ended, and garbage collection is enabled again' }),
   beginScrub: ({ value: run, before }) =>

@@ -9,6 +9,8 @@ export interface Description {
   readonly message: string;
   readonly volumes?: readonly VolumeRecord[];
   readonly nodes?: readonly string[];
+  /** A successful step of recurring work. Such events can be so many that they would displace all others. */
+  readonly isRoutine?: boolean;
   /** Further fields of the event. They must be small, and must not contain a secret. */
   readonly details?: Readonly<Record<string, unknown>>;
 }
@@ -28,7 +30,7 @@ export type Describer<Type extends Command['type']> = (
 /** Null stands for a command that never has an event. */
 export type Describers = { readonly [Type in Command['type']]: Describer<Type> | null };
 
-export function fieldsOf({ type, message, volumes = [], nodes = [], details }: Description) {
+export function fieldsOf({ type, message, volumes = [], nodes = [], isRoutine, details }: Description) {
   const named = volumes.slice(0, MAX_EVENT_VOLUMES).map(({ id, name }) => ({ id: String(id), name }));
-  return { type, message, volumes: named, nodes: [...nodes], ...details };
+  return { type, message, volumes: named, nodes: [...nodes], ...(isRoutine && { routine: true as const }), ...details };
 }

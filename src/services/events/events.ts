@@ -20,6 +20,8 @@ const BARRIER_TIMEOUT_MS = 3000;
 /** How long a listing waits for the history of the peers. */
 const FILL_TIMEOUT_MS = 3000;
 
+type ListQuery = Partial<Input<'listEvents'>['query']> & { limit: number };
+
 export interface NodeEventsOptions extends Pick<RecorderOptions, 'limits'> {
   readonly node: string;
   readonly config: { readonly clusterId: string };
@@ -71,8 +73,9 @@ export class NodeEvents {
     });
   }
 
-  async list({ limit, before, after }: Input<'listEvents'>['query'], role: Role): Promise<Output<'listEvents'>> {
-    const { history, isFilling } = this.recorder;
+  async list({ limit, before, after, skipRoutine }: ListQuery, role: Role): Promise<Output<'listEvents'>> {
+    const { isFilling } = this.recorder;
+    const history = skipRoutine ? this.recorder.notable : this.recorder.history;
     // Without a quorum, each further page of a listing would wait for the barrier's timeout.
     const isOlderPage = before !== undefined && !isFilling && (history.indexIn(before) ?? Infinity) <= history.head;
     const stale = !isOlderPage && !(await this.catchUp());

@@ -1,6 +1,6 @@
 /**
  * The recent events of one incarnation of the cluster. The history has no holes: it contains the event of every log
- * entry in (`floor`, `head`].
+ * entry in (`floor`, `head`], apart from the routine ones if it skips those.
  */
 import type { EventView } from '../../api/events.ts';
 import { crc32 } from '../../base/index.ts';
@@ -25,10 +25,12 @@ export class EventHistory {
   floor = 0;
   /** The last applied log index. */
   head = 0;
+  readonly skipsRoutine: boolean;
   private events: EventView[] = [];
   private readonly capacity: number;
 
-  constructor(capacity: number) {
+  constructor(capacity: number, { skipsRoutine = false } = {}) {
+    this.skipsRoutine = skipsRoutine;
     this.capacity = capacity;
   }
 
@@ -47,7 +49,7 @@ export class EventHistory {
 
   add(event: EventView): void {
     this.head = logIndexOf(event);
-    this.events.push(event);
+    if (this.keeps(event)) this.events.push(event);
     // Trimming moves all events, so it is done for many at once.
     if (this.events.length > this.capacity * 1.1) this.trim();
   }
@@ -91,6 +93,7 @@ export class EventHistory {
     if (page.series !== this.series || page.head < this.floor) return false;
     const older: EventView[] = [];
     for (const event of page.events) {
+      if (!this.keeps(event)) continue;
       const index = logIndexOf(event);
       const place = this.countUpTo(index) - 1;
       const own = this.events[place];
@@ -101,6 +104,10 @@ export class EventHistory {
     this.floor = Math.min(this.floor, page.floor);
     if (older.length > 0) this.trim();
     return true;
+  }
+
+  private keeps({ routine }: EventView): boolean {
+    return !(routine && this.skipsRoutine);
   }
 
   private trim(): void {

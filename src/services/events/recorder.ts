@@ -15,7 +15,7 @@ import { VOLUME_EVENTS } from './volume-events.ts';
 
 /** A new command needs an entry, or this is a type error. */
 const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...TRASH_EVENTS, ...CLUSTER_EVENTS, ...SCHEDULE_EVENTS };
-/** The history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
+/** Each history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
 const LIMITS = { capacity: 10_000, pageEvents: 500 };
 const MAX_PEERS = 4;
 /** After a start, the link to a peer may be established a little later than the one to the leader. */
@@ -39,6 +39,9 @@ export interface RecorderOptions {
 
 export class EventRecorder {
   readonly history: EventHistory;
+  /** The events that are not routine. One run of a large schedule can displace them from `history`. */
+  readonly notable: EventHistory;
+  private readonly histories: readonly EventHistory[];
   private readonly options: RecorderOptions;
   private readonly pageEvents: number;
   private readonly lostOwners = new LostOwners();
@@ -54,6 +57,8 @@ export class EventRecorder {
     this.options = options;
     const { capacity, pageEvents } = options.limits ?? LIMITS;
     this.history = new EventHistory(capacity);
+    this.notable = new EventHistory(capacity, { skipsRoutine: true });
+    this.histories = [this.history, this.notable];
     this.pageEvents = pageEvents;
     options.registry.onCommand((applied) => this.commandApplied(applied));
   }
@@ -77,7 +82,7 @@ export class EventRecorder {
   }
 
   applied(index: number): void {
-    this.history.head = index;
+    for (const history of this.histories) history.head = index;
     this.options.changed();
   }
 
@@ -96,8 +101,9 @@ export class EventRecorder {
   }
 
   /** Serves a peer's `fetch`. */
-  serve({ upTo, withLostOwners }: HistoryRequest): HistoryResponse {
-    return { page: this.history.page(upTo, this.pageEvents), lostOwners: withLostOwners ? this.lostOwners.all() : [] };
+  serve({ upTo, withLostOwners, skipRoutine }: HistoryRequest): HistoryResponse {
+    const page = (skipRoutine ? this.notable : this.history).page(upTo, this.pageEvents);
+    return { page, lostOwners: withLostOwners ? this.lostOwners.all() : [] };
   }
 
   stop(): void {
@@ -106,7 +112,7 @@ export class EventRecorder {
 
   private restart(index: number): void {
     const { clusterId, registry } = this.options;
-    this.history.restart(seriesOf(clusterId, registry.incarnation), index);
+    for (const history of this.histories) history.restart(seriesOf(clusterId, registry.incarnation), index);
   }
 
   private commandApplied(applied: AppliedCommand): void {
@@ -127,7 +133,8 @@ export class EventRecorder {
   private record(index: number, description: Description): void {
     const { type, ...fields } = fieldsOf(description);
     const time = new Date(this.options.clock.wallMs()).toISOString();
-    this.history.add({ id: this.history.idAt(index), type, time, ...fields });
+    const event = { id: this.history.idAt(index), type, time, ...fields };
+    for (const history of this.histories) history.add(event);
   }
 
   /** Catches up with the leader, and then takes from the peers what the history lacks. Never rejects. */
@@ -152,23 +159,28 @@ export class EventRecorder {
     changed();
   }
 
-  /** Copies a peer's history from the newest event backwards. Returns false if the peer is not connected. */
+  /** Returns false if the peer is not connected. */
   private async copyFrom(peer: string, lateAfter: number): Promise<boolean> {
-    const { history } = this;
-    let request = { upTo: history.head, withLostOwners: this.isFilling };
     try {
-      while (request.upTo > 0) {
-        const { page, lostOwners } = await this.options.fetch(peer, request);
-        if (!history.merge(page)) break;
-        for (const lost of lostOwners) this.lostOwners.add(lost);
-        const isCompared = page.floor <= Math.max(lateAfter, history.floor);
-        if (page.events.length < this.pageEvents || (isCompared && !history.isShort)) break;
-        request = { upTo: isCompared ? history.floor : page.floor, withLostOwners: false };
-      }
+      for (const history of this.histories) await this.copyHistory(history, peer, lateAfter);
       return true;
     } catch (error) {
       // A peer that times out, or runs a version without events, is not asked again.
       return ArchipelagoError.from(error, 'copying events').code !== 'unavailable';
+    }
+  }
+
+  /** Copies from the newest event backwards. */
+  private async copyHistory(history: EventHistory, peer: string, lateAfter: number): Promise<void> {
+    const skipRoutine = history.skipsRoutine;
+    let request = { upTo: history.head, withLostOwners: this.isFilling && !skipRoutine };
+    while (request.upTo > 0) {
+      const { page, lostOwners } = await this.options.fetch(peer, { ...request, skipRoutine });
+      if (!history.merge(page)) break;
+      for (const lost of lostOwners) this.lostOwners.add(lost);
+      const isCompared = page.floor <= Math.max(lateAfter, history.floor);
+      if (page.events.length < this.pageEvents || (isCompared && !history.isShort)) break;
+      request = { upTo: isCompared ? history.floor : page.floor, withLostOwners: false };
     }
   }
 }

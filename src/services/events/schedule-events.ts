@@ -9,6 +9,7 @@ const scheduleEvent =
   ({ value: { name } }: { value: Schedule }): Description => ({
     type,
     message: `Schedule ${name} ${predicate}`,
+    isRoutine: type === 'schedule.started',
     details: { schedule: name },
   });
 
@@ -24,7 +25,7 @@ export const SCHEDULE_EVENTS = {
     if (first === undefined) {
       const created = plural(succeeded, target === null ? 'snapshot' : 'backup');
       const message = `Schedule ${name} created ${created} and pruned ${pruned}`;
-      return { type: 'schedule.finished', message, details };
+      return { type: 'schedule.finished', message, details, isRoutine: true };
     }
     const extent = failed === 0 ? '' : ` for ${failed} of ${plural(succeeded + failed, 'volume')}`;
     const cause = `${first.volume === null ? '' : `${first.volume}: `}${first.error.message}`;
@@ -33,8 +34,13 @@ export const SCHEDULE_EVENTS = {
   scheduledSnapshot({ value: snapshot, command }, { registry }) {
     const source = registry.byId(command.id)!;
     const message = `Snapshot ${snapshot.name} was taken of ${source.name}`;
-    return { type: 'volume.snapshotted', message, volumes: [snapshot, source] };
+    return { type: 'volume.snapshotted', message, volumes: [snapshot, source], isRoutine: true };
   },
   pruneSnapshot: ({ value: snapshot }) =>
-    snapshot && { type: 'volume.removed', message: `Snapshot ${snapshot.name} was pruned`, volumes: [snapshot] },
+    snapshot && {
+      type: 'volume.removed',
+      message: `Snapshot ${snapshot.name} was pruned`,
+      volumes: [snapshot],
+      isRoutine: true,
+    },
 } satisfies Partial<Describers>;

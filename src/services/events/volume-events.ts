@@ -2,7 +2,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { plural } from '../../base/index.ts';
 import type { LostOwner } from '../../cluster/history-messages.ts';
-import { type AppliedCommand, type Command, isHidden, type VolumeRecord } from '../../registry/index.ts';
+import {
+  type AppliedCommand,
+  type Command,
+  isBackupSnapshot,
+  isHidden,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { describeBackup, isBackupLabel } from './backup-events.ts';
@@ -80,14 +86,15 @@ const labelled = onVolume(({ volume, previous, registry }) => {
 const snapshotted = onVolume<'snapshot' | 'exportSnapshot'>(({ volume, command, registry }) => {
   const source = registry.byId(command.id)!;
   const message = `Snapshot ${volume.name} was taken of ${source.name}`;
-  return { type: 'volume.snapshotted', message, volumes: [source] };
+  return { type: 'volume.snapshotted', message, volumes: [source], isRoutine: isBackupSnapshot(volume) };
 });
 
 const acquired = onVolume<'acquire' | 'acquireForGc'>(
   ({ volume: { name, epoch }, previous, command: { node }, lostOwners }) => {
     const lost = lostOwners.take(previous);
     const event = { nodes: [node], details: { epoch } };
-    if (previous.clean) return { ...event, type: 'volume.acquired', message: `${node} became the owner of ${name}` };
+    if (previous.clean)
+      return { ...event, type: 'volume.acquired', message: `${node} became the owner of ${name}`, isRoutine: true };
     if (lost?.node === node)
       return { ...event, type: 'volume.acquired', message: `${node} recovered ${name}, and is its owner again` };
     const from =
@@ -105,7 +112,14 @@ const released = (loss: LostOwner['cause'] | null, sentence: (node: string, volu
   onVolume(({ volume: { id, epoch, name }, previous, lostOwners }) => {
     const { node } = previous.owner!;
     if (loss !== null) lostOwners.add({ id, epoch, node, cause: loss });
-    return { type: 'volume.released', message: sentence(node, name), nodes: [node], details: { clean: loss === null } };
+    const clean = loss === null;
+    return {
+      type: 'volume.released',
+      message: sentence(node, name),
+      nodes: [node],
+      details: { clean },
+      isRoutine: clean,
+    };
   });
 
 const opened = onVolume<'open' | 'openFirmly'>(({ volume: { name, hold, fenced }, previous, command: { node } }) => {
@@ -132,7 +146,7 @@ export const VOLUME_EVENTS = {
   remove: ({ value: record }) => {
     if (!isVisible(record)) return null;
     const message = `${record.kind === 'snapshot' ? 'Snapshot' : 'Volume'} ${record.name} was removed`;
-    return { type: 'volume.removed', message, volumes: [record] };
+    return { type: 'volume.removed', message, volumes: [record], isRoutine: isBackupSnapshot(record) };
   },
   rename: onVolume(({ volume, previous }) => ({
     type: 'volume.renamed',

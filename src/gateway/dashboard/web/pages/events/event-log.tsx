@@ -1,18 +1,21 @@
 /** The changes in the cluster: the node's history, continued by the stream. */
 import { useSignal } from '@preact/signals';
-import { useLayoutEffect, useRef } from 'preact/hooks';
-import { api } from '../../api.ts';
+import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { listEvents } from '../../event-history.ts';
 import { plainText } from '../../format.ts';
 import { useResource } from '../../resource.ts';
+import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import { onEvent } from '../../stream.ts';
-import { Badge, Button, Card, type Column, Empty, Loaded, Table, Time, type Tone } from '../../ui.ts';
+import { Badge, Button, Card, Checkbox, type Column, Empty, Loaded, Table, Time, type Tone } from '../../ui.ts';
 import type { EventView } from '../../views.ts';
 import { DownloadButton, Footer, NoMatch, PAGE_ROWS, readFilter, Toolbar } from './log-parts.tsx';
 
 /** The size of a node's history, and the most that one request returns. */
 const MAX_EVENTS = 10_000;
 const REQUEST_EVENTS = 1000;
+
+const ROUTINE_NOTE = 'Routine events, such as the successful steps of schedules and backups, are hidden.';
 
 /** The events that report a problem. */
 const TONES: Partial<Record<EventView['type'], Tone>> = {
@@ -51,8 +54,11 @@ export function EventLog() {
   const filter = readFilter(KIND_OPTIONS);
   const rowLimit = useSignal(PAGE_ROWS);
   const wanted = filter.isActive || rowLimit.value > PAGE_ROWS ? MAX_EVENTS : PAGE_ROWS;
-  const live = useLiveEvents();
-  const history = useResource((signal) => loadHistory(wanted, signal), [wanted], { keepPrevious: true });
+  const skipRoutine = !query.value.has('routine');
+  const live = useLiveEvents(skipRoutine);
+  const history = useResource((signal) => loadHistory(wanted, skipRoutine, signal), [wanted, skipRoutine], {
+    keepPrevious: true,
+  });
   /** While this is set, newer events are not shown. */
   const pausedAt = useSignal<string | null>(null);
 
@@ -70,7 +76,8 @@ export function EventLog() {
     const paused = pausedAt.value;
     const found = all.filter((event) => (paused === null || !isAfter(event, paused)) && matches(event));
     const rows = found.slice(0, rowLimit.value);
-    const empty = filter.isActive ? <NoMatch /> : <NoEvents />;
+    const note = skipRoutine ? ROUTINE_NOTE : '';
+    const empty = filter.isActive ? <NoMatch>{note}</NoMatch> : <NoEvents note={note} />;
     const total = more && wanted < MAX_EVENTS ? null : found.length;
     return (
       <>
@@ -82,8 +89,16 @@ export function EventLog() {
   return (
     <Card flush>
       <Toolbar searchLabel="Search events" kinds={KIND_OPTIONS} filter={filter}>
+        <Checkbox
+          label="Show routine events"
+          checked={!skipRoutine}
+          onChange={() => setQuery({ routine: skipRoutine ? '1' : null })}
+        />
         <Button onClick={togglePause}>{pausedAt.value === null ? 'Pause' : 'Resume'}</Button>
-        <DownloadButton name="events" rows={async () => (await loadHistory(MAX_EVENTS)).events.filter(matches)} />
+        <DownloadButton
+          name="events"
+          rows={async () => (await loadHistory(MAX_EVENTS, skipRoutine)).events.filter(matches)}
+        />
       </Toolbar>
       <Loaded resource={history}>{renderLog}</Loaded>
     </Card>
@@ -101,35 +116,36 @@ function Subject({ event: { type, volumes } }: { event: EventView }) {
   );
 }
 
-function NoEvents() {
+function NoEvents({ note }: { note: string }) {
   const action = can('createVolume') && <Button href="#/volumes">Go to the volumes</Button>;
   return (
     <Empty icon="event" title="No events yet" action={action}>
-      Changes appear here as they happen. The history starts again when all nodes have restarted at once.
+      Changes appear here as they happen. The history starts again when all nodes have restarted at once. {note}
     </Empty>
   );
 }
 
-/** Returns the events that the stream has delivered since the page was opened, oldest first. */
-function useLiveEvents(): readonly EventView[] {
-  const events = useRef<EventView[]>([]).current;
+/** Returns the events that the stream has delivered since the history was requested, oldest first. */
+function useLiveEvents(skipRoutine: boolean): readonly EventView[] {
+  const events = useMemo<EventView[]>(() => [], [skipRoutine]);
   const received = useSignal(0);
   useLayoutEffect(
     () =>
       onEvent((event) => {
+        if (skipRoutine && event.routine) return;
         if (events.push(event) > 2 * MAX_EVENTS) events.splice(0, MAX_EVENTS);
         received.value++;
       }),
-    [],
+    [skipRoutine],
   );
   return received.value === 0 ? [] : events;
 }
 
-async function loadHistory(wanted: number, signal?: AbortSignal) {
+async function loadHistory(wanted: number, skipRoutine: boolean, signal?: AbortSignal) {
   const limit = Math.min(wanted, REQUEST_EVENTS);
-  const history = await api('listEvents', { query: { limit } }, signal);
+  const history = await listEvents({ limit, skipRoutine }, signal);
   while (history.more && history.events.length < wanted) {
-    const { events, more } = await api('listEvents', { query: { limit, before: history.events.at(-1)!.id } }, signal);
+    const { events, more } = await listEvents({ limit, skipRoutine, before: history.events.at(-1)!.id }, signal);
     history.events.push(...events);
     history.more = more;
   }

@@ -51,9 +51,13 @@ export function DownloadButton({ name, rows }: { name: string; rows(): Promise<r
   );
 }
 
-export function NoMatch() {
+export function NoMatch({ children }: { children?: ComponentChildren }) {
   const action = <Button onClick={() => setQuery({ search: null, kind: null })}>Clear the filter</Button>;
-  return <Empty icon="search" title="Nothing matches the filter" action={action} />;
+  return (
+    <Empty icon="search" title="Nothing matches the filter" action={action}>
+      {children}
+    </Empty>
+  );
 }
 
 /** `total` is null if it is unknown but larger than `shown`. */

@@ -91,10 +91,10 @@ export function RecentEvents() {
       <span title={plainText(message)}>{plainText(message)}</span> <Time value={time} />
     </li>
   );
+  const notable = events.value?.filter(({ routine }) => !routine) ?? [];
+  const none = events.value?.length ? 'Only routine events.' : 'No events yet.';
   const list = (
-    <ul class="list">
-      {events.value?.length ? events.value.slice(0, MAX_EVENTS).map(item) : <li class="muted">No events yet.</li>}
-    </ul>
+    <ul class="list">{notable.length > 0 ? notable.slice(0, MAX_EVENTS).map(item) : <li class="muted">{none}</li>}</ul>
   );
   return (
     <Card title="Recent events" actions={actions} flush>
