@@ -52,6 +52,10 @@ const storeUsageView = (z: Zod) =>
     objectBytes: z.number().describe('what only objects and their index use'),
     trashBytes: z.number().describe('what only the trash uses'),
     unreferencedBytes: z.number().describe('what the next GC cycle frees; includes the data of unreadable maps'),
+    reserveBytes: z
+      .number()
+      .exactOptional()
+      .describe('allocated in advance for work on a full store; part of `usedBytes`, but not of `totalBytes`'),
     usedBytes: z.number().describe('of the whole file system or the pools, as in the cluster status'),
     availableBytes: z.number().nullable(),
     ...quality(z),

@@ -405,5 +405,7 @@ export interface BlockStore {
   /** Returns true if the block object exists. This is for verification, not for the data path. */
   objectExists(name: ObjectName): Promise<boolean>;
   status(): Promise<StoreStatus>;
+  /** Returns the part of `usedBytes` that the driver has allocated in advance. Absent if it needs no reserve. */
+  reserveBytes?(): Promise<number>;
   close(): Promise<void>;
 }

@@ -413,6 +413,15 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     }
   }
 
+  async reserveBytes(): Promise<number> {
+    const { directory, reserve } = this.parts;
+    try {
+      return (await reserve?.allocatedBytes()) ?? 0;
+    } catch (error) {
+      throw ArchipelagoError.from(error, `measuring the reserve of ${directory}`);
+    }
+  }
+
   async close(): Promise<void> {
     this.isClosing = true;
     await Promise.allSettled(this.takingOver);

@@ -30,7 +30,8 @@ export const serveSpaceScan = jobServer(SPACE_SCAN_JOB, async ({ config, labelKe
   for (const batch of batchesOf(volumes, SCAN_BATCH)) await request('measuredVolumes', batch);
   for (const [place, key] of labelKeys.entries())
     for (const batch of batchesOf(groups[place]!, SCAN_BATCH)) await request('measuredGroups', { key, batch });
-  return { ...summary, status: coversStore ? await store.status() : null };
+  if (!coversStore) return { ...summary, status: null };
+  return { ...summary, status: { ...(await store.status()), reserveBytes: (await store.reserveBytes?.()) ?? 0 } };
 });
 
 async function readRegistry(request: Caller<ScanParentMethods>): Promise<RegistryState> {

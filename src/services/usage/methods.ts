@@ -11,7 +11,7 @@ export const SCAN_BATCH = 500;
 
 export interface ScanSummary extends Pick<SpaceReport, 'store' | 'isConsistent'> {
   /** Null unless the scan covers the store. */
-  readonly status: StoreStatus | null;
+  readonly status: (StoreStatus & { readonly reserveBytes: number }) | null;
 }
 
 const SCAN_PARENT = {

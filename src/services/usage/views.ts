@@ -76,6 +76,7 @@ export class UsageViews {
       totalBytes:
         store.exclusiveBytes + store.sharedBytes + store.trashBytes + store.objectBytes + store.unreferencedBytes,
       ...store,
+      reserveBytes: status.reserveBytes,
       usedBytes: status.usedBytes,
       availableBytes: status.availableBytes,
       ...this.quality(this.hasAdditions || this.hasRemovals),

@@ -141,6 +141,10 @@ export class Reserve implements IndexReserve {
     return this.measure();
   }
 
+  async allocatedBytes(): Promise<number> {
+    return bytesOf(piecesAmong(await this.names()));
+  }
+
   /** Returns true if a takeover can write this many bytes, with all pieces released. */
   async fitsTakeover(bytes: number): Promise<boolean> {
     const { freeBytes, freeInodes, names } = await this.measure();

@@ -109,7 +109,7 @@ function ScanProgress() {
 }
 
 function StoreCard({ store }: { store: StoreUsageView }) {
-  const { totalBytes, usedBytes, availableBytes, note, accuracy } = store;
+  const { totalBytes, usedBytes, reserveBytes, availableBytes, note, accuracy } = store;
   const items: (Stat | false)[] = [
     ['Total', formatBytes(totalBytes), 'the sum of the others'],
     ['Exclusive', formatBytes(store.exclusiveBytes), 'one volume or snapshot uses it'],
@@ -118,8 +118,14 @@ function StoreCard({ store }: { store: StoreUsageView }) {
     store.trashBytes > 0 && ['Trash', formatBytes(store.trashBytes), 'emptying it frees this'],
     ['Unreferenced', formatBytes(store.unreferencedBytes), 'garbage collection frees it'],
   ];
-  const otherBytes = Math.max(0, usedBytes - totalBytes);
-  const capacityBytes = availableBytes === null ? null : totalBytes + otherBytes + availableBytes;
+  const ownBytes = totalBytes + (reserveBytes ?? 0);
+  const otherBytes = Math.max(0, usedBytes - ownBytes);
+  const reserve = reserveBytes
+    ? `, including a reserve of ${formatBytes(reserveBytes)} for failovers and removals on a full store`
+    : '';
+  // A node before version 0.5.0 does not measure its reserve.
+  const others = reserveBytes === undefined ? "The cluster's reserve, overhead" : 'Overhead';
+  const capacityBytes = availableBytes === null ? null : ownBytes + otherBytes + availableBytes;
   const collect = can('collect') && store.unreferencedBytes > 0 && accuracy !== 'upper-bound';
   return (
     <Card
@@ -138,13 +144,14 @@ function StoreCard({ store }: { store: StoreUsageView }) {
         <>
           <Meter
             label="Share of the capacity that this cluster uses"
-            value={totalBytes}
+            value={ownBytes}
             extra={otherBytes}
             max={capacityBytes}
           />
           <p class="muted small">
-            This cluster uses {formatPercent(totalBytes / capacityBytes)} of {formatBytes(capacityBytes)}. Other data in
-            the same file system or pools takes {formatBytes(otherBytes)}, and {formatBytes(availableBytes)} is free.
+            This cluster uses {formatPercent(ownBytes / capacityBytes)} of {formatBytes(capacityBytes)}
+            {reserve}. {others} and anything else in the same file system or pools take {formatBytes(otherBytes)}, and{' '}
+            {formatBytes(availableBytes)} is free.
           </p>
         </>
       )}
