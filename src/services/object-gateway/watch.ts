@@ -1,0 +1,79 @@
+/** Measures the state and the request rates of the object gateway, over all its processes. */
+import type { CertificateProbe, GatewayProbe } from '../../api/probes.ts';
+import type { Clock } from '../../base/index.ts';
+import type { GatewaySample } from '../../cluster/objects-methods.ts';
+import { ProcessWatch, type WatchedProcess } from '../../daemon/process-watch.ts';
+import type { ObjectChild } from './child.ts';
+
+/** A start waits for the store, at a low CPU priority. */
+const START_MS = 120_000;
+/** The rates are averages over this many intervals between samples. */
+const RATE_INTERVALS = 5;
+const WORST_FIRST = ['crash-looping', 'hung', 'starting', 'serving'] as const;
+
+export interface GatewayWatchOptions {
+  readonly url: string | null;
+  readonly children: readonly (WatchedProcess & Pick<ObjectChild, 'request'>)[];
+  /** False until the first user exists, and while the node stops. */
+  readonly isNeeded: () => boolean;
+  readonly listenError: () => string | null;
+  readonly clock: Clock;
+}
+
+export class GatewayWatch {
+  private readonly options: GatewayWatchOptions;
+  private readonly watches: readonly ProcessWatch<GatewaySample>[];
+  /** These include the processes that have exited. */
+  private readonly totals = { requests: 0, errors: 0 };
+  private readonly history: { atMs: number; requests: number; errors: number }[] = [];
+
+  constructor(options: GatewayWatchOptions) {
+    this.options = options;
+    this.watches = options.children.map((child) => {
+      const poll = async () => {
+        const before = watch.latest;
+        const sample = await child.request('probe', {});
+        this.totals.requests += sample.requests - (before?.requests ?? 0);
+        this.totals.errors += sample.errors - (before?.errors ?? 0);
+        return sample;
+      };
+      const watch: ProcessWatch<GatewaySample> = new ProcessWatch(child, poll, START_MS);
+      return watch;
+    });
+  }
+
+  sample(): void {
+    if (!this.options.isNeeded()) return;
+    this.history.push({ atMs: this.options.clock.nowMs(), ...this.totals });
+    if (this.history.length > RATE_INTERVALS + 1) this.history.shift();
+    for (const watch of this.watches) watch.sample();
+  }
+
+  get probe(): GatewayProbe {
+    const { url, isNeeded, listenError } = this.options;
+    const probes = isNeeded() ? this.watches.map(({ probe }) => probe) : [];
+    const [worst] = WORST_FIRST.flatMap((each) => probes.filter(({ state }) => state === each));
+    const servingProcesses = probes.filter(({ state }) => state === 'serving').length;
+    const error = listenError();
+    return {
+      ...(error === null ? (worst ?? { state: 'off' }) : { state: 'cannot-listen', error }),
+      url,
+      processes: this.watches.length,
+      servingProcesses,
+      requestsPerSecond: servingProcesses === 0 ? null : this.rateOf('requests'),
+      errorsPerSecond: servingProcesses === 0 ? null : this.rateOf('errors'),
+    };
+  }
+
+  /** Each process loads the files by itself, so they may differ. */
+  get certificates(): CertificateProbe[] {
+    const all = this.watches.flatMap(({ latest }) => latest?.certificates ?? []);
+    return [...new Map(all.map((each) => [JSON.stringify(each), each])).values()];
+  }
+
+  private rateOf(counter: 'requests' | 'errors'): number | null {
+    const [first, last] = [this.history[0], this.history.at(-1)];
+    if (first === undefined || last === undefined || first.atMs === last.atMs) return null;
+    return Number(((1000 * (last[counter] - first[counter])) / (last.atMs - first.atMs)).toFixed(2));
+  }
+}
