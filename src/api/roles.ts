@@ -2,8 +2,8 @@
 import { ArchipelagoError } from '../base/index.ts';
 
 /**
- * Each role includes the ones before it. A reader changes nothing, and gets no secrets, backups or data. An operator
- * manages volumes. An admin may call every operation.
+ * Each role includes the ones before it. A reader changes nothing, and gets no secrets, data or object names. An
+ * operator manages volumes. An admin may call every operation.
  */
 export const ROLES = ['reader', 'operator', 'admin'] as const;
 

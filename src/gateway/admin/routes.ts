@@ -18,7 +18,7 @@ export function createRoute<Id extends string>(id: Id, operation: Operation) {
 export const ROUTES = (Object.keys(OPERATIONS) as OperationId[]).map((id) => createRoute(id, OPERATIONS[id]));
 
 /** Returns the input of the route's handler, or throws `invalid-argument`. */
-export function parseInput(route: Route, request: { params: unknown; query: unknown; body: unknown }): object {
+export function parseInput(route: Route, request: { params: unknown; query: unknown; body: unknown }) {
   return {
     ...(parse(route.params, request.params, 'the path') as object),
     query: parse(route.query, request.query, 'the query'),

@@ -38,12 +38,12 @@ const ROLES: Readonly<Record<Role, { title: string; summary: string; details: st
   reader: {
     title: 'Reader',
     summary: 'sees status and metrics',
-    details: 'Sees status, volumes, events and metrics, but no secrets, backups or data. Suits Prometheus.',
+    details: 'Sees status, volumes, events and metrics, but no secrets, data or object names. Suits Prometheus.',
   },
   operator: {
     title: 'Operator',
     summary: 'also manages volumes',
-    details: 'Also creates, changes and removes volumes, and runs garbage collection and scrubs.',
+    details: 'Also changes and destroys volumes, even in the trash, and runs garbage collection and scrubs.',
   },
   admin: {
     title: 'Admin',

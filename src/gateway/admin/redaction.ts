@@ -1,0 +1,90 @@
+/**
+ * Removes the names of tenants' buckets and objects from what the lower roles receive. It examines every string, and
+ * recognizes a path by its form, so it also covers new operations, stored texts and the responses of older nodes.
+ */
+import type { JobView } from '../../api/jobs.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+
+const REDACTED = '[redacted]';
+
+/** Fields that are never redacted: the cluster's own addresses, cursors, and what its operators have entered. */
+const VERBATIM_FIELDS = new Set([
+  ...['address', 'addresses', 'client', 'configFile', 'location', 'uri', 'commonUri', 'tcpUri'],
+  ...['cron', 'cursor', 'next', 'label', 'labels', 'search'],
+]);
+/** Fields in which an absolute path may be a file of the host. In all others, it counts as an object. */
+const TEXT_FIELDS = new Set(['error', 'hint', 'message', 'note', 'problem', 'problems', 'target', 'warnings']);
+/** Fields whose whole text is a tenant's name. */
+const NAME_FIELDS = new Set(['bucket', 'buckets', 'container', 'containers', 'object', 'objects', 'prefix']);
+/** The first components of routes and of multiaddrs. */
+const ADDRESS_ROOTS = ['v1', 'ip4', 'ip6', 'dns', 'dns4', 'dns6'];
+
+/** `ACCOUNT/` or `/ACCOUNT/` at the start of a word, with a preceding noun that marks it as a tenant's path. */
+const PATH_START = /(?<![\w./-])(object[: ]['"]?(?=\/)|(?:container|bucket) ['"]?)?(\/?)([a-z\d][\w.-]{0,63})\//gi;
+
+/** The names by which a text's object paths differ from its other paths. */
+export interface PathRoots {
+  /** The entries of this host's root directory. */
+  readonly hostDirectories: readonly string[];
+  /** The accounts that have a user. Others may still have objects. */
+  accounts(): readonly string[];
+}
+
+/** Returns a value of the same shape, and the value itself if it has nothing to redact. Never changes its argument. */
+export type Redact = <Value>(value: Value) => Value;
+
+export function createRedact(roots: PathRoots): Redact {
+  return <Value>(value: Value) => new Redaction(roots).apply(value, '') as Value;
+}
+
+export function redactError(thrown: unknown, redact: Redact): unknown {
+  const body = ArchipelagoError.from(thrown, 'internal error').toBody();
+  const redacted = redact(body);
+  // The log needs the original error.
+  return redacted === body ? thrown : Object.assign(ArchipelagoError.fromBody(redacted), { cause: thrown });
+}
+
+/** One pass over one value. */
+class Redaction {
+  private readonly roots: PathRoots;
+  /** Read at the first text with a slash, which most responses lack. */
+  private accounts: Set<string> | null = null;
+
+  constructor(roots: PathRoots) {
+    this.roots = roots;
+  }
+
+  apply(value: unknown, field: string): unknown {
+    if (typeof value === 'string') return VERBATIM_FIELDS.has(field) ? value : this.applyToText(value, field);
+    if (typeof value !== 'object' || value === null || field === 'labels') return value;
+    if (Array.isArray(value)) {
+      const items = value.map((item) => this.apply(item, field));
+      return items.every((item, at) => item === value[at]) ? value : items;
+    }
+    let result = withoutAdminError(value) as Record<string, unknown>;
+    for (const key of Object.keys(result)) {
+      const redacted = this.apply(result[key], key);
+      if (redacted !== result[key]) result = { ...result, [key]: redacted };
+    }
+    return result;
+  }
+
+  /** A name may contain any character, so the end of a path is unknown: the rest of the text goes with it. */
+  private applyToText(text: string, field: string): string {
+    if (NAME_FIELDS.has(field)) return REDACTED;
+    if (!text.includes('/')) return text;
+    this.accounts ??= new Set(this.roots.accounts());
+    for (const { 0: start, 1: noun, 2: slash, 3: root = '', index } of text.matchAll(PATH_START)) {
+      const isHostRoot = this.roots.hostDirectories.includes(root) || ADDRESS_ROOTS.includes(root);
+      const mayBeObject = slash !== '' && !(isHostRoot && TEXT_FIELDS.has(field));
+      if (noun || mayBeObject || this.accounts.has(root)) return text.slice(0, index) + start + REDACTED;
+    }
+    return text;
+  }
+}
+
+/** The error of an admin's job may quote a segment's name or an image's content, which have no recognizable form. */
+function withoutAdminError(value: Partial<JobView>): object {
+  if (value.role !== 'admin' || !value.error) return value;
+  return { ...value, error: { code: value.error.code, message: "the cause needs the role 'admin'", hint: null } };
+}
