@@ -2,7 +2,7 @@
 import { computed, signal } from '@preact/signals';
 import type { OperationId } from '../../../api/admin.ts';
 import type { Role } from '../../../api/roles.ts';
-import { requestJson } from './http.ts';
+import { ApiError, requestJson } from './http.ts';
 import { OPERATIONS } from './operations.ts';
 import { storedSignal } from './storage.ts';
 
@@ -54,11 +54,20 @@ export async function signIn(credential: { token: string } | { code: string }): 
   stored.value = JSON.stringify(created);
 }
 
+/** Keeps the session unless the node has ended it, because only its secret allows another attempt. */
 export async function signOut(): Promise<void> {
-  const headers = sessionHeaders(session.peek()?.secret ?? '');
-  stored.value = null;
-  // The secret is gone from the browser even if the node does not respond.
-  await requestJson({ method: 'DELETE', path: '/v1/sessions/current', headers }).catch(() => {});
+  const secret = session.peek()?.secret ?? '';
+  const headers = sessionHeaders(secret);
+  try {
+    await requestJson({ method: 'DELETE', path: '/v1/sessions/current', headers, timeoutMs: SESSION_TIMEOUT_MS });
+  } catch (error) {
+    const { code, message, status } = error as ApiError;
+    // After a 401, to this request or another, the session has ended.
+    if (status !== 401 && session.peek()?.secret === secret)
+      throw new ApiError(code, `sign-out failed: ${message}`, 'you are still signed in; try again', status);
+  }
+  if (session.peek()?.secret === secret) stored.value = null;
+  hasSessionEnded.value = false;
 }
 
 /** Handles a 401. A late response to an earlier session must not end the current one. */
