@@ -1,5 +1,5 @@
-/** The current I/O load of the cluster, its nodes and its volumes. */
-import { timestamp } from './fields.ts';
+/** The current and recent I/O load of the cluster, its nodes and its volumes. */
+import { timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { nameOnly } from './volumes.ts';
 
@@ -48,6 +48,22 @@ const loadView = (z: Zod) =>
     volumes: z.array(volumeRates(z)).describe('volumes and snapshots with clients or I/O, busiest first'),
   });
 
+export type LoadHistoryView = Infer<typeof loadHistoryView>;
+const loadHistoryView = (z: Zod) =>
+  z.object({
+    intervalMs: z.number().describe('the time that each sample covers: 10 s up to 16 nodes, and 60 s with 100'),
+    samples: z
+      .array(
+        z.object({
+          time: timestamp(z).describe('the end of the period, in ISO 8601, accurate to 10 s'),
+          rates: rates(z).nullable().describe('null if nodes are missing, and the others had no I/O'),
+          missingNodes: z.number().describe('nodes without a record of the period; `rates` lacks their clients'),
+        }),
+      )
+      .describe('consecutive, oldest first; from the earliest record of any node until now'),
+    missing: z.array(z.string()).describe('nodes that did not report in time, or run a version before 0.5.0'),
+  });
+
 export const loadOperations = {
   clusterLoad: {
     route: 'GET /v1/load',
@@ -60,6 +76,13 @@ export const loadOperations = {
       }),
     response: loadView,
     olderNodeHint: 'upgrade it, or select another node with --node NAME',
+  },
+  loadHistory: {
+    route: 'GET /v1/load/history',
+    summary: 'Show the IOPS, throughput and latency of the last hour; for the whole cluster, it needs no quorum',
+    role: 'reader',
+    query: (z) => z.strictObject({ volume: volumeName(z).optional().describe('only this volume or snapshot') }),
+    response: loadHistoryView,
   },
   volumeLoad: {
     route: 'GET /v1/volumes/:name/load',

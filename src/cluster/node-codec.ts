@@ -35,6 +35,7 @@ const METHOD_LANES: Readonly<Record<string, Lane>> = {
   settle: LANES.dataQuery,
   task: LANES.dataQuery,
   load: LANES.dataQuery,
+  loadHistory: LANES.dataQuery,
   volumeLoad: LANES.dataQuery,
   checkBackupTarget: LANES.operation,
   check: LANES.scan,

@@ -18,7 +18,7 @@ export interface NodeHandlersOptions {
   /** Resolves when this node has applied everything that was committed before the call. */
   readonly barrier: () => Promise<void>;
   /** The methods that the control process serves by itself. */
-  readonly handlers: Handlers<Omit<NodeMethods, Forwarded | 'settle' | 'load' | 'volumeLoad'>>;
+  readonly handlers: Handlers<Omit<NodeMethods, Forwarded | 'settle' | 'load' | 'loadHistory' | 'volumeLoad'>>;
 }
 
 export function nodeHandlers(options: NodeHandlersOptions): Handlers<NodeMethods> {
@@ -54,6 +54,7 @@ export function nodeHandlers(options: NodeHandlersOptions): Handlers<NodeMethods
     own,
     load,
     volumeLoad: load,
+    loadHistory: (query) => request('loadHistory', query),
     async stats(query) {
       // A client that returns between these two steps is in both.
       const awaited = options.clientNotes?.awaitedClients(query.ids) ?? [];

@@ -39,6 +39,8 @@ import type {
   DiffRequest,
   GroupRequest,
   HandOverResult,
+  HistoryQuery,
+  HistoryReport,
   IoStatistics,
   LoadPending,
   LoadQuery,
@@ -312,6 +314,12 @@ export const FORWARDED_METHODS = {
  * second, and each call that a stalled data process left pending would hold link credit.
  */
 const LOAD_METHODS = {
+  loadHistory: method<HistoryQuery, HistoryReport>({
+    ...QUERY,
+    timeoutMs: 3000,
+    replyBytes: 256 << 10,
+    level: FEATURES.loadHistory,
+  }),
   load: method<LoadQuery, LoadReport | LoadPending>({
     ...QUERY,
     timeoutMs: 1000,
@@ -377,7 +385,13 @@ export const NODE_METHODS = {
 
 export const DATA_PROCESS = {
   name: 'the data process of this node',
-  methods: { ...FORWARDED_METHODS, load: LOAD_METHODS.load, ...STORE_METHODS, ...PROCESS_METHODS },
+  methods: {
+    ...FORWARDED_METHODS,
+    load: LOAD_METHODS.load,
+    loadHistory: LOAD_METHODS.loadHistory,
+    ...STORE_METHODS,
+    ...PROCESS_METHODS,
+  },
 };
 
 export const CONTROL_PROCESS = {

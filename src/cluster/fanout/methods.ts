@@ -16,6 +16,7 @@ export const RELAYED_METHODS = [
   'clients',
   'jobs',
   'load',
+  'loadHistory',
   'measure',
   'releaseGenerations',
   'settle',

@@ -217,6 +217,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   const { notices, servers, kept, routes } = data();
   notices.liveness({ livenessEpoch });
   notices.table(table);
+  data().volumes.loads.history.start();
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   data().registered.begin();

@@ -167,6 +167,7 @@ export function serviceMethods(
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
     load: (query) => data().volumes.loads.windows.report(query),
+    loadHistory: (query) => data().volumes.loads.history.report(query),
     volumeSeries: ({ limit }) => data().volumes.loads.series.scrape(limit),
     sealLogs: ({ seals }) => sealLogs(data().store, seals),
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),

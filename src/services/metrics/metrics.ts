@@ -18,6 +18,7 @@ import { FAILURES, IO_NAMES, type SeriesReport } from '../../volume/index.ts';
 import type { AccountList } from '../accounts/handlers.ts';
 import { scheduleMetrics } from '../schedules/metrics.ts';
 import { scrubMetrics } from '../scrub/metrics.ts';
+import { trashMetrics } from '../trash/metrics.ts';
 import type { ControlCounts } from './counts.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
 import { volumeMetrics } from './volumes.ts';
@@ -37,7 +38,18 @@ export interface MetricSources {
   readonly clock: Clock;
   readonly registry: Pick<
     Registry,
-    'byId' | 'collection' | 'removals' | 'nodes' | 'schedules' | 'scrub' | 'damageInUse' | 'byIds' | 'indexes' | 'table'
+    | 'byId'
+    | 'collection'
+    | 'removals'
+    | 'nodes'
+    | 'schedules'
+    | 'scrub'
+    | 'damageInUse'
+    | 'byIds'
+    | 'indexes'
+    | 'table'
+    | 'trash'
+    | 'trashed'
   >;
   readonly accounts: Pick<AccountList, 'list'>;
   /** The number of block objects and pages that GC cycles on this node have examined. */
@@ -107,6 +119,7 @@ export class NodeMetrics {
       ...ofAccounts(remote.accounts),
       ...this.gcMetrics(),
       ...scheduleMetrics([...this.sources.registry.schedules.values()]),
+      ...trashMetrics(this.sources.registry),
       ...scrubMetrics(this.sources.registry),
     ];
   }

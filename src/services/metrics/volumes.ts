@@ -2,7 +2,16 @@
 
 import { counter, gauge, type MetricFamily } from '../../daemon/exposition.ts';
 import { isHidden, type Registry } from '../../registry/index.ts';
-import { BYTES, ELAPSED_MS, FAILED, IO_NAMES, REQUESTS, type SeriesReport } from '../../volume/index.ts';
+import {
+  BYTES,
+  ELAPSED_MS,
+  FAILED,
+  IO_NAMES,
+  REQUESTS,
+  type SeriesReport,
+  THROTTLED_MS,
+  THROTTLED_REQUESTS,
+} from '../../volume/index.ts';
 
 /** The labels of the sum of all volumes without their own series. No volume can have this name or id. */
 const OTHER = { volume: '/other', id: 'other' };
@@ -10,10 +19,13 @@ const OTHER = { volume: '/other', id: 'other' };
 /** The label `id` keeps a new volume from continuing the series of a previous one with the same name. */
 export function volumeMetrics({ volumes, other }: SeriesReport, registry: Pick<Registry, 'byId'>): MetricFamily[] {
   const named = volumes.flatMap(({ id, clients, totals }) => {
-    const name = registry.byId(id)?.name;
-    return name === undefined || isHidden(name) ? [] : { labels: { volume: name, id: String(id) }, clients, totals };
+    const record = registry.byId(id);
+    if (record === null || isHidden(record.name)) return [];
+    const mayWait = record.limits !== undefined || totals[THROTTLED_MS]! > 0;
+    return { labels: { volume: record.name, id: String(id) }, clients, totals, mayWait };
   });
-  const rows = [...named, { labels: OTHER, totals: other }];
+  const rows = [...named, { labels: OTHER, totals: other, mayWait: true }];
+  const limited = rows.filter(({ mayWait }) => mayWait);
   const byOperation = (offset: number, divisor = 1) =>
     rows.flatMap(({ labels, totals }) =>
       IO_NAMES.map((op, kind) => ({ value: totals[offset + kind]! / divisor, labels: { ...labels, op } })),
@@ -34,6 +46,16 @@ export function volumeMetrics({ volumes, other }: SeriesReport, registry: Pick<R
       'volume_errors_total',
       "Failed I/O requests of this node's clients.",
       rows.map(({ labels, totals }) => ({ value: totals[FAILED]!, labels })),
+    ),
+    counter(
+      'volume_throttled_requests_total',
+      "Requests of this node's clients that an I/O limit has delayed.",
+      limited.map(({ labels, totals }) => ({ value: totals[THROTTLED_REQUESTS]!, labels })),
+    ),
+    counter(
+      'volume_throttled_seconds_total',
+      'The time during which an I/O limit has delayed requests.',
+      limited.map(({ labels, totals }) => ({ value: totals[THROTTLED_MS]! / 1000, labels })),
     ),
     gauge(
       'volume_clients',

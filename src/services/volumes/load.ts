@@ -1,5 +1,5 @@
 /** Gathers the load reports of all nodes, and sums them per cluster, node and volume. It needs no quorum. */
-import type { LoadView, Output, VolumeRates } from '../../api/admin.ts';
+import type { LoadHistoryView, LoadView, Output, VolumeRates } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { DEFAULT_LOAD_VOLUMES, MAX_LOAD_VOLUMES } from '../../api/load.ts';
 import { pause, type VolumeId } from '../../base/index.ts';
@@ -13,6 +13,7 @@ import {
   LoadSum,
   weightOf,
 } from '../../volume/index.ts';
+import { gatherHistory } from './load-history.ts';
 
 /** How long the reports of the nodes serve further requests. */
 const SHARE_MS = 250;
@@ -43,6 +44,7 @@ export function loadHandlers(cluster: LoadCluster) {
   const load = new ClusterLoad(cluster);
   return {
     clusterLoad: ({ query }) => load.view(query.limit, query.sort),
+    loadHistory: ({ query }) => load.history(query.volume),
     volumeLoad: ({ name }) => load.ofVolume(name),
   } satisfies Partial<AdminHandlers>;
 }
@@ -50,7 +52,7 @@ export function loadHandlers(cluster: LoadCluster) {
 class ClusterLoad {
   private readonly cluster: LoadCluster;
   /** By query. An entry lives for `SHARE_MS` after its nodes have responded. */
-  private readonly shared = new Map<string, Promise<Gathered>>();
+  private readonly shared = new Map<string, Promise<unknown>>();
 
   constructor(cluster: LoadCluster) {
     this.cluster = cluster;
@@ -89,16 +91,22 @@ class ClusterLoad {
     return { time, intervalMs, ...volumeRates(this.cluster.registry.byId(id) ?? found, volume), nodes, missing };
   }
 
+  async history(name: string | undefined): Promise<LoadHistoryView> {
+    const id = name === undefined ? undefined : (await this.cluster.find(name)).id;
+    return this.share(`history ${id}`, () => gatherHistory(this.cluster, id));
+  }
+
   private gather(query: LoadQuery): Promise<Gathered> {
-    const key = JSON.stringify(query);
-    let gathered = this.shared.get(key);
-    if (gathered === undefined) {
-      gathered = this.requestAll(query).finally(() =>
-        this.cluster.clock.setTimer(SHARE_MS, () => this.shared.delete(key)),
-      );
-      this.shared.set(key, gathered);
+    return this.share(JSON.stringify(query), () => this.requestAll(query));
+  }
+
+  private share<Result>(key: string, request: () => Promise<Result>): Promise<Result> {
+    let result = this.shared.get(key) as Promise<Result> | undefined;
+    if (result === undefined) {
+      result = request().finally(() => this.cluster.clock.setTimer(SHARE_MS, () => this.shared.delete(key)));
+      this.shared.set(key, result);
     }
-    return gathered;
+    return result;
   }
 
   private async requestAll(query: LoadQuery): Promise<Gathered> {

@@ -34,6 +34,7 @@ export class Throttle {
   private isAdvancing = false;
   private isCheckScheduled = false;
   private stalledSinceMs = 0;
+  private submittedSinceWait = 0;
 
   constructor(limits: IoLimits, options: ThrottleOptions) {
     this.limits = limits;
@@ -47,6 +48,7 @@ export class Throttle {
   submit(io: VolumeIo): void {
     if (this.queue.empty) this.stalledSinceMs = this.options.clock.nowMs();
     this.queue.push(io);
+    this.submittedSinceWait++;
     this.advance();
   }
 
@@ -114,8 +116,18 @@ export class Throttle {
     this.isWaiting = true;
     clock.setTimer(waitMs, () => {
       this.isWaiting = false;
+      this.countWait(waitMs);
       this.advance();
     });
+  }
+
+  /** Each queued request has waited, but the previous wait has counted the older ones. */
+  private countWait(waitMs: number): void {
+    const { first } = this.queue;
+    let requests = 0;
+    for (let io = first; io !== null && requests < this.submittedSinceWait; io = io.next) requests++;
+    this.submittedSinceWait = 0;
+    first?.counters?.throttled(requests, waitMs);
   }
 
   private scheduleCheck(): void {

@@ -7,7 +7,9 @@ export const REQUESTS = 0;
 export const BYTES = 4;
 export const ELAPSED_MS = 8;
 export const FAILED = 12;
-export const TOTALS = 13;
+export const THROTTLED_REQUESTS = 13;
+export const THROTTLED_MS = 14;
+export const TOTALS = 15;
 
 /** Latency buckets divide each power of two of microseconds into four. */
 const BUCKETS = 116;
@@ -36,10 +38,8 @@ export class VolumeCounters {
   clients = 0;
   /** These only grow. Each reader keeps a mark of the values that it has consumed. */
   readonly totals = new Float64Array(TOTALS);
-  /** The reads and writes of the current load window, by latency bucket. */
+  /** The reads and writes by latency bucket. */
   readonly latencies = new Uint32Array(BUCKETS);
-  /** The totals at the start of the current load window. */
-  readonly windowMark = new Float64Array(TOTALS);
 
   constructor(id: VolumeId) {
     this.id = id;
@@ -55,6 +55,12 @@ export class VolumeCounters {
     totals[BYTES + kind]! += bytes;
     totals[ELAPSED_MS + kind]! += microseconds / 1000;
     if (kind <= IO_WRITE) this.latencies[latencyBucket(microseconds)]!++;
+  }
+
+  /** Counts one wait for the volume's I/O limits, and the requests that had not waited before. */
+  throttled(requests: number, waitMs: number): void {
+    this.totals[THROTTLED_REQUESTS]! += requests;
+    this.totals[THROTTLED_MS]! += waitMs;
   }
 
   failed(): void {

@@ -4,6 +4,7 @@
  */
 import type { Clock, VolumeId } from '../../base/index.ts';
 import { VolumeCounters } from './counters.ts';
+import { LoadHistory } from './history.ts';
 import { VolumeSeries } from './series.ts';
 import { LoadWindows } from './windows.ts';
 
@@ -12,6 +13,7 @@ export const MAX_DETACHED = 1000;
 
 export class VolumeLoads {
   readonly windows: LoadWindows;
+  readonly history: LoadHistory;
   readonly series: VolumeSeries;
   private readonly counters = new Map<VolumeId, VolumeCounters>();
   /** In the order in which their last client detached. */
@@ -19,6 +21,7 @@ export class VolumeLoads {
 
   constructor(clock: Clock) {
     this.windows = new LoadWindows(clock, () => this.counters.values());
+    this.history = new LoadHistory(clock, () => this.counters.values());
     this.series = new VolumeSeries(clock);
   }
 
@@ -43,7 +46,9 @@ export class VolumeLoads {
 
   remove(id: VolumeId): void {
     const counters = this.counters.get(id);
-    if (counters) this.series.remove(counters);
+    if (!counters) return;
+    this.series.remove(counters);
+    this.history.remove(counters);
     this.counters.delete(id);
     this.detached.delete(id);
   }

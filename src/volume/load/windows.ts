@@ -4,7 +4,8 @@
  * so a restart cannot distort a rate.
  */
 import type { Clock, VolumeId } from '../../base/index.ts';
-import { TOTALS, type VolumeCounters } from './counters.ts';
+import type { VolumeCounters } from './counters.ts';
+import { CounterMarks, IDLE } from './marks.ts';
 import { type LoadOrder, type LoadSample, LoadSum, weightOf } from './rates.ts';
 
 export const LOAD_WINDOW_MS = 1000;
@@ -34,11 +35,10 @@ export interface LoadPending {
   readonly readyInMs: number;
 }
 
-const IDLE: LoadSample = { totals: new Array(TOTALS).fill(0), latencies: [] };
-
 export class LoadWindows {
   private readonly clock: Clock;
   private readonly counters: () => Iterable<VolumeCounters>;
+  private readonly marks = new CounterMarks();
   private startMs = Number.NEGATIVE_INFINITY;
   private previous: LoadReport | null = null;
 
@@ -64,24 +64,12 @@ export class LoadWindows {
     const volumes: VolumeSample[] = [];
     for (const counters of this.counters()) {
       const { id, clients } = counters;
-      const sample = takeSample(counters);
+      const sample = this.marks.take(counters);
       if (sample !== IDLE) total.add(sample);
       if (sample !== IDLE || clients > 0) volumes.push({ id, clients, ...sample });
     }
     return { intervalMs, total: total.sample(), volumes };
   }
-}
-
-function takeSample({ totals, windowMark, latencies: buckets }: VolumeCounters): LoadSample {
-  if (totals.every((value, at) => value === windowMark[at])) return IDLE;
-  const latencies: [number, number][] = [];
-  for (let bucket = 0; bucket < buckets.length; bucket++) {
-    if (buckets[bucket]! > 0) latencies.push([bucket, buckets[bucket]!]);
-  }
-  const sample = { totals: IDLE.totals.map((_, at) => totals[at]! - windowMark[at]!), latencies };
-  windowMark.set(totals);
-  buckets.fill(0);
-  return sample;
 }
 
 function select(volumes: readonly VolumeSample[], query: LoadQuery): readonly VolumeSample[] {

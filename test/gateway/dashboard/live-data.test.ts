@@ -4,8 +4,9 @@ import { nowMs, setTimer } from '../../../src/gateway/dashboard/web/clock.ts';
 import { follow, SILENCE_MS } from '../../../src/gateway/dashboard/web/follow.ts';
 import {
   addSample,
+  fillSamples,
   groupSamples,
-  HISTORY_MS,
+  LIVE_MS,
   MAX_EVENTS,
   mergeEvents,
   type Sample,
@@ -172,7 +173,7 @@ describe('the histories', () => {
   const every = (stepMs: number, length: number) => sampled(Array.from({ length }, (_, index) => stepMs * index));
 
   it('keep ten minutes of samples, and a bounded number', () => {
-    expect(every(1000, 700)).toHaveLength(HISTORY_MS / 1000);
+    expect(every(1000, 700)).toHaveLength(LIVE_MS / 1000);
     expect(every(1, 800)).toHaveLength(700);
     expect(sampled([1000, 5000, 2000]).map(({ timeMs }) => timeMs)).toEqual([1000, 2000]);
   });
@@ -182,6 +183,15 @@ describe('the histories', () => {
     expect(groups.map(({ values }) => values)).toEqual([[0, 500], [], [5000, 5500], [6000]]);
     const full = every(1000, 600);
     expect(groupSamples(full, stepOf(full))).toHaveLength(100);
+  });
+
+  it("take from the nodes' record only what the tab lacks, and keep the gaps of both", () => {
+    const recorded = [1, null, 3, 4, 5, 6].map((value, at) => ({ timeMs: 10_000 * (at + 1), value }));
+    const filled = (...times: number[]) => fillSamples(sampled(times), recorded, 10_000).map(({ value }) => value);
+    expect(filled()).toEqual([1, null, 3, 4, 5, 6]);
+    expect(filled(39_000, 41_000, 60_000)).toEqual([1, null, 3, 39_000, 41_000, 5, 60_000]);
+    expect(filled(11_000, 19_000)).toEqual([1, 11_000, null, 19_000]);
+    expect(filled(90_000)).toEqual([1, null, 3, 4, 5, 6, null, 90_000]);
   });
 
   it('keep the newest events once each, in the order of ids that exceed a double', () => {

@@ -1,6 +1,7 @@
 /** The bounded histories that a tab keeps: load samples and events. */
 
-export const HISTORY_MS = 10 * 60_000;
+/** How long a tab keeps its own samples. Older ones come from the nodes. */
+export const LIVE_MS = 10 * 60_000;
 const MAX_SAMPLES = 700;
 /** Samples arrive each second. A longer pause than this is drawn as a gap. */
 const MAX_PAUSE_MS = 4000;
@@ -16,7 +17,7 @@ export interface Sample<Value> {
 
 export function addSample<Value>(samples: readonly Sample<Value>[], timeMs: number, value: Value | null, nodes = 0) {
   // The second condition keeps the order if the clock was set back.
-  const kept = samples.filter((sample) => sample.timeMs > timeMs - HISTORY_MS && sample.timeMs < timeMs);
+  const kept = samples.filter((sample) => sample.timeMs > timeMs - LIVE_MS && sample.timeMs < timeMs);
   const last = kept.at(-1);
   if (last !== undefined && timeMs - last.timeMs > MAX_PAUSE_MS + nodes * PAUSE_MS_PER_NODE)
     kept.push({ timeMs: last.timeMs + 1, value: null });
@@ -24,10 +25,30 @@ export function addSample<Value>(samples: readonly Sample<Value>[], timeMs: numb
   return kept.slice(-MAX_SAMPLES);
 }
 
+/** Fills the time before and between the live samples with recorded ones, each of which ends a period of `stepMs`. */
+export function fillSamples<Value>(live: readonly Sample<Value>[], recorded: readonly Sample<Value>[], stepMs: number) {
+  const isRecorded = (atMs: number) =>
+    recorded.some(({ timeMs, value }) => value !== null && timeMs - stepMs < atMs && atMs <= timeMs);
+  const filled: Sample<Value>[] = [];
+  let next = 0;
+  let isInGap = true;
+  for (const sample of live) {
+    for (; next < recorded.length && recorded[next]!.timeMs <= sample.timeMs; next++)
+      if (isInGap && recorded[next]!.timeMs < sample.timeMs) filled.push(recorded[next]!);
+    const last = filled.at(-1);
+    // Neither source covers the time since the end of the record.
+    if (isInGap && last?.value != null && sample.timeMs - last.timeMs > stepMs + MAX_PAUSE_MS)
+      filled.push({ timeMs: last.timeMs + 1, value: null });
+    isInGap = sample.value === null;
+    if (!isInGap || !isRecorded(sample.timeMs)) filled.push(sample);
+  }
+  return live.length === 0 ? recorded : filled;
+}
+
 /** The time that one point of a chart stands for. A longer history has fewer points, and is drawn less often. */
 export function stepOf(samples: readonly Sample<unknown>[]): number {
   const spanMs = (samples.at(-1)?.timeMs ?? 0) - (samples[0]?.timeMs ?? 0);
-  return spanMs < 120_000 ? 1 : spanMs < 300_000 ? 3000 : 6000;
+  return spanMs < 120_000 ? 1 : spanMs < 300_000 ? 3000 : spanMs <= LIVE_MS ? 6000 : 10_000;
 }
 
 /** Groups the samples of each step. A gap stays a group of its own, without values. */

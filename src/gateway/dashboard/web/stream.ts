@@ -7,7 +7,6 @@ import { follow } from './follow.ts';
 import { addSample, MAX_EVENTS, mergeEvents, type Sample } from './history.ts';
 import { errorOf, relative } from './http.ts';
 import { OPERATIONS } from './operations.ts';
-import { restoreSamples, saveSamples } from './saved-samples.ts';
 import { endSession, session, sessionHeaders } from './session.ts';
 import type { ClusterView, EventView, JobList, LoadView, Rates } from './views.ts';
 import { isVisible } from './visibility.ts';
@@ -51,9 +50,6 @@ export function onEvent(listener: (event: EventView) => void): () => void {
 /** Keeps a stream open whenever the tab is visible and signed in. */
 export function startStream(): void {
   session.subscribe(clearState);
-  samples = restoreSamples();
-  loadHistory.value = samples;
-  addEventListener('pagehide', () => saveSamples(samples));
   effect(() => {
     const secret = session.value?.secret;
     if (secret === undefined || !isVisible.value) return undefined;

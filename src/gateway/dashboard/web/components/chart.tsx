@@ -1,10 +1,10 @@
-/** A live line chart over the last ten minutes, with its current values and the same data as a table. */
+/** A live line chart over the last hour, with its current values and the same data as a table. */
 import { signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type UPlot from 'uplot';
 import { formatClock } from '../format.ts';
-import { groupSamples, HISTORY_MS, type Sample, stepOf } from '../history.ts';
+import { groupSamples, type Sample, stepOf } from '../history.ts';
 import { isDark } from '../theme.ts';
 import { Button } from './button.tsx';
 import { Dialog, showDialog } from './dialog.tsx';
@@ -12,9 +12,10 @@ import { Card } from './layout.tsx';
 import { type Column, Table } from './table.tsx';
 
 const HEIGHT_PX = 140;
-/** The time axis grows from this span to `HISTORY_MS`, so that the first samples are readable. */
+/** The time axis grows from this span to `MAX_SPAN_MS`, so that the first samples are readable. */
 const MIN_SPAN_MS = 30_000;
-const TIME_STEPS_MS = [10, 15, 30, 60, 120, 300].map((seconds) => 1000 * seconds);
+const MAX_SPAN_MS = 3_600_000;
+const TIME_STEPS_MS = [10, 15, 30, 60, 120, 300, 600, 900, 1200, 1800, 3600].map((seconds) => 1000 * seconds);
 const BINARY_STEPS = Array.from({ length: 50 }, (_, power) => 2 ** power);
 
 interface Series<Value> {
@@ -25,6 +26,8 @@ interface Series<Value> {
 interface ChartProps<Value> {
   title: string;
   samples: readonly Sample<Value>[];
+  /** A change redraws the chart at once, because earlier samples have changed. */
+  revision: unknown;
   /** One or two. The second line is dashed. */
   series: readonly Series<Value>[];
   format(figure: number | null): string;
@@ -70,7 +73,7 @@ export function Chart<Value>(props: ChartProps<Value>) {
     };
   }, [isDark.value, library.value]);
   const lastStep = Math.floor((samples.at(-1)?.timeMs ?? 0) / stepOf(samples));
-  useEffect(() => plot.current?.setData(plotData(props)), [lastStep]);
+  useEffect(() => plot.current?.setData(plotData(props)), [lastStep, props.revision]);
 
   const [pointedMs, ...pointed] =
     (hovered.value !== null && plot.current?.data.map((line) => line[hovered.value!])) || [];
@@ -161,7 +164,7 @@ function plotOptions<Value>(
 }
 
 function timeRange(firstMs: number, lastMs: number): [number, number] {
-  return [lastMs - Math.min(HISTORY_MS, Math.max(MIN_SPAN_MS, lastMs - firstMs)), lastMs];
+  return [lastMs - Math.min(MAX_SPAN_MS, Math.max(MIN_SPAN_MS, lastMs - firstMs)), lastMs];
 }
 
 /** Leaves out labels that the right edge would cut. */
