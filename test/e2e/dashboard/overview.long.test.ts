@@ -115,6 +115,8 @@ requireTools(['chromium'])('the dashboard', () => {
     await create('a');
     await expect.poll(created, PATIENCE).toContain('a');
 
+    // Without a record of the nodes, the time of the cut stays a gap in the charts.
+    await page.route('**/v1/load/history', (route) => route.fulfill({ json: { intervalMs: 10_000, samples: [] } }));
     proxy.cut();
     await shows(page.getByRole('alert').first(), /^Connection lost/);
     await shows(health(page), /^Health unknown/);
