@@ -55,10 +55,10 @@ export type CertificateProbe = Infer<typeof certificateProbe>;
 const certificateProbe = (z: Zod) =>
   z.object({
     listener: z.string().describe('the table of node.toml: `http`, `nbd` or `objects`'),
-    kind: z.enum(['certificate', 'ca']),
+    kind: z.enum(['certificate', 'ca', 'crl']).describe('of several in one file, the first to expire is listed'),
     file: z.string(),
     expiresAt: timestamp(z).nullable().describe('of what is in use, which the file may not hold; null if nothing is'),
-    error: z.string().exactOptional().describe('why the current files cannot be loaded'),
+    error: z.string().exactOptional().describe('why the current files cannot be loaded or used'),
   });
 
 export type NodeProbes = Infer<typeof nodeProbes>;

@@ -120,6 +120,8 @@ export const FEATURES = {
   pendingUploads: 5,
   /** On NFS, a fence is safe even if another program of the host has the block open. */
   linkFences: 5,
+  /** Node records have the host name. */
+  hostNames: 5,
   /** Every node reports its I/O load of the last hour. */
   loadHistory: 5,
 } as const;

@@ -3,8 +3,10 @@
  * process, so this supervisor must end the ownership of one that has died (ADR 17).
  */
 
+import type { IndexProbe } from '../api/probes.ts';
 import { ArchipelagoError, type Clock, type Log, pause, type VolumeId, withTimeout } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
+import { ProcessWatch } from '../daemon/process-watch.ts';
 import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../daemon/processes.ts';
 import { Supervisor } from '../daemon/supervisor.ts';
 import type { TaskQuery } from '../daemon/tasks.ts';
@@ -62,6 +64,7 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
   private readonly proposals = new Set<Promise<unknown>>();
   /** Resolves when the ownership of the previous process has ended. */
   private released: Promise<void> = Promise.resolve();
+  private readonly probes = new ProcessWatch<IndexProbe>(this, () => this.request('probe', {}));
 
   constructor(options: IndexChildOptions) {
     super(options);
@@ -89,6 +92,15 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
   /** Must be called synchronously with each notice of the control process, so that their order is kept. */
   notify<Name extends Notice>(method: Name, parameters: ParametersOf<IndexProcessMethods, Name>): void {
     this.active?.notify(method, parameters);
+  }
+
+  /** Returns the previous sample, and requests the next. It starts no process. */
+  sample(): IndexProbe {
+    this.probes.sample();
+    if (this.options.record() === null) return { state: 'unused' };
+    const { state, error } = this.probes.probe;
+    if (error === undefined) return this.probes.latest ?? { state: 'idle' };
+    return { state: state === 'hung' ? state : 'failing', error: `the index process: ${error}` };
   }
 
   /** Returns the progress of a job, which is null without a process. */

@@ -1,4 +1,5 @@
 /** The RPC methods between the index process, the data process and the clients of the object index. */
+import type { IndexProbe } from '../api/probes.ts';
 import type { Epoch, VolumeId } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -47,6 +48,7 @@ export const INDEX_PROCESS = {
     /** These two acquire and release the object index. */
     own: method<None, { epoch: Epoch }>(ESSENTIAL),
     release: method<None>(ESSENTIAL),
+    probe: method<None, IndexProbe>(ESSENTIAL),
     // The data process passes these on.
     table: data.table,
     registry: data.registry,

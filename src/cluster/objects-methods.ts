@@ -1,5 +1,6 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 
+import type { CertificateProbe } from '../api/probes.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { OperationStatistics } from '../gateway/object-http/monitor.ts';
@@ -65,6 +66,7 @@ export const OBJECT_GATEWAY = {
     damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
     /** Responds once the owner of the object index has all generations that no upload is using. */
     releaseGenerations: method<None>({ timeoutMs: 1000, idempotent: true }),
+    probe: method<None, GatewaySample>(ESSENTIAL),
     /** Fails with `unavailable` until the gateway listens. */
     statistics: method<None, GatewayStatistics>({ timeoutMs: 1000, idempotent: true }),
     /**
@@ -78,6 +80,13 @@ export const OBJECT_GATEWAY = {
 
 export type GatewayControlMethods = typeof GATEWAY_CONTROL.methods;
 export type GatewayMethods = typeof OBJECT_GATEWAY.methods;
+
+export interface GatewaySample {
+  /** The requests that have ended since the process started, and those of them with a status of 500 or more. */
+  readonly requests: number;
+  readonly errors: number;
+  readonly certificates: CertificateProbe[];
+}
 
 export interface GatewayStatistics {
   readonly processes: number;

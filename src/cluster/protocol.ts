@@ -5,6 +5,7 @@
 
 import type { AuditView, ClusterView, MembersView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
+import type { NodeProbes } from '../api/probes.ts';
 import {
   type Epoch,
   type ErrorBody,
@@ -134,6 +135,8 @@ export interface NodeStatus extends MemberStatus {
   readonly nbdTls?: true;
   readonly store: ClusterView['store'];
 }
+
+export type DataProbes = Pick<NodeProbes, 'objectIndex' | 'certificates'>;
 
 /** The statistics of a data process since its start, for the node's metrics. */
 export interface DataStatistics extends IoStatistics {
@@ -276,6 +279,8 @@ const PROCESS_METHODS = {
   avoidIndex: method<None>(ESSENTIAL),
   owned: method<None, OwnedVolume[]>(ESSENTIAL),
   attachments: method<None, Attachments | null>(QUERY),
+  /** Takes one sample. */
+  probe: method<None, DataProbes>(ESSENTIAL),
   figures: method<None, DataStatistics>(QUERY),
   volumeSeries: method<{ limit: number }, SeriesReport>(QUERY),
   /** With `keep`, attached clients continue at the next data process. */

@@ -1,4 +1,6 @@
 /** The addresses that this node advertises to other nodes. */
+import { hostname } from 'node:os';
+import { isLoopback } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 const EVERYWHERE = /^\/(ip4\/0\.0\.0\.0|ip6\/::)\//;
@@ -16,6 +18,23 @@ export function advertisedAddresses(
   const members = (config.bootstrap ?? config.join)?.members;
   const own = members?.find(({ name }) => name === config.name);
   return own !== undefined && EVERYWHERE.test(listen) ? [own[process]] : bound;
+}
+
+/** Returns the URL of this node's object gateway, or null if it has none. */
+export function gatewayUrl(objects: NodeConfig['objects']): string | null {
+  if (objects === null) return null;
+  const { host, port, tls, publicUrl } = objects;
+  if (publicUrl !== null) return publicUrl;
+  const name = host === '0.0.0.0' || host === '::' ? hostname() : host;
+  return `${tls === null ? 'http' : 'https'}://${name.includes(':') ? `[${name}]` : name}:${port}`;
+}
+
+/** Returns the host and the port of a node's first multiaddr. Loopback is the last choice. */
+export function endpointOf(multiaddrs: readonly string[] = []): { host: string; port: number } | undefined {
+  const all = multiaddrs
+    .map((each) => each.split('/'))
+    .map(([, , host = '', , port]) => ({ host, port: Number(port) }));
+  return all.find(({ host }) => !isLoopback(host)) ?? all[0];
 }
 
 /** Returns HOST:PORT of NBD over TCP, or undefined if it is disabled. A wildcard becomes the host of `control`. */

@@ -9,6 +9,7 @@ import {
   type MessagePort,
   type MethodTable,
 } from '../rpc/index.ts';
+import { FailureHistory } from './failure-history.ts';
 import { BYTES_ENVIRONMENT } from './flags.ts';
 import { identityOf, isRunning, type ProcessIdentity, signalProcess } from './processes.ts';
 import { exitIfUpgraded } from './upgrade-guard.ts';
@@ -18,6 +19,8 @@ const MIN_RESTART_MS = 50;
 const MAX_RESTART_MS = 5000;
 /** A child that has run this long did not fail at startup, so its exit resets the backoff. */
 const HEALTHY_MS = 10_000;
+/** With the backoff, this many attempts to spawn a child take longer than a restart of the front. */
+const LOOPING_SPAWNS = 8;
 
 export abstract class Supervisor<Local, Remote extends MethodTable, Port extends MessagePort = MessagePort> {
   /** Null until `initialize` has resolved for the current child. */
@@ -33,11 +36,16 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
   protected abstract readonly peer: ChannelPeer<Remote>;
   protected abstract readonly handlers: Handlers<Local>;
   protected stopping = false;
+  /** Why the last start failed. */
+  protected startError: string | null = null;
   private restartMs = MIN_RESTART_MS;
+  private readonly exits: FailureHistory;
+  private failedSpawns = 0;
 
   constructor({ clock, log }: { clock: Clock; log: Log }) {
     this.clock = clock;
     this.log = log;
+    this.exits = new FailureHistory(clock);
   }
 
   protected abstract spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number | null; port: Port }>;
@@ -46,6 +54,16 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
 
   get pid(): number | null {
     return this.child?.pid ?? null;
+  }
+
+  get isStarted(): boolean {
+    return this.channel !== null;
+  }
+
+  /** The cause while children keep exiting or cannot be spawned, and otherwise null. */
+  get crashLoop(): string | null {
+    if (!this.exits.isRecurring && this.failedSpawns < LOOPING_SPAWNS) return null;
+    return this.startError ?? 'it has exited repeatedly';
   }
 
   readonly request: Caller<Remote> = (...call) => {
@@ -70,6 +88,7 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
       const { pid, port } = await this.spawn(env);
       const child = { pid, port, identity: pid === null ? null : identityOf(pid) };
       spawned = child;
+      this.failedSpawns = 0;
       this.child = child;
       port.on('disconnect', () => void this.exited(child, startedMs));
       const channel = new Channel<Local, Remote>(port, this.handlers, this.peer, this.clock);
@@ -78,6 +97,8 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
     } catch (error) {
       const details = error instanceof ArchipelagoError && { code: error.code, hint: error.hint };
       this.log.error({ error: String(error), ...details }, `${this.peer.name} could not be started`);
+      this.startError = error instanceof Error ? error.message : String(error);
+      if (spawned === null) this.failedSpawns++;
       // Once a child has been spawned, only its exit schedules the next one.
       if (spawned === null) this.launchLater();
       else if (this.child === spawned) this.kill();
@@ -87,9 +108,11 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
 
   private async exited(child: NonNullable<typeof this.child>, startedMs: number): Promise<void> {
     if (this.child !== child) return;
+    if (this.isStarted) this.startError = null;
     this.child = null;
     this.channel = null;
     if (this.stopping) return;
+    this.exits.add();
     this.log.error({ pid: child.pid }, `${this.peer.name} has exited: restarting it`);
     await this.retire(child.identity);
     if (this.clock.nowMs() - startedMs > HEALTHY_MS) this.resetBackoff();

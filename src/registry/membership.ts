@@ -62,6 +62,17 @@ export const membershipCommands = {
     FEATURES.placement,
   ),
 
+  recordHost: command(
+    { name: node, host: z.string() },
+    nodeRecord,
+    (state, { name, host }) => {
+      const known = state.node(name);
+      if (known === undefined) throw refusal('not-found', `there is no node ${quote(name)}`);
+      return known.host === host ? known : state.putNode({ ...known, host });
+    },
+    FEATURES.hostNames,
+  ),
+
   invite: command({ invitation, nowMs: counter }, invitation, (state, { invitation, nowMs }) => {
     const { id, secretHash, expiresAtMs } = invitation;
     if (!INVITATION_ID.test(id)) throw refusal('invalid-argument', `${quote(id)} is not the id of an invitation`);

@@ -220,6 +220,8 @@ export const nodeRecord = z.strictObject({
   zone: z.string().optional(),
   /** Set if the node must not vote. */
   voter: z.literal(false).optional(),
+  /** The host name, which must be known while the node is down. */
+  host: z.string().optional(),
 });
 
 export type NodeRecord = Frozen<z.output<typeof nodeRecord>>;

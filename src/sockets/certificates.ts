@@ -5,6 +5,7 @@ import type { RequestListener, Server } from 'node:http';
 import type { Server as Listener } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import { ArchipelagoError, type Log, permissionHint } from '../base/index.ts';
+import { crlExpiry } from './crl-expiry.ts';
 
 /** Polling follows renames and replaced symbolic links, which inotify does not. */
 const POLL_MS = 1_000;
@@ -25,9 +26,19 @@ interface CertificateSource {
   table: string;
   files: TlsFiles | MutualTlsFiles;
   log: Log;
-  /** The state of the files that the server has already loaded. */
-  loadedStamp?: string;
+  /** The pair that the server has already loaded, and the state of its files before that. */
+  loaded?: { stamp: string; pair: Pair };
 }
+
+interface Expiry {
+  kind: 'certificate' | 'ca' | 'crl';
+  file: string;
+  /** Null if nothing could be loaded. */
+  expiresAt: string | null;
+}
+
+type CertificateState = Expiry & { listener: string; error?: string };
+type Trust = { ca: string[]; crl?: string[] };
 
 interface HeaderLimits {
   headersTimeout: number;
@@ -46,6 +57,14 @@ interface Pair {
   leaf: X509Certificate;
 }
 
+/** One entry for each TLS server of this process. */
+const reporters = new Set<(wallMs: number) => CertificateState[]>();
+
+/** Returns what the TLS servers of this process have loaded, which may differ from their files. */
+export function certificatesInUse(wallMs: number): CertificateState[] {
+  return [...reporters].flatMap((report) => report(wallMs));
+}
+
 /** Creates an HTTPS server. `table` is the table of node.toml that names the files. */
 export function tlsServer(
   table: string,
@@ -54,8 +73,9 @@ export function tlsServer(
   listener: RequestListener,
   log: Log,
 ): ReloadableServer {
-  const source = { table, files, log, loadedStamp: stampOf(files) };
-  const server = createServer(table, files, limits, listener);
+  const stamp = stampOf(files);
+  const { server, pair } = createServer(table, files, limits, listener);
+  const source = { table, files, log, loaded: { stamp, pair } };
   return { server, reload: followCertificates(server, source, (context) => server.setSecureContext(context)) };
 }
 
@@ -65,15 +85,25 @@ export function tlsServer(
  */
 export function followCertificates(
   server: Listener,
-  { table, files, log, loadedStamp }: CertificateSource,
+  { table, files, log, loaded }: CertificateSource,
   install: (context: SecureContextOptions) => void,
 ): () => void {
+  let loadedStamp = loaded?.stamp;
+  let validFrom = loaded?.pair.leaf.validFromDate;
+  let expiries: Expiry[] = loaded
+    ? expiriesOf(files, loaded.pair)
+    : [{ kind: 'certificate', file: files.certFile, expiresAt: null }];
+  let failure: string | null = null;
   let loggedFailure: string | null = null;
   const fields = { listener: table, ...files };
   const load = (stamp: string) => {
     try {
       const { leaf, ...pair } = readPair(files);
-      install({ ...pair, ...('clientCaFile' in files && readTrust(files)) });
+      const trust = 'clientCaFile' in files ? readTrust(files) : undefined;
+      install({ ...pair, ...trust });
+      expiries = expiriesOf(files, { leaf, ...pair }, trust);
+      validFrom = leaf.validFromDate;
+      failure = null;
       const verb = loadedStamp === undefined ? 'loaded' : 'reloaded';
       loadedStamp = stamp;
       loggedFailure = null;
@@ -84,6 +114,7 @@ export function followCertificates(
     } catch (error) {
       // Each check tries again, because the cause may be outside the files. Only a new failure is logged.
       const { message } = error as Error;
+      failure = message;
       if (loggedFailure === stamp + message) return;
       loggedFailure = stamp + message;
       log.warn(
@@ -97,13 +128,27 @@ export function followCertificates(
   const check = () => {
     const stamp = stampOf(files);
     if (stamp !== loadedStamp) load(stamp);
+    else failure = null;
+  };
+  const report = (wallMs: number) => {
+    // A renewal replaces two files, and the last check may have fallen between them.
+    if (failure !== null) check();
+    const isEarly = validFrom !== undefined && wallMs < validFrom.getTime();
+    const error = failure ?? (isEarly ? `the certificate is not valid before ${validFrom?.toISOString()}` : null);
+    return expiries.map((each) => ({
+      listener: table,
+      ...each,
+      ...(each.kind === 'certificate' && error !== null && { error }),
+    }));
   };
   const paths = pathsOf(files);
   server.prependListener('connection', check);
   server.once('listening', () => {
+    reporters.add(report);
     for (const path of paths) watchFile(path, { interval: POLL_MS, persistent: false }, check);
   });
   server.once('close', () => {
+    reporters.delete(report);
     for (const path of paths) unwatchFile(path, check);
   });
   return () => {
@@ -112,13 +157,30 @@ export function followCertificates(
   };
 }
 
+function expiriesOf(files: TlsFiles & Partial<MutualTlsFiles>, { cert, leaf }: Pair, trust?: Trust): Expiry[] {
+  const earliest = (kind: Expiry['kind'], file: string | undefined, dates: (Date | null)[] = []): Expiry[] => {
+    const [expiresAt] = dates.flatMap((date) => date?.toISOString() ?? []).sort();
+    return file === undefined || expiresAt === undefined ? [] : [{ kind, file, expiresAt }];
+  };
+  const validTo = (pem: string) => new X509Certificate(pem).validToDate;
+  const chain = pemBlocksOf(cert.toString('latin1'), 'CERTIFICATE').slice(1);
+  return [
+    ...earliest('certificate', files.certFile, [leaf.validToDate]),
+    ...earliest('ca', files.certFile, chain.map(validTo)),
+    ...earliest('ca', files.clientCaFile, trust?.ca.map(validTo)),
+    ...earliest('crl', files.crlFile, trust?.crl?.map(crlExpiry)),
+  ];
+}
+
 function createServer(table: string, files: TlsFiles, limits: HeaderLimits, listener: RequestListener) {
   try {
-    const { cert, key } = readPair(files);
+    const pair = readPair(files);
+    const { cert, key } = pair;
     // Commands load this file too, and do not need TLS.
-    return process
+    const server = process
       .getBuiltinModule('node:https')
       .createServer({ ...limits, handshakeTimeout: limits.headersTimeout, cert, key }, listener);
+    return { server, pair };
   } catch (error) {
     const message =
       `cannot use ${files.certFile} and ${files.keyFile} as '${table}.cert' and '${table}.key': ` +
@@ -149,18 +211,20 @@ export function checkMutualTls(table: string, files: MutualTlsFiles) {
 }
 
 /** Never returns an empty `ca`, in whose place Node would trust the public authorities. */
-function readTrust({ clientCaFile, crlFile }: MutualTlsFiles): { ca: string[]; crl?: string[] } {
+function readTrust({ clientCaFile, crlFile }: MutualTlsFiles): Trust {
   const ca = readPemBlocks(clientCaFile, 'CERTIFICATE');
   for (const pem of ca) parse(() => new X509Certificate(pem), `${clientCaFile} contains a damaged certificate`);
   return { ca, ...(crlFile !== undefined && { crl: readPemBlocks(crlFile, 'X509 CRL') }) };
 }
 
 function readPemBlocks(file: string, label: string): string[] {
-  const blocks = readFileSync(file, 'latin1').match(
-    new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, 'g'),
-  );
-  if (blocks === null) throw new Error(`${file} contains no PEM block of the type ${label}`);
+  const blocks = pemBlocksOf(readFileSync(file, 'latin1'), label);
+  if (blocks.length === 0) throw new Error(`${file} contains no PEM block of the type ${label}`);
   return blocks;
+}
+
+function pemBlocksOf(text: string, label: string): string[] {
+  return text.match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, 'g')) ?? [];
 }
 
 function readPair({ certFile, keyFile }: TlsFiles): Pair {

@@ -72,6 +72,7 @@ export const anyCommand = fc.oneof(
     createdAt: text,
   }),
   shape({ type: fc.constant('placeNode'), name: text, zone: fc.option(text), voter: fc.boolean() }),
+  shape({ type: fc.constant('recordHost'), name: text, host: text }),
   shape({ type: fc.constant('finishImport'), id: volume }),
   shape({ type: fc.constant('clone'), snapshotId: volume, name: text, sizeBytes: fc.option(size), createdAt: text }),
   shape({
@@ -379,6 +380,7 @@ const TYPES: [Command['type'], number][] = [
   ['closeGenerations', 8],
   ['closeEarlierGenerations', 8],
   ['noteClients', 6],
+  ['recordHost', 2],
   ['acquireForGc', 4],
   ['exportSnapshot', 6],
   ['cloneFile', 8],
@@ -438,6 +440,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       });
     case 'placeNode':
       return { type, name: node, zone: intent.size === 1 ? null : name, voter: flag };
+    case 'recordHost':
+      return { type, name: node, host: name };
     case 'finishImport':
       return { type, id: volume };
     case 'cloneForAccount':

@@ -68,6 +68,10 @@ export class RaftAdmission {
     return this.recorder.isStoreUnresponsive;
   }
 
+  get storeError(): string | null {
+    return this.recorder.storeError;
+  }
+
   termChanged(): void {
     this.recorder.termChanged();
   }

@@ -22,6 +22,8 @@ const MAX_LAG_ELECTIONS = 3;
 
 export interface MembershipOptions {
   readonly self: string;
+  /** The host name. A simulated node has none. */
+  readonly host?: string;
   readonly config: Pick<NodeConfig, 'clusterId' | 'zone' | 'voter' | 'replaceVoterAfterMs'> & {
     readonly raft: Pick<NodeConfig['raft'], 'electionTimeoutMs'>;
   };

@@ -1,4 +1,4 @@
-/** Publishes this node's `zone` and `voter` settings in the registry, where the leader reads them. */
+/** Publishes this node's host name, and its `zone` and `voter` settings, in the registry. */
 import { ArchipelagoError, type Clock, type Log, pause, supports } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';
@@ -8,6 +8,8 @@ const RETRY_MS = 100;
 
 export interface PlacementOptions {
   readonly self: string;
+  /** The host name. A simulated node has none. */
+  readonly host?: string;
   readonly config: { readonly zone?: string | undefined; readonly voter: boolean };
   readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
   readonly registry: Registry;
@@ -25,9 +27,11 @@ export class Placement {
 
   /** Must be called periodically: the feature level may rise, and a recovery may bring back an older record. */
   step(): void {
-    if (this.isProposing || this.isPublished()) return;
+    if (this.isProposing) return;
+    const proposal = this.isPublished() ? this.publishHost() : this.publish();
+    if (proposal === null) return;
     this.isProposing = true;
-    this.publish()
+    proposal
       .catch((error: unknown) => this.options.log.debug({ error: String(error) }, 'cannot publish the placement yet'))
       .finally(() => {
         this.isProposing = false;
@@ -55,6 +59,16 @@ export class Placement {
     const record = registry.node(self);
     if (record === null || !supports(registry.level, 'placement')) return true;
     return record.zone === config.zone && (record.voter ?? true) === config.voter;
+  }
+
+  /** Returns null if there is nothing to publish. */
+  private publishHost(): Promise<unknown> | null {
+    const { self: name, host, registry, raft } = this.options;
+    const record = registry.node(name);
+    if (host === undefined || !record?.alive || record.host === host || !supports(registry.level, 'hostNames'))
+      return null;
+    const command = { type: 'recordHost', name, host } as const;
+    return propose<'recordHost', { timeoutMs: number }>(raft, command, { timeoutMs: TIMEOUT_MS });
   }
 
   private async publish(): Promise<void> {

@@ -36,6 +36,8 @@ export interface StatusRecorderOptions {
 }
 
 export class StatusRecorder {
+  /** Why an update has failed since the last successful one. */
+  storeError: string | null = null;
   private readonly options: StatusRecorderOptions;
   private start: RecordedStart | null = null;
   private last: StatusRecord | null = null;
@@ -168,9 +170,10 @@ export class StatusRecorder {
   /** Runs one update at a time. Changes that arrive meanwhile go into the next. */
   private update(): Promise<void> {
     this.writing ??= this.updateNow()
-      .catch((error: unknown) =>
-        this.options.log.debug({ error: String(error) }, 'cannot update the node status record'),
-      )
+      .catch((error: unknown) => {
+        this.storeError = ArchipelagoError.from(error, 'updating the node status record').message;
+        this.options.log.debug({ error: String(error) }, 'cannot update the node status record');
+      })
       .finally(() => {
         this.writing = null;
       });
@@ -203,6 +206,7 @@ export class StatusRecorder {
       }),
     );
     this.updatedMs = clock.nowMs();
+    this.storeError = null;
   }
 }
 

@@ -17,6 +17,7 @@ import { FIRST_NBD_DESCRIPTOR, STORE_DESCRIPTOR_VARIABLE } from '../flags.ts';
 import { wasRemoved } from '../layout.ts';
 import { listenForOwner } from '../own-socket.ts';
 import { identityOf, writePidFile } from '../processes.ts';
+import { VERSION } from '../version.ts';
 import type { FromData, FrontRequest, FrontResponse, KeptClient, Launch, ToData } from './messages.ts';
 import { NbdSockets } from './nbd-sockets.ts';
 import { StoreDescriptor } from './store-descriptor.ts';
@@ -93,6 +94,8 @@ export class Front {
       await this.nbd.bind(request.listen);
     } else if ('launch' in request) {
       return { pid: await this.launch(request.launch, socket) };
+    } else if ('version' in request) {
+      return { pid: process.pid, version: VERSION };
     } else if ('end' in request) {
       if (this.child !== null || this.options.end === null)
         throw new ArchipelagoError('in-use', 'the node of this front is running', { hint: 'stop it first' });

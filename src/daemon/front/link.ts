@@ -20,6 +20,8 @@ export interface FrontLinkOptions {
 }
 
 export class FrontLink {
+  /** From the front's last response. Null if it has refused a connection since. */
+  pid: number | null = null;
   private readonly socketPath: string;
   /** The front that runs inside this process, if there is no separate one. */
   private readonly own: Front | null;
@@ -45,8 +47,23 @@ export class FrontLink {
 
   /** Binds the NBD sockets, unless they are bound already. */
   async listen(nbd: NbdEndpoints): Promise<void> {
-    const { port } = await sendRequest(this.socketPath, { listen: nbd });
+    const { pid, port } = await sendRequest(this.socketPath, { listen: nbd });
     port.close();
+    this.pid = pid;
+  }
+
+  /** Resolves to null for a front before 0.5.0, and rejects if there is none. It has no timeout. */
+  async version(): Promise<string | null> {
+    try {
+      const { pid, port, version = null } = await sendRequest(this.socketPath, { version: true });
+      port.close();
+      this.pid = pid;
+      return version;
+    } catch (error) {
+      if (error instanceof ArchipelagoError && error.code === 'unsupported-version') return null;
+      this.pid = null;
+      throw error;
+    }
   }
 
   /** Starts a data process, and resolves to its pid and port. The process sends nothing before its first request. */
@@ -72,7 +89,10 @@ export async function endFront(dataDirectory: string): Promise<number | null> {
   return pid;
 }
 
-function sendRequest(socketPath: string, request: FrontRequest): Promise<{ pid: number; port: LinePort }> {
+function sendRequest(
+  socketPath: string,
+  request: FrontRequest,
+): Promise<{ pid: number; version?: string; port: LinePort }> {
   return new Promise((resolve, reject) => {
     const port = new LinePort(createConnection(socketPath));
     port.send(request);
@@ -80,7 +100,7 @@ function sendRequest(socketPath: string, request: FrontRequest): Promise<{ pid: 
     port.once('message', (message) => {
       const response = message as FrontResponse;
       if ('error' in response) reject(ArchipelagoError.fromBody(response.error));
-      else resolve({ pid: response.pid, port });
+      else resolve({ ...response, port });
     });
   });
 }

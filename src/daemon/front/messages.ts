@@ -28,9 +28,13 @@ export interface Launch {
 }
 
 /** One request per connection. After the response to `launch`, the connection belongs to the data process. */
-export type FrontRequest = { readonly listen: NbdEndpoints } | { readonly launch: Launch } | { readonly end: true };
+export type FrontRequest =
+  | { readonly listen: NbdEndpoints }
+  | { readonly launch: Launch }
+  | { readonly end: true }
+  | { readonly version: true };
 
-export type FrontResponse = { readonly pid: number } | { readonly error: ErrorBody };
+export type FrontResponse = { readonly pid: number; readonly version?: string } | { readonly error: ErrorBody };
 
 /** A data process closes the connection of a client with a newer format. */
 export const KEPT_CLIENT_FORMAT = 2;

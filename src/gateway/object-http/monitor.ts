@@ -43,6 +43,8 @@ class OperationTotals {
 }
 
 export class RequestMonitor {
+  /** The requests that have ended, and the server errors among them. */
+  readonly ended = { requests: 0, errors: 0 };
   private readonly clock: Clock;
   private readonly accessLog: Pick<AccessLog, 'write'> | null;
   private readonly operations = new Map<string, OperationTotals>();
@@ -63,6 +65,8 @@ export class RequestMonitor {
     const outcome = record.aborted ? 'aborted' : String(record.status);
     totals.inFlight.delete(record);
     totals.requests[outcome] = (totals.requests[outcome] ?? 0) + 1;
+    this.ended.requests++;
+    if (Number(outcome) >= 500) this.ended.errors++;
     totals.latency.add(0, durationMs);
     totals.receivedBytes += record.receivedBytes;
     totals.sentBytes += record.sentBytes;

@@ -39,6 +39,7 @@ import { Diagnostics } from '../../services/nodes/diagnostics.ts';
 import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
 import { StatusReporter } from '../../services/nodes/status.ts';
 import { ObjectGateway } from '../../services/object-gateway/gateway.ts';
+import type { Prober } from '../../services/probes/prober.ts';
 import { ClientNotes } from '../../services/volumes/client-notes.ts';
 import { activateDataProcess } from './activation.ts';
 import { createServices, type Services } from './services.ts';
@@ -79,6 +80,7 @@ export class Components {
   links!: ClusterLinks;
   raft!: RaftNode;
   front!: FrontLink;
+  prober: Prober | null = null;
   leaderNotice!: LeaderNotice;
   membership!: Membership;
   members!: MemberOperations;
@@ -147,7 +149,8 @@ export class Components {
       candidates: () => drainCandidates(config.name, this.registry.nodes(), this.links),
     });
     const { workers, registryBackup } = this.services;
-    this.reporter = new StatusReporter({ config, child, links, admission, registryBackup, space, isReady });
+    const probes = () => this.prober?.probes();
+    this.reporter = new StatusReporter({ probes, config, child, links, admission, registryBackup, space, isReady });
     this.diagnostics = new Diagnostics({ ...shared, links, workers, relay: fanout.relay, dataPid: () => child.pid });
     this.mountCheck = config.store.kind === 'file' && config.store.sharedDirectory ? this.createMountCheck() : null;
     const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);

@@ -1,5 +1,6 @@
 /** Starts the components that make this node a member of its cluster: links, Raft, membership and the lease. */
 
+import { hostname } from 'node:os';
 import { randomBytes } from 'node:crypto';
 import { Prng } from '../../base/index.ts';
 import { ClusterLinks } from '../../cluster/cluster-links.ts';
@@ -83,6 +84,7 @@ export function startMembership(node: Components): void {
   node.membership = new Membership({
     ...shared,
     config,
+    host: hostname(),
     hasLease: () => node.leases?.valid === true,
     leaderNotice: node.leaderNotice,
     firstMembers: node.addresses.addTo(

@@ -16,6 +16,7 @@ import { notifyWhenReady } from '../../daemon/service-manager.ts';
 import { refuseRemoved, refuseWithoutLog, warnOfUnreachableSockets } from '../../daemon/start-checks.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { CLIENTS_WITHIN_MS } from '../../services/nodes/status.ts';
+import { Prober } from '../../services/probes/prober.ts';
 import { Components } from './components.ts';
 import { openRaft, startLeases, startLinks, startMembership } from './consensus.ts';
 import { serveHttp } from './http.ts';
@@ -56,6 +57,9 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   await openRaft(node);
   node.front = await FrontLink.open({ ...node.shared, expected: front });
   await node.front.listen(config.nbd);
+  const { child, admission } = node;
+  const gateway = node.objectGateway.createWatch();
+  node.prober = new Prober({ ...node.shared, child, admission, gateway, front: node.front });
   startMembership(node);
   startLeases(node);
   node.registry.onChange((change) => node.registryChanged(change));
@@ -63,6 +67,7 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   await serveHttp(node);
   warnOfUnreachableSockets(config, log);
   new NbdAlias(config).publish(log);
+  node.prober.start();
   // Not earlier, because a scheduled backup calls the admin API.
   services.workers.start();
   // Not awaited: it needs a quorum, and the admin API must respond without one.

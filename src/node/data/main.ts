@@ -36,6 +36,7 @@ import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
+import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
 import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
@@ -82,6 +83,7 @@ const handlers: Handlers<DataMethods> = {
   finishMountProbe: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
   attachments: () => data().registered.attachments(),
+  probe: () => ({ objectIndex: data().index.sample(), certificates: certificatesInUse(systemClock.wallMs()) }),
   figures: statistics,
   stopClients,
   close,

@@ -12,12 +12,13 @@ import {
 import type { IndexCall, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { IndexOwner, IndexRepairs } from '../../objects/index.ts';
+import { IndexOwner, IndexRepairs, type IndexReport } from '../../objects/index.ts';
 import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
 import { GcRuns } from '../../services/gc/runs.ts';
 import { ScopeMembers } from '../../services/gc/scope-members.ts';
+import { IndexMonitor } from '../../services/probes/index-monitor.ts';
 import { NodeLease, type RegistryPort } from '../../volume/index.ts';
 
 export interface IndexEnvironment {
@@ -39,6 +40,7 @@ export function serveIndex(
     return running;
   };
   const tasks = new Tasks();
+  const checked = (report: IndexReport) => index().monitor.checked(report);
   const handlers: Handlers<IndexProcessMethods> = {
     async start(start) {
       const { listen, ...environment } = await open(start);
@@ -51,13 +53,15 @@ export function serveIndex(
     lease: ({ livenessEpoch, deadlineMs }) => index().lease.extend(livenessEpoch, deadlineMs),
     liveness: ({ livenessEpoch }) => index().begin(livenessEpoch),
     ping: () => undefined,
-    relay: (request) => index().serve(fromJson(request)).then(toJson),
+    probe: () => index().monitor.sample(),
+    relay: (request) => index().monitor.serve(fromJson(request)).then(toJson),
     own: () => index().owner.own(),
     release: () => index().owner.release(),
     owned: () => index().owner.owned(),
     avoidIndex: () => index().owner.stopAcquiring(),
-    checkIndex: (request) => tasks.run(request, (task) => index().repairs.check(request.record, task, request.roles)),
-    repairIndex: (request) => tasks.run(request, (task) => index().repairs.repair(request.record, task)),
+    checkIndex: (request) =>
+      tasks.run(request, (task) => index().repairs.check(request.record, task, request.roles).then(checked)),
+    repairIndex: (request) => tasks.run(request, (task) => index().repairs.repair(request.record, task).then(checked)),
     task: (query) => tasks.status(query),
     indexProgress: () => index().repairs.progress,
     keptSnapshots: (query) => keptSnapshotsOf(index().store, query),
@@ -83,6 +87,7 @@ class IndexServices {
   readonly lease: NodeLease;
   readonly owner: IndexOwner;
   readonly repairs: IndexRepairs;
+  readonly monitor: IndexMonitor;
   readonly gcRuns: GcRuns;
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly scopes = new ScopeMembers();
@@ -115,6 +120,7 @@ class IndexServices {
     };
     this.owner = new IndexOwner(context);
     this.repairs = new IndexRepairs(context, this.owner);
+    this.monitor = new IndexMonitor({ ...context, owner: this.owner });
     this.gcRuns = new GcRuns({
       store,
       bootId,
@@ -163,12 +169,10 @@ class IndexServices {
     } else if ('level' in notice) this.level = notice.level;
   }
 
-  serve({ name, request }: IndexCall): Promise<unknown> {
-    return this.owner.handle(name, request as never);
-  }
-
   /** Serves a client on this node, for which this node's feature level decides whether requests have ids. */
   serveClient(call: IndexCall): Promise<unknown> {
-    return call.name === 'stamp' && !supports(this.level, 'receipts') ? Promise.resolve(null) : this.serve(call);
+    return call.name === 'stamp' && !supports(this.level, 'receipts')
+      ? Promise.resolve(null)
+      : this.monitor.serve(call);
   }
 }

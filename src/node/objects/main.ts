@@ -42,6 +42,7 @@ import {
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
 import { SnapshotObjects } from '../../services/disk-objects/snapshot-objects.ts';
+import { certificatesInUse } from '../../sockets/certificates.ts';
 
 /** The total buffer memory of all uploads. Further uploads wait. */
 const UPLOAD_BYTES = 128 << 20;
@@ -60,6 +61,10 @@ const reload = () => listening?.server.reload();
 const handlers: Handlers<GatewayMethods> = {
   start,
   reload,
+  probe: () => ({
+    ...(listening?.monitor.ended ?? { requests: 0, errors: 0 }),
+    certificates: certificatesInUse(systemClock.wallMs()),
+  }),
   statistics() {
     if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
     const { server, monitor, accessLog, data } = listening;

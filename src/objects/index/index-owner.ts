@@ -36,9 +36,12 @@ interface Ownership extends OwnedIndex {
 }
 
 export class IndexOwner {
+  /** Only `update` changes it. */
+  record: VolumeRecord | null = null;
+  /** Why this node could not open the index under the current epoch. */
+  openError: ArchipelagoError | null = null;
   private readonly context: IndexContext;
   private readonly log: Log;
-  private record: VolumeRecord | null = null;
   private present: Ownership | null = null;
   private opening: Promise<Ownership> | null = null;
   /** Resolves when the previous ownership has closed the index. */
@@ -56,6 +59,7 @@ export class IndexOwner {
 
   /** Applies the registry's record of the index, which is null before the index is created. */
   update(record: VolumeRecord | null): void {
+    if (record?.epoch !== this.record?.epoch) this.openError = null;
     this.record = record;
     const owned = this.present;
     if (owned === null) return;
@@ -154,8 +158,12 @@ export class IndexOwner {
     if (this.isRepairing)
       throw new ArchipelagoError('unavailable', 'the object index is being repaired', { hint: 'try again' });
     if (this.present !== null) return this.present;
-    this.opening ??= this.open(evenIfDrained).finally(() => {
+    if (this.opening !== null) return this.opening;
+    this.opening = this.open(evenIfDrained).finally(() => {
       this.opening = null;
+    });
+    this.opening.catch((error: unknown) => {
+      this.openError = ArchipelagoError.from(error, 'opening the object index');
     });
     return this.opening;
   }
@@ -262,6 +270,7 @@ export class IndexOwner {
     // Tools find the owner by this message, also in the logs of earlier versions.
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
     this.present = owned;
+    this.openError = null;
     // The owner may have changed while the index was being opened.
     if (!this.owns(epoch)) this.leave(owned);
     return owned;

@@ -1,10 +1,10 @@
 /** The handlers for the users of the object store. */
 import { randomBytes } from 'node:crypto';
-import { hostname } from 'node:os';
 import type { KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, pause, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { gatewayUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
 import { beforeUserRemoval } from '../../recovery/lost-users.ts';
@@ -123,13 +123,4 @@ function userView({ account, name, role, changedAtMs }: User): UserView {
     member: role === 'member',
     keyChangedAt: new Date(changedAtMs).toISOString(),
   };
-}
-
-/** Returns the URL of this node's object gateway, or null if it has none. */
-function gatewayUrl(objects: NodeConfig['objects']): string | null {
-  if (objects === null) return null;
-  const { host, port, tls, publicUrl } = objects;
-  if (publicUrl !== null) return publicUrl;
-  const name = host === '0.0.0.0' || host === '::' ? hostname() : host;
-  return `${tls === null ? 'http' : 'https'}://${name.includes(':') ? `[${name}]` : name}:${port}`;
 }

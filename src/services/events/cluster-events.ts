@@ -68,6 +68,7 @@ const NODE_EVENTS = {
     details: { zone, voter },
   }),
   noteClients: null,
+  recordHost: null,
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>
     nodeEvent(
       'node.failed',

@@ -1,6 +1,8 @@
 /** This node's part of the cluster status. */
 
+import { hostname } from 'node:os';
 import type { ClusterView } from '../../api/admin.ts';
+import type { NodeProbes } from '../../api/probes.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { RaftAdmission } from '../../cluster/membership/admission.ts';
@@ -22,6 +24,8 @@ export interface StatusReporterOptions {
   readonly admission: Pick<RaftAdmission, 'isStoreUnresponsive'>;
   readonly registryBackup: Pick<RegistryBackupWriter, 'behindMs'>;
   readonly space: Pick<StoreSpaceMonitor, 'status'>;
+  /** Returns undefined early in the node's start. */
+  readonly probes: () => NodeProbes | undefined;
   readonly isReady: () => boolean;
 }
 
@@ -34,19 +38,31 @@ export class StatusReporter {
 
   processes() {
     const { pid } = this.options.child;
-    return { lease: this.options.isReady(), version: VERSION, control: process.pid, data: pid === null ? [] : [pid] };
+    const probes = this.options.probes();
+    return {
+      lease: this.options.isReady(),
+      version: VERSION,
+      control: process.pid,
+      data: pid === null ? [] : [pid],
+      host: hostname(),
+      ...(probes && { probes }),
+    };
   }
 
   async status(): Promise<NodeStatus> {
     const { config } = this.options;
-    const store = await this.store();
     // A busy or absent data process only leaves out the client count.
-    const data = await this.options.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
+    const statistics = this.options.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
+    const [store, data] = await Promise.all([this.store(), statistics]);
+    const { probes, ...processes } = this.processes();
+    const { location, usedBytes, availableBytes } = store;
+    const space = location !== '' && { usedBytes, availableBytes };
     const [control] = advertisedAddresses(config, 'control', this.options.links().addresses);
     const nbdAddress = advertisedNbdAddress(config, control);
     const alias = new NbdAlias(config).state();
     return {
-      ...this.processes(),
+      ...processes,
+      ...(probes && { probes: { ...probes, store: { ...probes.store, ...space } } }),
       nbdSocket: config.nbd.socket,
       ...(alias === 'own' && { nbdAlias: NBD_ALIAS }),
       ...(alias === 'foreign' && { nbdAlias: null }),

@@ -38,12 +38,18 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   /** Unlike `channel`, it is set together with the first notice, so that the process misses no change. */
   private notified: Channel<GatewayControlMethods, GatewayMethods> | null = null;
   private starting: Promise<void> | null = null;
+  /** The last process that has begun to listen. */
+  private listening: Channel<GatewayControlMethods, GatewayMethods> | null = null;
 
   /** Without a group, it only serves queries. */
   constructor(options: ObjectChildOptions, group: GatewayGroup | null = null) {
     super(options);
     this.options = options;
     this.group = group;
+  }
+
+  override get isStarted(): boolean {
+    return this.channel !== null && this.channel === this.listening;
   }
 
   /** Resolves when the first process listens, or has failed. */
@@ -79,9 +85,13 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   /** Does not wait for `start`: the gateway holds back requests until it has opened the store. */
   protected async initialize(channel: Channel<GatewayControlMethods, GatewayMethods>): Promise<void> {
     this.starting = channel.request('start', this.options.config).then(
-      () => this.resetBackoff(),
+      () => {
+        this.listening = channel;
+        this.resetBackoff();
+      },
       ({ code, message, hint }: ArchipelagoError) => {
         this.log.error({ code, error: message, hint }, 'the object gateway could not be started: retrying');
+        this.startError = message;
         this.kill();
       },
     );

@@ -2,12 +2,14 @@
 import type { JobControl } from '../../api/job.ts';
 import { ArchipelagoError, withTimeout } from '../../base/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
+import { gatewayUrl } from '../../daemon/announced.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
 import { GatewayTotals } from '../metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './child.ts';
 import { GatewaySocket } from './socket.ts';
+import { GatewayWatch } from './watch.ts';
 
 const START_WAIT_MS = 10_000;
 
@@ -15,6 +17,8 @@ export class ObjectGateway {
   private readonly options: ObjectChildOptions;
   private readonly totals = new GatewayTotals<ObjectChild>();
   private readonly children: readonly ObjectChild[] = [];
+  private readonly socket: GatewaySocket | null = null;
+  private isStopped = false;
   private starting: Promise<void> | null = null;
 
   constructor(options: ObjectChildOptions, changeDamage: (command: DamageCommand) => Promise<unknown>) {
@@ -23,12 +27,25 @@ export class ObjectGateway {
     if (objects === null) return;
     const { processes, accountRequestsPerSecond: rate } = objects;
     const socket = new GatewaySocket(objects);
+    this.socket = socket;
     const budgets = rate === null ? null : new RequestBudgets(rate, processes, options.clock);
     const exited = (child: ObjectChild) => (socket.isOpen ? this.totals.retire(child) : this.totals.reset());
     this.children = Array.from(
       { length: processes },
       () => new ObjectChild(options, { socket, budgets, exited, changeDamage }),
     );
+  }
+
+  createWatch(): GatewayWatch {
+    const { config, clock } = this.options;
+    return new GatewayWatch({
+      // A public URL may be that of a load balancer.
+      url: gatewayUrl(config.objects && { ...config.objects, publicUrl: null }),
+      children: this.children,
+      isNeeded: () => this.starting !== null && !this.isStopped,
+      listenError: () => this.socket?.error ?? null,
+      clock,
+    });
   }
 
   /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
@@ -93,6 +110,7 @@ export class ObjectGateway {
   }
 
   stop(): void {
+    this.isStopped = true;
     for (const child of this.children) child.stop();
   }
 }

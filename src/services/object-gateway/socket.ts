@@ -9,6 +9,8 @@ import { listenError } from '../../sockets/listeners.ts';
 
 /** It is open only while a process uses it. Otherwise clients would wait in the backlog instead of failing over. */
 export class GatewaySocket {
+  /** Why the last attempt to bind has failed. */
+  error: string | null = null;
   private readonly address: HostPort;
   private binding: Promise<BoundSocket> | null = null;
   private bound: BoundSocket | null = null;
@@ -28,10 +30,13 @@ export class GatewaySocket {
     this.binding ??= bindPort(this.address);
     try {
       this.bound = await this.binding;
+      this.error = null;
       return this.bound.fd;
     } catch (error) {
       this.release();
-      throw listenError(error, this.address, 'objects.listen');
+      const failure = listenError(error, this.address, 'objects.listen');
+      this.error = failure.message;
+      throw failure;
     }
   }
 

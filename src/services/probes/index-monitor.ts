@@ -3,8 +3,7 @@ import type { IndexProbe } from '../../api/probes.ts';
 import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../base/index.ts';
 import type { IndexCall } from '../../cluster/protocol.ts';
 import { FailureHistory } from '../../daemon/failure-history.ts';
-import type { IndexReport } from '../../objects/index.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
+import type { IndexOwner, IndexReport } from '../../objects/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
 import { INDEX_DAMAGE_LABEL } from './index-state.ts';
 
@@ -21,9 +20,7 @@ const NO_CHANGE: IndexCall = { name: 'keepGenerations', request: { generations: 
 
 export interface IndexMonitorOptions {
   readonly node: string;
-  readonly record: () => VolumeRecord | null;
-  readonly isOpen: () => boolean;
-  readonly handle: (call: IndexCall) => Promise<unknown>;
+  readonly owner: Pick<IndexOwner, 'record' | 'openError' | 'handle'>;
   readonly registry: RegistryPort;
   readonly clock: Clock;
   readonly log: Log;
@@ -34,7 +31,7 @@ export class IndexMonitor {
   private readonly storeFailures: FailureHistory;
   /** Only one request is timed at a time. If some kind of request stalls, one of them soon takes this place. */
   private timed: { samples: number } | null = null;
-  private openFailure: { readonly error: ArchipelagoError; samples: number } | null = null;
+  private samples = 0;
   private hasStoreFailed = false;
   private labelling: Promise<void> | null = null;
 
@@ -44,11 +41,8 @@ export class IndexMonitor {
   }
 
   serve(call: IndexCall): Promise<unknown> {
-    const result = this.options.handle(call);
-    if (BULK_CALLS.has(call.name)) {
-      result.catch(this.bulkFailed);
-      return result;
-    }
+    const result = this.options.owner.handle(call.name, call.request as never);
+    if (BULK_CALLS.has(call.name)) return result;
     result.catch(this.failed);
     if (this.timed === null) {
       this.timed = { samples: 0 };
@@ -60,7 +54,6 @@ export class IndexMonitor {
   /** Records the result of a check or a repair, and returns it. */
   async checked(report: IndexReport): Promise<IndexReport> {
     const isSound = report.ok || report.repaired;
-    if (isSound && this.openFailure?.error.code === 'corrupt') this.openFailure = null;
     await this.labelling;
     await this.label(isSound ? null : 'a check has found damage');
     return report;
@@ -68,18 +61,18 @@ export class IndexMonitor {
 
   /** Must be called every `SAMPLE_MS`. */
   sample(): IndexProbe {
-    const { node, record, isOpen } = this.options;
-    const owner = record()?.owner?.node ?? null;
+    const { node } = this.options;
+    const { record, openError } = this.options.owner;
+    const owner = record?.owner?.node ?? null;
     // One failure of the store fails all requests in flight, so they count once.
     if (this.hasStoreFailed) this.storeFailures.add();
     this.hasStoreFailed = false;
-    if (owner !== node || isOpen()) this.openFailure = null;
     if (this.timed !== null && ++this.timed.samples > STALLED_SAMPLES)
       return { state: owner === null ? 'no-owner' : 'hung', error: 'a request does not complete' };
-    if (this.openFailure !== null) {
-      const { code, message } = this.openFailure.error;
-      if (code !== 'corrupt' && ++this.openFailure.samples % REOPEN_SAMPLES === 0) void this.serve(NO_CHANGE);
-      return { state: 'failing', error: `it cannot be opened: ${message}` };
+    if (owner === node && openError !== null && !TRANSIENT_CODES.includes(openError.code)) {
+      const isDamaged = record?.labels[INDEX_DAMAGE_LABEL] !== undefined;
+      if (!isDamaged && ++this.samples % REOPEN_SAMPLES === 0) void this.serve(NO_CHANGE);
+      return { state: 'failing', error: `it cannot be opened: ${openError.message}` };
     }
     if (this.storeFailures.isRecurring) return { state: 'failing', error: 'its requests to the store keep failing' };
     return { state: owner === node ? 'serving' : 'idle' };
@@ -87,10 +80,6 @@ export class IndexMonitor {
 
   private readonly endTiming = (): void => {
     this.timed = null;
-  };
-
-  private readonly bulkFailed = (cause: unknown): void => {
-    if (!this.options.isOpen()) this.failed(cause);
   };
 
   /** The errors of requests may name the objects of tenants, so no state repeats them. */
@@ -103,13 +92,11 @@ export class IndexMonitor {
       });
     // `IndexOwner` reports a failed journal write as a timeout with a cause.
     if (code === 'io-error' || (code === 'timeout' && error.cause !== undefined)) this.hasStoreFailed = true;
-    const failure = this.options.openError();
-    if (failure === cause && !TRANSIENT_CODES.includes(code)) this.openFailure = { error, samples: 0 };
   };
 
   private async label(reason: string | null): Promise<void> {
     const { registry, clock, log } = this.options;
-    const record = this.options.record();
+    const { record } = this.options.owner;
     if (record === null || (record.labels[INDEX_DAMAGE_LABEL] === undefined) === (reason === null)) return;
     const command = { type: 'label', id: record.id, labels: { [INDEX_DAMAGE_LABEL]: reason } } as const;
     await withTimeout(registry.propose<'label'>(command), LABEL_TIMEOUT_MS, clock).catch((error: unknown) =>

@@ -2,6 +2,7 @@
 import type { ClientView, Output } from '../../api/admin.ts';
 import { isAddressOf, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { endpointOf } from '../../daemon/announced.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { endOwnership, stopIsolatedOwners } from './ending-ownership.ts';
@@ -20,9 +21,17 @@ export async function listClients(
   const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name }));
   const failed = nodes.flatMap((node, place) => (lists[place] === null ? { node, reported: reported.get(node) } : []));
   return {
-    attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => ({ node, address }))),
+    attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => clientView(cluster, node, address))),
     unresponsiveNodes: unresponsiveNodesOf(cluster, record, failed),
   };
+}
+
+function clientView({ registry }: ClusterAccess, node: string, address: string): ClientView {
+  const record = registry.node(node);
+  const tcpHost = /^\[?(.+?)\]?:\d+$/.exec(address)?.[1];
+  // A client of a Unix socket runs on the host of its node.
+  const host = tcpHost ?? record?.host ?? endpointOf(record?.controlAddresses)?.host;
+  return { node, address, ...(host !== undefined && { host }) };
 }
 
 /**
