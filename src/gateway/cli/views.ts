@@ -94,8 +94,10 @@ export function disconnectLine({ name, clients, unresponsiveNodes }: Output<'dis
   return `${who} '${visible(name)}'${list}. Writes from earlier connections can no longer reach the volume.`;
 }
 
-function clientText({ node, address }: ClientView): string {
-  return address.startsWith(`${node}/`) ? address : `${address} at ${node}`;
+/** Always includes `address`, which `volume disconnect` takes. Scripts may parse the piped form. */
+function clientText({ node, address, host }: ClientView): string {
+  if (!address.startsWith(`${node}/`)) return `${address} at ${node}`;
+  return host !== undefined && process.stdout.isTTY ? `${visible(host)} (Unix socket ${address})` : address;
 }
 
 function openModeText({ mode, nodes, sticky, fenced }: HoldView): string {
@@ -145,6 +147,7 @@ export function resizeLine(volume: VolumeView): string {
 }
 
 export function migrationLine({ name, from, to, epoch, pauseMs }: Output<'migrateVolume'>): string {
+  if (from === to) return `${to} is the owner of '${visible(name)}', epoch ${epoch}; no handover was needed.`;
   return `'${visible(name)}' moved from ${from} to ${to}, epoch ${epoch}; I/O was paused for ${pauseMs.toFixed(1)} ms.`;
 }
 
