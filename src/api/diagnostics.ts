@@ -12,6 +12,8 @@ const workerStatus = (z: Zod) =>
     lastSuccessAt: z.string().nullable().describe('null if no run has succeeded on this node since its start'),
     lastError: z.object({ at: z.string(), code: z.string(), message: z.string() }).nullable(),
     consecutiveErrors: z.number().describe('since the last success or election'),
+    failing: z.boolean().describe('its runs have failed for ten seconds or more, and still do'),
+    stalled: z.boolean().describe('a run has made no progress for too long'),
   });
 
 export type NodeDiagnostics = Infer<typeof nodeDiagnostics>;

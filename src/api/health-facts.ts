@@ -20,7 +20,7 @@ export interface HealthFacts {
     readonly lostWrites: readonly { readonly name: string; readonly noticedAt: string }[];
   };
   readonly scrub: Fact<Pick<ScrubView, 'running' | 'last' | 'damagedBlocks'>>;
-  readonly schedules: Fact<readonly Omit<ScheduleView, 'nextRunAt'>[]>;
+  readonly schedules: Fact<readonly ScheduleView[]>;
   /** `pending` is that of the diagnostics. */
   readonly gc: Fact<Pick<GcView, 'last'> & { readonly pending: boolean }>;
   /** The leader's entry in the diagnostics. */

@@ -7,6 +7,11 @@ import { ArchipelagoError, abbreviate, type Clock, pause } from '../base/index.t
 import type { Registry, RegistryChange } from '../registry/index.ts';
 
 const MAX_MESSAGE_LENGTH = 200;
+/** Errors within a shorter time are normal, as while the leader's data process starts. */
+const FAILING_AFTER_MS = 10_000;
+/** Every worker retries sooner, so one that is idle for this long after an error no longer has the failed work. */
+const ERROR_EXPIRY_MS = 60_000;
+const DEFAULT_STALL_MS = 60_000;
 
 export interface LeaderWorker {
   /** Identifies the worker in the diagnostics. */
@@ -18,6 +23,8 @@ export interface LeaderWorker {
   readonly duringRecovery: 'pauses' | 'continues' | { readonly failsWith: () => ArchipelagoError };
   /** Keeps the worker running while a stopping node hands its volumes over. */
   readonly outlastsDrain?: boolean;
+  /** How long a run may make no progress before it counts as stalled. The default is a minute. */
+  readonly stallMs?: number;
   /**
    * Starts a tenure. If it returns a promise, the next tenure on this node waits for that, and a rejection ends the
    * process. Otherwise the worker itself must keep a run of an earlier tenure from overlapping with a new one.
@@ -41,6 +48,10 @@ export interface Tenure {
   /** These two record the outcome of a run. They do nothing after the end, which itself makes runs fail. */
   succeeded(): void;
   failed(error: unknown): void;
+  /** Watches a run for a stall, and returns it. `repeat` does that itself. */
+  track<Result>(run: Promise<Result>): Promise<Result>;
+  /** Restarts the stall time of the tracked runs. */
+  progressed(): void;
   /** Alternates a pause and `run` until the end. A run fails if it calls `failed` or throws an `ArchipelagoError`. */
   repeat(pauseMs: number, run: () => Promise<unknown>): Promise<void>;
 }
@@ -58,6 +69,10 @@ interface Slot {
   tenure: WorkerTenure | null;
   /** The promise of the latest `lead` is pending. */
   isBusy: boolean;
+  /** The runs in flight. One of an earlier tenure counts too, because it blocks the worker. */
+  readonly runs: Set<{ progressedMs: number }>;
+  /** The times of the first and the latest of the consecutive errors. */
+  errors: { readonly firstMs: number; readonly lastMs: number } | null;
 }
 
 export class LeaderWorkers {
@@ -74,6 +89,8 @@ export class LeaderWorkers {
       outcomes: { lastSuccessAt: null, lastError: null, consecutiveErrors: 0 },
       tenure: null,
       isBusy: false,
+      runs: new Set(),
+      errors: null,
     }));
   }
 
@@ -113,10 +130,16 @@ export class LeaderWorkers {
   /** Returns null unless this node is the leader. */
   status(): WorkerStatus[] | null {
     if (!this.isLeader) return null;
-    return this.slots.map(({ worker, outcomes }) => ({
+    const nowMs = this.options.clock.nowMs();
+    return this.slots.map(({ worker, outcomes, runs, errors }) => ({
       name: worker.name,
       awaitsAdoption: worker.duringRecovery !== 'continues' && this.options.registry.awaitsAdoption,
       ...outcomes,
+      failing:
+        errors !== null &&
+        errors.lastMs - errors.firstMs >= FAILING_AFTER_MS &&
+        (runs.size > 0 || nowMs - errors.lastMs < ERROR_EXPIRY_MS),
+      stalled: [...runs].some(({ progressedMs }) => nowMs - progressedMs > (worker.stallMs ?? DEFAULT_STALL_MS)),
     }));
   }
 
@@ -137,6 +160,7 @@ export class LeaderWorkers {
   private beginTenure(slot: Slot): void {
     // Another leader may have done the failed work since.
     slot.outcomes.consecutiveErrors = 0;
+    slot.errors = null;
     slot.tenure = new WorkerTenure(this.options, slot);
     const leading = slot.worker.lead(slot.tenure);
     if (leading === undefined) return;
@@ -152,13 +176,15 @@ class WorkerTenure implements Tenure {
   private readonly options: LeaderWorkersOptions;
   private readonly worker: LeaderWorker;
   private readonly outcomes: Outcomes;
+  private readonly slot: Slot;
   private readonly ended = new AbortController();
   readonly signal = this.ended.signal;
 
-  constructor(options: LeaderWorkersOptions, { worker, outcomes }: Slot) {
+  constructor(options: LeaderWorkersOptions, slot: Slot) {
     this.options = options;
-    this.worker = worker;
-    this.outcomes = outcomes;
+    this.worker = slot.worker;
+    this.outcomes = slot.outcomes;
+    this.slot = slot;
   }
 
   get isActive(): boolean {
@@ -179,6 +205,7 @@ class WorkerTenure implements Tenure {
     if (!this.isActive) return;
     this.outcomes.lastSuccessAt = this.now();
     this.outcomes.consecutiveErrors = 0;
+    this.slot.errors = null;
   }
 
   failed(error: unknown): void {
@@ -186,6 +213,22 @@ class WorkerTenure implements Tenure {
     const { code, message } = ArchipelagoError.from(error, `the ${this.worker.name} worker`);
     this.outcomes.lastError = { at: this.now(), code, message: abbreviate(message, MAX_MESSAGE_LENGTH) };
     this.outcomes.consecutiveErrors++;
+    const lastMs = this.options.clock.nowMs();
+    this.slot.errors = { firstMs: this.slot.errors?.firstMs ?? lastMs, lastMs };
+  }
+
+  track<Result>(run: Promise<Result>): Promise<Result> {
+    const { runs, errors } = this.slot;
+    const entry = { progressedMs: this.options.clock.nowMs() };
+    if (errors !== null && entry.progressedMs - errors.lastMs >= ERROR_EXPIRY_MS) this.slot.errors = null;
+    runs.add(entry);
+    const ended = () => runs.delete(entry);
+    run.then(ended, ended);
+    return run;
+  }
+
+  progressed(): void {
+    for (const run of this.slot.runs) run.progressedMs = this.options.clock.nowMs();
   }
 
   async repeat(pauseMs: number, run: () => Promise<unknown>): Promise<void> {
@@ -195,7 +238,7 @@ class WorkerTenure implements Tenure {
       const { lastError } = this.outcomes;
       try {
         this.admitRun();
-        await run();
+        await this.track(run());
         if (this.outcomes.lastError === lastError) this.succeeded();
       } catch (error) {
         if (!(error instanceof ArchipelagoError)) throw error;
