@@ -11,6 +11,21 @@ const MAX_FAMILY_MEMBERS = 1000;
 export const VOLUME_KINDS = ['volume', 'snapshot'] as const;
 export const VOLUME_STATES = ['owned', 'unowned', 'open', 'locked', 'doubtful', 'lost-writes', 'protected'] as const;
 export type VolumeState = (typeof VOLUME_STATES)[number];
+export const COVERAGE_GAPS = ['schedule', 'backup-schedule', 'backup'] as const;
+export type CoverageGap = (typeof COVERAGE_GAPS)[number];
+export const VOLUME_ORDERS = [
+  'name',
+  'size',
+  'created',
+  'owner',
+  'children',
+  'schedules',
+  'last-backup',
+  'allocated',
+  'clients',
+  'iops',
+] as const;
+export type VolumeOrder = (typeof VOLUME_ORDERS)[number];
 
 export const volumeFilters = (z: Zod) =>
   z.strictObject({
@@ -28,6 +43,38 @@ export const volumeFilters = (z: Zod) =>
     image: repeatable(z, z.string().max(MAX_OBJECT_PATH_LENGTH)).describe(
       'only the descendants of these objects, as /ACCOUNT/CONTAINER/NAME',
     ),
+    without: repeatable(z, z.enum(COVERAGE_GAPS)).describe(
+      'only volumes without an active schedule, an active backup schedule, or a backup on record; since 0.5.0',
+    ),
+    internal: z
+      .enum(['exclude', 'only'])
+      .optional()
+      .describe('the snapshots that backups and exports take for their own use; since 0.5.0'),
+    ids: z
+      .string()
+      .regex(/^\d{1,16}(,\d{1,16}){0,199}$/, 'must be up to 200 comma-separated ids')
+      .optional()
+      .describe('only these ids, comma-separated; since 0.5.0'),
+  });
+
+export type CoverageView = Infer<typeof coverageView>;
+export const coverageView = (z: Zod) =>
+  z.object({
+    schedules: z.array(
+      z.object({
+        name: z.string(),
+        kind: z.enum(['snapshot', 'backup']),
+        state: z.enum(['active', 'failed', 'overdue', 'paused']).describe('for this volume'),
+      }),
+    ),
+    lastSnapshot: z
+      .object({ id: z.string(), name: z.string(), createdAt: timestamp(z) })
+      .nullable()
+      .describe('the newest existing one that is not internal'),
+    lastBackup: z
+      .object({ id: z.string(), snapshotAt: timestamp(z) })
+      .nullable()
+      .describe('the finished backup with the newest base snapshot; if null, a target may still have backups'),
   });
 
 export type FamilyMember = Infer<typeof familyMember>;
@@ -42,6 +89,7 @@ const familyMember = (z: Zod) =>
     size: z.number().nullable(),
     owner: z.string().nullable(),
     createdAt: timestamp(z).nullable(),
+    internal: z.literal(true).optional().describe('only for the snapshot of a backup or an export; since 0.5.0'),
   });
 
 export type FamilyView = Infer<typeof familyView>;

@@ -13,7 +13,7 @@ import {
   volumeSize,
 } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
-import { VOLUME_STATES, volumeFilters, volumeQueryOperations } from './volume-queries.ts';
+import { coverageView, VOLUME_ORDERS, VOLUME_STATES, volumeFilters, volumeQueryOperations } from './volume-queries.ts';
 
 export type * from './volume-queries.ts';
 
@@ -55,7 +55,13 @@ export const volumeView = (z: Zod) =>
 /** A row of a list that has all fields. A list without `fields` has those of `VolumeView`. */
 export type VolumeRow = Infer<typeof volumeRow>;
 const volumeRow = (z: Zod) =>
-  volumeView(z).extend({ states: z.array(z.enum(VOLUME_STATES)).describe('only if `fields` names it') });
+  volumeView(z).extend({
+    states: z.array(z.enum(VOLUME_STATES)).describe('only if `fields` names it'),
+    children: z
+      .number()
+      .describe('only if `fields` names it: its clones, or its snapshots that are not internal; since 0.5.0'),
+    coverage: coverageView(z).nullable().describe('only if `fields` names it; null for a snapshot; since 0.5.0'),
+  });
 
 function fieldList(z: Zod) {
   const names = Object.keys(volumeRow(z).shape);
@@ -140,6 +146,8 @@ export const volumeOperations = {
         limit: z.coerce.number().int().min(1).max(MAX_PAGE_VOLUMES).optional().describe('the page size'),
         after: volumeName(z).optional().describe('only names after this one, which need not exist; for pagination'),
         offset: z.coerce.number().int().min(0).optional().describe('the number of matches to skip'),
+        sort: z.enum(VOLUME_ORDERS).optional().describe('default: `name`, which also orders equal values; since 0.5.0'),
+        order: z.enum(['asc', 'desc']).optional().describe('default: `asc`; since 0.5.0'),
         fields: fieldList(z).optional(),
       }),
     // A client that passes `fields` narrows the type to them.

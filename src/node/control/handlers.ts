@@ -20,6 +20,7 @@ import { auditHandlers } from '../../services/tokens/audit.ts';
 import { tokenHandlers } from '../../services/tokens/handlers.ts';
 import { trashHandlers } from '../../services/trash/handlers.ts';
 import { usageHandlers } from '../../services/usage/handlers.ts';
+import { volumeListHandlers } from '../../services/volume-lists/handlers.ts';
 import { type CloneOptions, cloneHandlers } from '../../services/volumes/clones.ts';
 import type { ExportSnapshots } from '../../services/volumes/export-snapshots.ts';
 import { groupSnapshotHandlers } from '../../services/volumes/group-snapshots.ts';
@@ -38,10 +39,12 @@ export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptio
 
 export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): AdminHandlers {
   const imports = new Imports(cluster, options.config);
+  const load = loadHandlers(cluster);
   return {
     ...guardAccounts(cluster, { ...volumeHandlers(cluster, options.config), ...cloneHandlers(cluster, options) }),
     ...lockHandlers(cluster),
-    ...loadHandlers(cluster),
+    ...load,
+    ...volumeListHandlers(cluster, load.clusterLoad),
     ...groupSnapshotHandlers(cluster),
     ...ioLimitHandlers(cluster),
     beginImport: ({ body }) => imports.begin(body),

@@ -4,7 +4,7 @@ import type { Input } from '../../api/handlers.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { isListed } from './filters.ts';
+import { isInternal, isListed } from './filters.ts';
 
 /** How many generations above and below the requested volume a response has. */
 const MAX_GENERATIONS = 16;
@@ -122,6 +122,7 @@ function membersFrom(relative: Relative, shown: ReadonlySet<Relative>, depth: nu
     size: record?.sizeBytes ?? null,
     owner: record?.owner?.node ?? null,
     createdAt: record?.createdAt ?? null,
+    ...(record !== null && isInternal(record) && { internal: true }),
   };
   return [member, ...shownChildren(relative, shown).flatMap((child) => membersFrom(child, shown, depth + 1))];
 }

@@ -6,14 +6,16 @@ import { ArchipelagoError, type VolumeId, volumeIdIn } from '../../base/index.ts
 import {
   ACCOUNT_LABEL,
   doubtOf,
+  EXPORT_LABEL,
   type IdLookup,
+  isBackupSnapshot,
   isHidden,
   type Registry,
   type VolumeRecord,
 } from '../../registry/index.ts';
 
 type Predicate = (record: VolumeRecord) => boolean;
-type Query = Input<'countVolumes'>['query'];
+type Query = Omit<Input<'countVolumes'>['query'], 'without'>;
 
 /** A group of this many records takes too long to sort at once. Its members are found by a scan in slices. */
 const MAX_SORTED = 4096;
@@ -37,6 +39,11 @@ export function isListed({ name, importer }: VolumeRecord): boolean {
   return importer === null && !isHidden(name);
 }
 
+/** Returns true for a snapshot that a backup or an export has taken for its own use. */
+export function isInternal(record: VolumeRecord): boolean {
+  return record.kind === 'snapshot' && (EXPORT_LABEL in record.labels || isBackupSnapshot(record));
+}
+
 /** Like `queryFilter`, for the records that lists show. */
 export function volumeFilter(registry: Registry, query: Query): Predicate {
   const matches = queryFilter(registry, query);
@@ -56,6 +63,8 @@ export function queryFilter(registry: Registry, query: Partial<Query>): Predicat
   add('image', query.image, (image) => (record) => record.image === image);
   add('origin', query.origin, (origin) => hasOrigin(registry, origin));
   add('label', query.label, hasLabel);
+  add('ids', query.ids, hasId);
+  add('internal', query.internal, (mode) => (record) => isInternal(record) === (mode === 'only'));
   add('search', query.search || undefined, hasText);
   return (record) => tests.every((test) => test(record));
 }
@@ -67,7 +76,7 @@ export function queryFilter(registry: Registry, query: Partial<Query>): Predicat
 export function candidatesOf(registry: Registry, query: Query, after = ''): readonly VolumeRecord[] {
   const { label, origin, owner, account } = query;
   const { indexes } = registry;
-  let best: VolumeId[] | null = null;
+  let best = query.ids === undefined ? null : [...parseIds(query.ids)];
   const consider = <Key>(index: IdLookup<Key>, key: Key | null | undefined) => {
     if (key != null && index.count(key) < (best?.length ?? MAX_SORTED)) best = index.ids(key);
   };
@@ -84,6 +93,15 @@ export function candidatesOf(registry: Registry, query: Query, after = ''): read
 function splitLabel(label: string): [string, string | undefined] {
   const [key = '', value] = label.split(/=(.*)/s);
   return [key, value];
+}
+
+function parseIds(list: string): Set<VolumeId> {
+  return new Set(list.split(',').map((id) => Number(id) as VolumeId));
+}
+
+function hasId(list: string): Predicate {
+  const ids = parseIds(list);
+  return ({ id }) => ids.has(id);
 }
 
 function hasOrigin(registry: Registry, origin: string): Predicate {

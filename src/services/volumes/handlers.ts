@@ -17,7 +17,7 @@ import { diffVolume } from './diff.ts';
 import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { refuseInUse } from './in-use.ts';
-import { countVolumes, listVolumes, viewVolume, viewVolumeInDetail } from './lists.ts';
+import { viewVolume, viewVolumeInDetail } from './lists.ts';
 import { removeVolume } from './removing.ts';
 import { renameVolume } from './renaming.ts';
 import { revertVolume } from './reverting.ts';
@@ -29,8 +29,6 @@ const DEFAULT_BLOCK_BYTES = 4 << 20;
 export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
   const { registry } = cluster;
   return {
-    listVolumes: ({ query }) => listVolumes(cluster, query),
-    countVolumes: ({ query }) => countVolumes(cluster, query),
     volumeFamily: (input) => volumeFamily(cluster, input),
     createVolume({ query, body }) {
       const { name, size: sizeBytes, blockSize: blockSizeBytes, account } = body;

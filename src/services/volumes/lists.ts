@@ -1,56 +1,12 @@
-/** Lists and shows volumes: the registry's records, combined with the statistics of all responsive nodes. */
-import type { Output, VolumeRow, VolumeView } from '../../api/admin.ts';
-import type { Input } from '../../api/handlers.ts';
+/** Shows volumes: the registry's records, combined with the statistics of all responsive nodes. */
+import type { VolumeView } from '../../api/admin.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { visitInSlices } from '../../cluster/slices.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { candidatesOf, statesOf, volumeFilter } from './filters.ts';
 import { requestStats, type StatsResponses, unresponsiveNodesOf } from './stats.ts';
 import { type GatheredStats, gatherStats, UNKNOWN, volumeView } from './views.ts';
 
 /** The store may have to read ten thousand volumes. */
 const STORE_TIMEOUT_MS = 10_000;
-
-/** Requests statistics only for the volumes of the page, and only if `fields` needs them. */
-export async function listVolumes(cluster: ClusterAccess, query: Input<'listVolumes'>['query']): Promise<VolumeView[]> {
-  const { registry } = cluster;
-  await cluster.barrier();
-  const matches = volumeFilter(registry, query);
-  const page: VolumeRecord[] = [];
-  let toSkip = query.offset ?? 0;
-  await visitInSlices(candidatesOf(registry, query, query.after), (record) => {
-    if (matches(record) && toSkip-- <= 0) page.push(record);
-    return page.length !== query.limit;
-  });
-  const fields = query.fields?.split(',') as (keyof VolumeRow)[] | undefined;
-  const needsStore = fields?.includes('allocatedBytes') ?? true;
-  const stats =
-    needsStore || fields?.includes('clients') || fields?.includes('unresponsiveNodes')
-      ? await gather(cluster, page, needsStore)
-      : undefined;
-  const views: VolumeView[] = [];
-  await visitInSlices(page, (record) => {
-    const view = volumeView(registry, record, stats);
-    const values = fields?.map((field) => [field, field === 'states' ? statesOf(record) : view[field]]);
-    // The mark qualifies the other fields, so it needs no request.
-    if (view.unresponsiveNodes) values?.push(['unresponsiveNodes', view.unresponsiveNodes]);
-    views.push(values === undefined ? view : Object.fromEntries(values));
-  });
-  return views;
-}
-
-export async function countVolumes(
-  cluster: ClusterAccess,
-  query: Input<'countVolumes'>['query'],
-): Promise<Output<'countVolumes'>> {
-  await cluster.barrier();
-  const matches = volumeFilter(cluster.registry, query);
-  let total = 0;
-  await visitInSlices(candidatesOf(cluster.registry, query), (record) => {
-    if (matches(record)) total++;
-  });
-  return { total };
-}
 
 /** `received` saves the request for the statistics. */
 export async function viewVolume(
@@ -58,7 +14,7 @@ export async function viewVolume(
   record: VolumeRecord,
   received?: StatsResponses,
 ): Promise<VolumeView> {
-  return volumeView(cluster.registry, record, await gather(cluster, [record], true, received));
+  return volumeView(cluster.registry, record, await collectStats(cluster, [record], true, received));
 }
 
 /** Like `viewVolume`, with the progress of fencing. */
@@ -66,14 +22,14 @@ export async function viewVolumeInDetail(
   cluster: ClusterAccess,
   record: VolumeRecord,
 ): Promise<VolumeView & { unfencedBytes?: number }> {
-  const stats = await gather(cluster, [record]);
+  const stats = await collectStats(cluster, [record]);
   const blocks = stats.get(record.id)?.unfencedBlocks;
   const view = volumeView(cluster.registry, record, stats);
   return blocks === undefined ? view : { ...view, unfencedBytes: blocks * record.blockSizeBytes };
 }
 
 /** Collects statistics from the responsive nodes, and from the store for volumes that no node has open. */
-async function gather(
+export async function collectStats(
   cluster: ClusterAccess,
   records: readonly VolumeRecord[],
   needsStore = true,
