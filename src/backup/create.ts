@@ -1,8 +1,9 @@
 /** Backs up a volume or a snapshot. */
 import type { BackupView, CreatedBackup } from '../api/backup-views.ts';
 import { ArchipelagoError } from '../base/index.ts';
+import { targetKeyOf } from './bases.ts';
 import type { ClusterContext } from './context.ts';
-import { initializeTarget, sha256 } from './format.ts';
+import { initializeTarget } from './format.ts';
 import { viewOf } from './manifest.ts';
 import { planBackup } from './plan.ts';
 import { inSession, refuseOlderNode } from './session.ts';
@@ -22,7 +23,7 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
   // A mistyped volume name must not leave a new target behind.
   await client.request('volumeUri', { name: volume });
   await initializeTarget(target);
-  const targetKey = sha256(await target.canonicalName()).slice(0, 16);
+  const targetKey = await targetKeyOf(target);
   const session = await client.open('beginBackup', { body: { volume, targetKey } }).catch(refuseOlderNode);
   return inSession(session, outer, async (context) => {
     const { id, snapshot, bases } = session.value;

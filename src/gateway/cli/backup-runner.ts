@@ -4,6 +4,7 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import { currentContext, isRemote } from '../../api/locate.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
+import { releaseBases } from '../../backup/bases.ts';
 import type { TargetContext } from '../../backup/context.ts';
 import { type BackupRequest, createBackup } from '../../backup/create.ts';
 import { listBackups } from '../../backup/list.ts';
@@ -65,7 +66,15 @@ function localRunner(call: BackupCall, location: string, title: string): BackupR
     create: (request) => run('the backup', async (context) => createBackup(request, await withNode(context))),
     list: () => run('the listing', listBackups),
     verify: (ids) => run('the verification', (context) => verifyBackups(ids, context)),
-    remove: (ids) => run('the removal', (context) => removeBackups(ids, context)),
+    remove: (ids) =>
+      run('the removal', async (context) => {
+        const removal = await removeBackups(ids, context);
+        if (removal.removed.length > 0)
+          await withNode(context)
+            .then((node) => releaseBases(removal.removed, node))
+            .catch(() => undefined); // The command needs no cluster.
+        return removal;
+      }),
     restore: (request) => run('the restore', async (context) => restoreBackup(request, await withNode(context))),
   };
 }

@@ -4,6 +4,7 @@
  */
 import { AdminClient } from '../../api/client.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
+import { releaseBases } from '../../backup/bases.ts';
 import type { ClusterContext } from '../../backup/context.ts';
 import { createBackup } from '../../backup/create.ts';
 import { INCOMPLETE, initializeTarget, randomId } from '../../backup/format.ts';
@@ -26,7 +27,12 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   list: (_, context) => listBackups(context),
   create: createBackup,
   verify: (call, context) => verifyBackups(call.ids, context),
-  remove: (call, context) => removeBackups(call.ids, context, call),
+  async remove(call, context) {
+    const removal = await removeBackups(call.ids, context, call);
+    // The removal needs no quorum, and has succeeded. The next backup replaces a base that stays.
+    await releaseBases(removal.removed, context).catch(() => undefined);
+    return removal;
+  },
   restore: restoreBackup,
 };
 
