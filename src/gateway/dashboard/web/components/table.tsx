@@ -21,6 +21,8 @@ export interface Column<Row> {
   hide?: 'narrow' | 'medium';
   /** Makes the column sortable. Rows without a value come last. */
   sortBy?(row: Row): string | number | null;
+  /** Makes the column sortable in a table that has `sorting`. */
+  sortKey?: string;
 }
 
 interface TableProps<Row> {
@@ -39,10 +41,18 @@ interface TableProps<Row> {
   /** Adds checkboxes. The signal holds the keys of the selected rows, and `rowName` names a row's checkbox. */
   selection?: Signal<ReadonlySet<string>> | undefined;
   rowName?(row: Row): string;
+  /** For rows that are one page of a longer list, which the caller must sort. */
+  sorting?: Sorting | undefined;
+}
+
+export interface Sorting {
+  order: Order | null;
+  onSort(order: Order): void;
 }
 
 interface Order {
-  header: string;
+  /** The column's `sortKey`, or its header if it has `sortBy`. */
+  key: string;
   isDescending: boolean;
 }
 
@@ -58,6 +68,11 @@ export function Table<Row>(props: TableProps<Row>) {
   const page = useMemo(() => signal(1), [order.value, rows.length]);
   if (rows.length === 0 && empty) return empty;
   const columns = props.columns.filter((column) => column !== false);
+  const onSort = (next: Order) => {
+    order.value = next;
+  };
+  const sorting = props.sorting ?? { order: order.value, onSort };
+  const keyOf = ({ sortKey, sortBy, header }: Column<Row>) => (props.sorting ? sortKey : sortBy && header);
   const classes = columns.map(classesOf);
   const selectCell = (name: string, keys: string[]) =>
     selection && (
@@ -96,7 +111,7 @@ export function Table<Row>(props: TableProps<Row>) {
             <tr>
               {selectCell('Select all', rows.map(rowKey))}
               {columns.map((column) => (
-                <Header column={column} order={order} />
+                <Header column={column} sortKey={keyOf(column)} sorting={sorting} />
               ))}
             </tr>
           </thead>
@@ -119,7 +134,7 @@ function useRowLimit(): number {
 }
 
 function sortRows<Row>(rows: readonly Row[], columns: Column<Row>[], order: Order | null): readonly Row[] {
-  const sortBy = columns.find(({ header }) => header === order?.header)?.sortBy;
+  const sortBy = columns.find(({ header }) => header === order?.key)?.sortBy;
   if (order === null || sortBy === undefined) return rows;
   const { compare } = new Intl.Collator('en', { numeric: true });
   return rows.toSorted((first, second) => {
@@ -134,21 +149,20 @@ function classesOf<Row>({ kind, hide }: Column<Row>): string {
   return [kind, hide && `hide-${hide}`].filter(Boolean).join(' ');
 }
 
-function Header<Row>({ column, order }: { column: Column<Row>; order: Signal<Order | null> }) {
-  const { header, kind, sortBy } = column;
-  if (sortBy === undefined)
+function Header<Row>(props: { column: Column<Row>; sortKey: string | undefined; sorting: Sorting }) {
+  const { column, sortKey: key, sorting } = props;
+  const { header, kind } = column;
+  if (key === undefined)
     return (
       <th scope="col" class={classesOf(column)}>
         <span class={kind === 'actions' ? 'visually-hidden' : undefined}>{header}</span>
       </th>
     );
-  const own = order.value?.header === header ? order.value : undefined;
-  const sort = () => {
-    order.value = { header, isDescending: own ? !own.isDescending : kind === 'number' };
-  };
+  const own = sorting.order?.key === key ? sorting.order : undefined;
+  const sort = () => sorting.onSort({ key, isDescending: own ? !own.isDescending : kind === 'number' });
   return (
     <th scope="col" class={classesOf(column)} aria-sort={own && (own.isDescending ? 'descending' : 'ascending')}>
-      <button type="button" onClick={sort}>
+      <button type="button" title={`Sort by ${header}`} onClick={sort}>
         {header}
         {own && <Icon name={own.isDescending ? 'down' : 'up'} />}
       </button>

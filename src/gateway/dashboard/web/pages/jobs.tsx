@@ -26,10 +26,20 @@ const FILTERS = [
   [true, 'Problems'],
 ] as const;
 
-const TITLE: Column<JobView> = { header: 'Job', kind: 'main', cell: (job) => <Name text={jobTitle(job)} /> };
+const TITLE: Column<JobView> = {
+  header: 'Job',
+  kind: 'main',
+  cell: (job) => <Name text={jobTitle(job)} />,
+  sortBy: jobTitle,
+};
 const ORIGIN: Column<JobView>[] = [
-  { header: 'Node', hide: 'medium', cell: ({ node }) => <Name text={node} /> },
-  { header: 'Started by', hide: 'medium', cell: ({ caller }) => <Name text={caller ?? 'the leader'} /> },
+  { header: 'Node', hide: 'medium', cell: ({ node }) => <Name text={node} />, sortBy: ({ node }) => node },
+  {
+    header: 'Started by',
+    hide: 'medium',
+    cell: ({ caller }) => <Name text={caller ?? 'the leader'} />,
+    sortBy: ({ caller }) => caller,
+  },
 ];
 
 function DetailsButton({ job }: { job: JobView }) {
@@ -45,7 +55,12 @@ const RUNNING: Column<JobView>[] = [
   TITLE,
   { header: 'Progress', cell: (job) => <JobProgress job={job} /> },
   ...ORIGIN,
-  { header: 'Started', hide: 'narrow', cell: ({ startedAt }) => <Time value={startedAt} /> },
+  {
+    header: 'Started',
+    hide: 'narrow',
+    cell: ({ startedAt }) => <Time value={startedAt} />,
+    sortBy: ({ startedAt }) => startedAt,
+  },
   {
     header: 'Actions',
     kind: 'actions',
@@ -60,10 +75,22 @@ const RUNNING: Column<JobView>[] = [
 
 const FINISHED: Column<JobView>[] = [
   TITLE,
-  { header: 'State', cell: (job) => <JobState job={job} /> },
+  { header: 'State', cell: (job) => <JobState job={job} />, sortBy: ({ state }) => state },
   ...ORIGIN,
-  { header: 'Finished', hide: 'narrow', cell: ({ finishedAt }) => <Time value={finishedAt} /> },
-  { header: 'Duration', kind: 'number', hide: 'medium', cell: durationText },
+  {
+    header: 'Finished',
+    hide: 'narrow',
+    cell: ({ finishedAt }) => <Time value={finishedAt} />,
+    sortBy: ({ finishedAt }) => finishedAt,
+  },
+  {
+    header: 'Duration',
+    kind: 'number',
+    hide: 'medium',
+    cell: durationText,
+    sortBy: ({ startedAt, finishedAt }) =>
+      finishedAt === null ? null : Date.parse(finishedAt) - Date.parse(startedAt),
+  },
   { header: 'Actions', kind: 'actions', cell: (job) => <DetailsButton job={job} /> },
 ];
 

@@ -110,7 +110,7 @@ function EntriesCard({ trash }: { trash: TrashView }) {
     <Table
       label="Trash"
       stacked
-      columns={[...COLUMNS, can('restoreFromTrash') && ACTIONS]}
+      columns={[...(rows.length < ROWS ? COLUMNS : UNSORTED_COLUMNS), can('restoreFromTrash') && ACTIONS]}
       rows={rows}
       rowKey={({ id }) => id}
       empty={empty}
@@ -132,6 +132,7 @@ const COLUMNS: readonly Column<TrashEntryView>[] = [
   {
     header: 'Name',
     kind: 'main',
+    sortBy: ({ name }) => name,
     cell: ({ name, kind }) => (
       <span class="row nowrap">
         <Name text={name} />
@@ -139,11 +140,18 @@ const COLUMNS: readonly Column<TrashEntryView>[] = [
       </span>
     ),
   },
-  { header: 'Id', kind: 'number', cell: ({ id }) => id },
-  { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size) },
-  { header: 'Removed', cell: ({ removedAt }) => <Time value={removedAt} /> },
-  { header: 'Expires', cell: ({ expiresAt }) => (expiresAt === null ? 'Never' : <Time value={expiresAt} />) },
+  { header: 'Id', kind: 'number', cell: ({ id }) => id, sortBy: ({ id }) => id },
+  { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size), sortBy: ({ size }) => size },
+  { header: 'Removed', cell: ({ removedAt }) => <Time value={removedAt} />, sortBy: ({ removedAt }) => removedAt },
+  {
+    header: 'Expires',
+    cell: ({ expiresAt }) => (expiresAt === null ? 'Never' : <Time value={expiresAt} />),
+    sortBy: ({ expiresAt }) => expiresAt,
+  },
 ];
+
+/** For a list that is cut off: its first row by size would pass for the largest entry. */
+const UNSORTED_COLUMNS = COLUMNS.map(({ sortBy: _, ...column }) => column);
 
 const ACTIONS: Column<TrashEntryView> = {
   header: 'Actions',

@@ -6,7 +6,7 @@ import { setQuery } from '../../router.ts';
 import { confirmAction, Field, FormDialog, type FormValues, showDialog } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { JobDetails } from '../jobs/details.tsx';
-import { AccountField } from '../volumes/fields.tsx';
+import { AccountField, TargetField } from '../volumes/fields.tsx';
 
 const showJob = (job: JobView) => showDialog(<JobDetails job={job} />);
 
@@ -22,13 +22,7 @@ export function showCreate(initialTarget: string): void {
   showDialog(
     <FormDialog title="Create a backup" action="Back up" onSubmit={submit}>
       <Field label="Volume or snapshot" name="volume" required hint="A volume can stay in use." />
-      <Field
-        label="Target"
-        name="target"
-        required
-        initial={initialTarget}
-        hint="s3://BUCKET/PREFIX, or a directory on the node. The node uses its own S3 credentials."
-      />
+      <TargetField targets={[initialTarget]} />
     </FormDialog>,
   );
 }

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { BackupList, BackupView } from '../../../../../api/backup-views.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount } from '../../format.ts';
+import { formatBytes } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { query, setQuery } from '../../router.ts';
 import { jobs } from '../../stream.ts';
@@ -102,7 +102,6 @@ function Backups({ target }: { target: string }) {
     );
     const title = text === '' ? 'No backups in this target' : 'No backup matches';
     const empty = <Empty icon="backup" title={title} />;
-    const cut = `These are the newest ${MAX_ROWS} of ${formatCount(matches.length)}. Search for a volume or a date.`;
     return (
       <>
         <div class="toolbar">
@@ -119,11 +118,11 @@ function Backups({ target }: { target: string }) {
           label="Backups"
           stacked
           columns={columnsOf(target)}
-          rows={matches.slice(-MAX_ROWS).reverse()}
+          rows={matches.reverse()}
+          pageRows={MAX_ROWS}
           rowKey={({ id }) => id}
           empty={empty}
         />
-        {matches.length > MAX_ROWS && <Notice>{cut}</Notice>}
       </>
     );
   };
@@ -169,8 +168,18 @@ function columnsOf(target: string): Column<BackupView>[] {
       sortBy: ({ snapshotAt }) => snapshotAt,
     },
     { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size), sortBy: ({ size }) => size },
-    { header: 'Data', kind: 'number', hide: 'medium', cell: ({ dataBytes }) => formatBytes(dataBytes) },
-    { header: 'Schedule', cell: ({ schedule }) => <Name text={schedule?.name ?? '–'} /> },
+    {
+      header: 'Data',
+      kind: 'number',
+      hide: 'medium',
+      cell: ({ dataBytes }) => formatBytes(dataBytes),
+      sortBy: ({ dataBytes }) => dataBytes,
+    },
+    {
+      header: 'Schedule',
+      cell: ({ schedule }) => <Name text={schedule?.name ?? '–'} />,
+      sortBy: ({ schedule }) => schedule?.name ?? null,
+    },
     { header: 'Id', hide: 'medium', cell: ({ id }) => <span class="mono">{id}</span> },
     { header: 'Actions', kind: 'actions', cell: actions },
   ];

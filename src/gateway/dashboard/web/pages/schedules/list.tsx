@@ -54,7 +54,7 @@ const COLUMNS: Column<ScheduleView>[] = [
       </code>
     ),
   },
-  { header: 'Keeps', cell: retention },
+  { header: 'Keeps', cell: retention, sortBy: ({ keep }) => keep },
   { header: 'State', cell: state },
   {
     header: 'Last success',
@@ -99,7 +99,7 @@ export function SchedulesPage() {
   );
 }
 
-function retention(schedule: ScheduleView) {
+export function retention(schedule: ScheduleView) {
   const { keep, target } = schedule;
   const count = plural(keep, nounOf(schedule));
   if (target === null) return count;

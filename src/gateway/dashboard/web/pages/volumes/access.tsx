@@ -40,7 +40,12 @@ export function AccessCard({ volume }: { volume: Target }) {
     </Button>
   );
   const columns: (Column<GrantView> | false)[] = [
-    { header: 'Certificate', kind: 'main', cell: ({ client }) => <Name text={client} /> },
+    {
+      header: 'Certificate',
+      kind: 'main',
+      cell: ({ client }) => <Name text={client} />,
+      sortBy: ({ client }) => client,
+    },
     { header: 'Access', cell: describe },
     can('revokeAccess') && { header: 'Actions', kind: 'actions', cell: (grant) => isOwn(grant) && revokeButton(grant) },
   ];

@@ -30,7 +30,7 @@ import {
   Time,
 } from '../../ui.ts';
 import { editLabels } from './changing.tsx';
-import { uncountedText } from './client-counts.tsx';
+import { clientName, uncountedText } from './client-counts.tsx';
 import { cloneSnapshot } from './creating.tsx';
 import {
   blockingNodes,
@@ -41,7 +41,16 @@ import {
   revertVolume,
 } from './destroying.tsx';
 import { describeLimits } from './limits.tsx';
-import { ACCOUNT_LABEL, familyLink, listLink, ofVolume, type Target, volumeLink } from './target.ts';
+import {
+  ACCOUNT_LABEL,
+  childrenLink,
+  familyLink,
+  imageLink,
+  listLink,
+  ofVolume,
+  type Target,
+  volumeLink,
+} from './target.ts';
 import { labelLines } from './texts.ts';
 
 const MAX_SHOWN_EVENTS = 8;
@@ -85,7 +94,7 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
     hold.mode !== null && ['Open mode', holdFact],
     kind === 'volume' && ['I/O limits', describeLimits(volume)],
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
-    image !== null && ['Image', filterLink('image', image)],
+    image !== null && ['Image', <Name text={image} href={imageLink(image)} wrap />],
     Boolean(account) && ['Account', filterLink('account', account!)],
     ['Labels', plainLabels.length === 0 ? 'None' : plainLabels.map((line) => <div>{filterLink('label', line)}</div>)],
     ['Created', <Time value={volume.createdAt} exact />],
@@ -153,8 +162,8 @@ export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
   const { attached, clients } = volume;
   const mayDisconnect = can('disconnectClients');
   const columns: (Column<ClientView> | false)[] = [
-    { header: 'Address', kind: 'main', cell: ({ address }) => <Name text={address} /> },
-    { header: 'Node', cell: ({ node }) => node },
+    { header: 'Client', kind: 'text', cell: (client) => <Name wrap text={clientName(client)} />, sortBy: clientName },
+    { header: 'Node', cell: ({ node }) => node, sortBy: ({ node }) => node },
     mayDisconnect && {
       header: 'Actions',
       kind: 'actions',
@@ -211,9 +220,11 @@ export function ChildrenCard({ volume, family }: { volume: VolumeInfoView; famil
     </Empty>
   );
   const content = (view: FamilyView) => {
-    const rows = childrenOf(view).slice(0, MAX_SHOWN_CHILDREN);
-    const hasMore = view.members.some(({ id, children }) => id === volume.id && children > MAX_SHOWN_CHILDREN);
-    const all = <a href={listLink({ origin: `id:${volume.id}` })}>Show all {title.toLowerCase()}</a>;
+    const children = childrenOf(view).filter(({ internal }) => !internal);
+    const rows = children.slice(0, MAX_SHOWN_CHILDREN);
+    const total = view.members.find(({ id }) => id === volume.id)?.children ?? 0;
+    const hasMore = children.length > rows.length || total > childrenOf(view).length;
+    const all = <a href={childrenLink(volume)}>Show all {title.toLowerCase()}</a>;
     return (
       <>
         <Table label={title} columns={columns} rows={rows} rowKey={({ id }) => id} empty={empty} />

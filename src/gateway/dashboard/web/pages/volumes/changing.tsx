@@ -1,6 +1,7 @@
 /** The dialogs that change or examine one volume and lose no data, except for a shrink. */
 import { signal } from '@preact/signals';
 import type { Output, VolumeView } from '../../../../../api/admin.ts';
+import { parseNewSize } from '../../../../../api/quantities.ts';
 import { api } from '../../api.ts';
 import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../format.ts';
 import { can } from '../../session.ts';
@@ -16,7 +17,7 @@ import {
   toast,
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
-import { NodeField, SizeField, sizeFrom } from './fields.tsx';
+import { NodeField, SizeField } from './fields.tsx';
 import { ACCOUNT_LABEL, addressOf, DOUBT_LABEL, fetchInfo, type Target } from './target.ts';
 import { labelChanges, labelLines } from './texts.ts';
 
@@ -33,8 +34,8 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
     toast(`Resized ${name} to ${formatBytes(size)}.${mayHaveClients ? ' Clients see that when they reconnect.' : ''}`);
   };
   const submit = async (values: FormValues) => {
-    const size = sizeFrom(values['size']);
     const current = await fetchInfo(volume.id);
+    const size = parseNewSize(values['size'] ?? '', current.size);
     if (size >= current.size) return resize(size, false, false);
     const lost = formatBytes(current.size - size);
     const isAttached = current.clients > 0;

@@ -13,7 +13,7 @@ import {
   showDialog,
   toast,
 } from '../../ui.ts';
-import { clientsText, uncountedWarning } from './client-counts.tsx';
+import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
 import { refuseProtected, removalEffect } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 
@@ -25,7 +25,7 @@ export async function removeVolume({ id }: Target): Promise<void> {
   if (volume.hold.mode === 'locked')
     throw new ApiError('in-use', `volume '${volume.name}' is locked by ${volume.hold.holder}`, 'break the lock first');
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
-  const addresses = attached.length > 0 ? ` (${formatList(attached.map(({ address }) => address))})` : '';
+  const addresses = attached.length > 0 ? ` at ${formatList(attached.map(clientName))}` : '';
   const effect = await removalEffect(
     <>
       <StrongName text={volume.name} /> ({formatBytes(volume.size)})
@@ -104,7 +104,7 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
 
 /** Without `client`, disconnects all. */
 export function disconnectClients(volume: Target, client?: ClientView): void {
-  const who = client ? `the client ${client.address}` : 'all clients';
+  const who = client ? `the client at ${clientName(client)}` : 'all clients';
   confirmAction({
     title: client ? 'Disconnect the client?' : 'Disconnect all clients?',
     body: (

@@ -12,11 +12,13 @@ import { Badge, Button, Card, Empty, LoadCharts, Loaded, Menu, Page } from '../.
 import type { EventView, Rates } from '../../views.ts';
 import { AccessCard } from './access.tsx';
 import { VolumeAlerts } from './alerts.tsx';
+import { backUp } from './backing-up.tsx';
 import { stateBadges } from './badges.tsx';
 import { ActivityCard, ChildrenCard, ClientsCard, childrenOf, DetailsCard, SpaceCard } from './cards.tsx';
 import { checkVolume, editLabels, migrateVolume, renameVolume, resizeVolume } from './changing.tsx';
 import { clientsText } from './client-counts.tsx';
 import { ConnectCard } from './connecting.tsx';
+import { CoverageCard } from './coverage.tsx';
 import { cloneSnapshot, takeSnapshot } from './creating.tsx';
 import { disconnectClients, removeVolume, revertVolume } from './destroying.tsx';
 import { editLimits } from './limits.tsx';
@@ -68,6 +70,7 @@ export function VolumePage({ id }: { id: string }) {
       <VolumeAlerts volume={volume} />
       <MissingNodes />
       <VolumeCharts volume={volume} onClientsChange={info.reload} />
+      {volume.kind === 'volume' && <CoverageCard volume={volume} />}
       <div class="columns">
         <DetailsCard volume={volume} image={family.data?.image ?? null} />
         <div class="stacked-cards">
@@ -133,7 +136,7 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
     can('disconnectClients') && item('Disconnect all clients', disconnectClients, true),
     can('removeVolume') && item('Remove', removeVolume, true),
   ];
-  const button = (text: string, action: (volume: VolumeInfoView) => void, kind?: 'primary') => (
+  const button = (text: string, action: (volume: VolumeInfoView) => unknown, kind?: 'primary') => (
     <Button kind={kind} onClick={() => action(volume)}>
       {text}
     </Button>
@@ -141,9 +144,10 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
   return (
     <>
       {isVolume && can('snapshotVolume') && button('Snapshot', takeSnapshot, 'primary')}
+      {!isVolume && can('cloneSnapshot') && button('Clone', cloneSnapshot, 'primary')}
+      {can('createBackup') && button('Back up', backUp)}
       {isVolume && can('resizeVolume') && button('Resize', resizeVolume)}
       {isVolume && can('migrateVolume') && button('Migrate', migrateVolume)}
-      {!isVolume && can('cloneSnapshot') && button('Clone', cloneSnapshot, 'primary')}
       <Menu label="More actions" items={items}>
         More
       </Menu>
@@ -168,5 +172,5 @@ function VolumeCharts({ volume, onClientsChange }: { volume: VolumeInfoView; onC
   useEffect(() => {
     if (clients !== undefined && clients !== volume.clients) onClientsChange();
   }, [clients]);
-  return <LoadCharts samples={samples.value} stale={load.error !== null} />;
+  return <LoadCharts volumeId={volume.id} samples={samples.value} stale={load.error !== null} />;
 }

@@ -8,7 +8,7 @@ import { can } from '../../session.ts';
 import { Badge, Button, Card, Icon, Loaded, Name, Page, Time } from '../../ui.ts';
 import { cloneImage } from './creating.tsx';
 import { changesFamily, VOLUMES_PARENT, VolumeGone } from './detail.tsx';
-import { familyLink, fetchFamily, isNotFound, listLink, volumeLink } from './target.ts';
+import { familyLink, fetchFamily, imageLink, isNotFound, listLink, volumeLink } from './target.ts';
 
 const MAX_MEMBERS = 300;
 
@@ -70,11 +70,11 @@ function Tree({ family }: { family: FamilyView }) {
     const line = (
       <>
         <Icon name="image" />
-        <Name text={image} href={listLink({ image })} />
+        <Name text={image} href={imageLink(image)} />
         <Badge>Image</Badge>
       </>
     );
-    top = [item(line, [...top, hidden > 0 && more(hidden, listLink({ image }))])];
+    top = [item(line, [...top, hidden > 0 && more(hidden, imageLink(image))])];
   }
   return (
     <div class="family">
@@ -93,8 +93,9 @@ function item(line: ComponentChildren, children: ComponentChildren[]) {
   );
 }
 
-function more(count: number, href: string) {
-  return item(<a href={href}>{formatCount(count)} more</a>, []);
+function more(count: number, href: string | undefined) {
+  const text = `${formatCount(count)} more`;
+  return item(href === undefined ? text : <a href={href}>{text}</a>, []);
 }
 
 function memberLine({ id, name, kind, size, owner, createdAt, parentId }: FamilyMember, family: FamilyView) {

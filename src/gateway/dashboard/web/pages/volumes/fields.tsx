@@ -1,16 +1,10 @@
 /** The form fields that several dialogs share. */
-import { parseSize } from '../../format.ts';
+import { parseVolumeSize } from '../../../../../api/quantities.ts';
 import { can } from '../../session.ts';
 import { cluster } from '../../stream.ts';
 import { Field } from '../../ui.ts';
 
-const SIZE_RULE = 'bytes, or a whole number with K, M, G, T or P';
-
-export function sizeFrom(text = ''): number {
-  const bytes = parseSize(text);
-  if (bytes === null) throw new Error(`'${text}' is not a size: write ${SIZE_RULE}, such as 10G`);
-  return bytes;
-}
+export const sizeFrom = (text = '') => parseVolumeSize(text);
 
 export function optionalSizeFrom(text = ''): number | undefined {
   return text.trim() === '' ? undefined : sizeFrom(text);
@@ -18,8 +12,23 @@ export function optionalSizeFrom(text = ''): number | undefined {
 
 /** `fallback` says what an empty field means, and makes the field optional. */
 export function SizeField({ initial, fallback }: { initial?: string; fallback?: string }) {
-  const hint = `In ${SIZE_RULE}, such as 10G.${fallback ? ` Default: ${fallback}.` : ''}`;
+  const hint = `Such as 10G or 1.5 TiB. Units are powers of 1024.${fallback ? ` Default: ${fallback}.` : ''}`;
   return <Field name="size" label="Size" initial={initial} required={!fallback} hint={hint} />;
+}
+
+/** Offers the targets, and proposes the first. */
+export function TargetField({ targets }: { targets: readonly string[] }) {
+  const hint = 's3://BUCKET/PREFIX, or a directory on the node. The node uses its own S3 credentials.';
+  return (
+    <>
+      <Field name="target" label="Target" list="known-targets" initial={targets[0]} required hint={hint} />
+      <datalist id="known-targets">
+        {targets.map((target) => (
+          <option value={target} />
+        ))}
+      </datalist>
+    </>
+  );
 }
 
 /** Only admins assign volumes to accounts. */

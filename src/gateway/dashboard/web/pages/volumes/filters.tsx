@@ -1,9 +1,10 @@
 /** The search and the filters of the list. They are kept in the URL, under the names that the API uses. */
-import type { VolumeState } from '../../../../../api/admin.ts';
+import type { CoverageGap, VolumeState } from '../../../../../api/admin.ts';
 import type { Input } from '../../../../../api/handlers.ts';
 import { query, setQuery } from '../../router.ts';
+import { hasRole } from '../../session.ts';
 import { cluster } from '../../stream.ts';
-import { Button, Field, FormDialog, type FormValues, Name, Search, showDialog } from '../../ui.ts';
+import { Button, Field, FormDialog, type FormValues, Name, Search, Segments, showDialog } from '../../ui.ts';
 
 export type Filters = Input<'countVolumes'>['query'];
 
@@ -14,16 +15,46 @@ const STATES: Record<VolumeState, string> = {
   locked: 'Locked',
   doubtful: 'Doubtful',
   'lost-writes': 'Lost writes',
-  protected: 'Protected',
+  protected: 'Protected from removal',
 };
+
+const GAPS: Record<CoverageGap, string> = {
+  schedule: 'Unprotected: no active schedule',
+  'backup-schedule': 'No active backup schedule',
+  backup: 'No backup on record',
+};
+
+/** The values of `kind` in the URL, with their texts and filters. */
+const KINDS = new Map<string, readonly [string, Filters]>([
+  ['volume', ['Volumes', { kind: 'volume' }]],
+  ['snapshot', ['Snapshots', { kind: 'snapshot', internal: 'exclude' }]],
+  ['internal', ['Backup bases', { kind: 'snapshot', internal: 'only' }]],
+  ['all', ['All', {}]],
+]);
 
 /** The filters that have no control in the toolbar. */
 const FURTHER = { account: 'Account', label: 'Label', origin: 'Origin', image: 'Image' } as const;
-const NAMES = ['search', 'kind', 'owner', 'state', ...Object.keys(FURTHER)];
+const NAMES = ['search', 'owner', 'state', 'without', ...Object.keys(FURTHER)];
+
+const parameter = (name: string) => query.value.get(name) || undefined;
+
+/** A link to the children of an origin, or to all that is doubtful, must not omit the snapshots. */
+function currentKind(): string {
+  return parameter('kind') ?? (parameter('origin') || parameter('state') === 'doubtful' ? 'all' : 'volume');
+}
 
 /** The node validates the values. */
 export function currentFilters(): Filters {
-  return Object.fromEntries(NAMES.map((name) => [name, query.value.get(name)]).filter(([, value]) => value));
+  const kind = currentKind();
+  const filters = Object.fromEntries(NAMES.map((name) => [name, parameter(name)]).filter(([, value]) => value));
+  return { ...filters, ...(KINDS.get(kind)?.[1] ?? { kind }) };
+}
+
+export const isFiltered = (filters: Filters) => NAMES.some((name) => name in filters);
+
+/** Each kind has its own columns, and only volumes have a coverage. */
+export function showKind(kind: string): void {
+  if (kind !== currentKind()) setFilters({ kind, sort: null, order: null, without: null });
 }
 
 function setFilters(changes: Record<string, string | null>): void {
@@ -36,9 +67,9 @@ export function clearFilters(names = NAMES): void {
   document.querySelector<HTMLElement>('input[type=search]')?.focus();
 }
 
-export function FilterBar({ filters }: { filters: Filters }) {
+export function FilterBar() {
   const chips = Object.entries(FURTHER).map(([name, text]) => {
-    const value = filters[name as keyof typeof FURTHER];
+    const value = parameter(name);
     if (value === undefined) return null;
     return (
       <span class="filter-chip">
@@ -54,50 +85,58 @@ export function FilterBar({ filters }: { filters: Filters }) {
       </span>
     );
   });
-  const kinds = Object.entries({ '': 'Any kind', volume: 'Volumes', snapshot: 'Snapshots' });
+  const kinds = [...KINDS].map(([kind, [text]]) => [kind, text] as const);
+  const hasCoverage = currentKind() === 'volume' || parameter('without') !== undefined;
   return (
     <search class="toolbar volume-filters">
+      <div class="volume-kinds">
+        <Segments label="Kind" options={kinds} value={currentKind()} onChange={showKind} />
+      </div>
       <Search
         label="Search names and labels"
-        value={filters.search ?? ''}
+        value={parameter('search') ?? ''}
         onChange={(search) => setFilters({ search })}
       />
-      <Choice name="kind" label="Kind" value={filters.kind} options={kinds} />
-      <OwnerChoice value={filters.owner} />
-      <Choice
-        name="state"
-        label="State"
-        value={filters.state}
-        options={[['', 'Any state'], ...Object.entries(STATES)]}
-      />
-      <Button onClick={() => editFurtherFilters(filters)}>More filters</Button>
+      <OwnerChoice />
+      <Choice name="state" label="State" options={[['', 'Any state'], ...Object.entries(STATES)]} />
+      {hasCoverage && (
+        <Choice
+          name="without"
+          label="Data protection"
+          options={[['', 'Any data protection'], ...Object.entries(GAPS)]}
+        />
+      )}
+      <Button onClick={editFurtherFilters}>More filters</Button>
       {chips}
     </search>
   );
 }
 
-function Choice(props: { name: string; label: string; value: string | undefined; options: [string, string][] }) {
-  const { name, label, value = '', options } = props;
+function Choice({ name, label, options }: { name: string; label: string; options: [string, string][] }) {
+  const value = parameter(name) ?? '';
   const change = (chosen: string) => setFilters({ [name]: chosen });
   // A link may name a node that has left the cluster.
   const all = options.some(([option]) => option === value) ? options : [...options, value];
   return <Field bare label={label} options={all} initial={value} value={value} onChange={change} />;
 }
 
-function OwnerChoice({ value }: { value: string | undefined }) {
+function OwnerChoice() {
   const nodes = cluster.value?.nodes.map(({ name }): [string, string] => [name, name]) ?? [];
-  return <Choice name="owner" label="Owner" value={value} options={[['', 'Any owner'], ...nodes]} />;
+  return <Choice name="owner" label="Owner" options={[['', 'Any owner'], ...nodes]} />;
 }
 
-function editFurtherFilters({ account, label }: Filters): void {
+function editFurtherFilters(): void {
   const submit = (values: FormValues) => {
     if (values['label'] && !/^[^=]+=/.test(values['label'])) throw new Error('the label must have the form KEY=VALUE');
     setFilters(values);
   };
   showDialog(
     <FormDialog title="More filters" action="Apply" onSubmit={submit}>
-      <Field name="account" label="Account" initial={account} />
-      <Field name="label" label="Label" initial={label} placeholder="KEY=VALUE" />
+      <Field name="account" label="Account" initial={parameter('account')} />
+      <Field name="label" label="Label" initial={parameter('label')} placeholder="KEY=VALUE" />
+      {hasRole('admin') && (
+        <Field name="image" label="Image" initial={parameter('image')} placeholder="/ACCOUNT/CONTAINER/NAME" />
+      )}
     </FormDialog>,
   );
 }

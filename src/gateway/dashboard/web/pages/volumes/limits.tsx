@@ -1,9 +1,9 @@
 /** The I/O limits of a volume: their text, and the dialog that changes them. */
 import type { VolumeView } from '../../../../../api/admin.ts';
+import { isNoLimit, parseBandwidth, parseCount, parseDuration } from '../../../../../api/quantities.ts';
 import { api } from '../../api.ts';
 import { exactSize, formatBytes, formatCount } from '../../format.ts';
 import { Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
-import { optionalSizeFrom } from './fields.tsx';
 import { addressOf } from './target.ts';
 
 export function describeLimits({ limits }: VolumeView): string {
@@ -16,16 +16,17 @@ export function describeLimits({ limits }: VolumeView): string {
   return parts.filter(Boolean).join(', ');
 }
 
-/** An empty field is 0. */
-function countFrom(text = ''): number {
-  if (!/^\d*$/.test(text.trim())) throw new Error(`'${text}' is not a whole number`);
-  return Number(text);
+/** Returns 0 for no limit. */
+function limitFrom(parse: (text: string) => number, text = ''): number {
+  return text.trim() === '' || isNoLimit(text) ? 0 : parse(text);
 }
+
+const parseSeconds = (text: string) => Math.ceil(parseDuration(text, 's') / 1000);
 
 export function editLimits(volume: VolumeView): void {
   const submit = async (values: FormValues) => {
-    const [iops, bandwidth] = [countFrom(values['iops']), optionalSizeFrom(values['bandwidth']) ?? 0];
-    const body = { iops, bandwidth, burstSeconds: iops || bandwidth ? countFrom(values['burst']) : 0 };
+    const [iops, bandwidth] = [limitFrom(parseCount, values['iops']), limitFrom(parseBandwidth, values['bandwidth'])];
+    const body = { iops, bandwidth, burstSeconds: iops || bandwidth ? limitFrom(parseSeconds, values['burst']) : 0 };
     const saved = await api('limitVolume', { name: await addressOf(volume), body });
     toast(saved.limits ? `Limited ${saved.name} to ${describeLimits(saved)}.` : `${saved.name} has no I/O limits.`);
   };
@@ -46,12 +47,11 @@ export function editLimits(volume: VolumeView): void {
         name="bandwidth"
         label="Bandwidth"
         initial={bandwidth ? exactSize(bandwidth) : ''}
-        hint="Bytes per second, with K, M, G or T, such as 100M."
+        hint="Bytes per second, such as 100M or 1.5 GiB/s."
       />
       <Field
         name="burst"
         label="Burst"
-        inputmode="numeric"
         initial={String(burstSeconds || '')}
         hint="The seconds of unused allowance that the volume may save and spend at full speed. Default: none."
       />

@@ -1,39 +1,31 @@
-/** The list of volumes and snapshots. The node filters and pages it; the slow statistics follow the rows. */
+/** The list of volumes and snapshots. Its filters, order and page are kept in the URL. */
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect, useLayoutEffect } from 'preact/hooks';
-import type { VolumeRow } from '../../../../../api/admin.ts';
-import { api } from '../../api.ts';
-import { setTimer } from '../../clock.ts';
 import { lastPageOf, Pager } from '../../components/pager.tsx';
-import { formatBytes, formatList, plainText } from '../../format.ts';
-import { useResource } from '../../resource.ts';
+import { formatList, plural } from '../../format.ts';
 import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import { load } from '../../stream.ts';
-import { Button, Card, type Column, Empty, Icon, Loaded, Name, Notice, Page, Table } from '../../ui.ts';
-import type { EventView } from '../../views.ts';
-import { stateBadges } from './badges.tsx';
+import { Button, Card, Empty, Loaded, Notice, Page, type Sorting, Table } from '../../ui.ts';
 import { labelAll, migrateAll, removeAll, snapshotAll } from './bulk.tsx';
 import { editLabels, migrateVolume } from './changing.tsx';
+import { columnsOf } from './columns.tsx';
 import { cloneImage, cloneSnapshot, createVolume, takeSnapshot } from './creating.tsx';
 import { removeVolume } from './destroying.tsx';
-import { clearFilters, currentFilters, FilterBar, type Filters } from './filters.tsx';
-import { ClientsCell, IopsCell, LatencyCell } from './live-cells.tsx';
-import { volumeLink } from './target.ts';
-import { labelLines } from './texts.ts';
+import { clearFilters, currentFilters, FilterBar, type Filters, isFiltered, showKind } from './filters.tsx';
+import {
+  type Listing,
+  PAGE_ROWS,
+  type Position,
+  type Row,
+  useListing,
+  useOmittedSnapshots,
+  useStatistics,
+} from './listing.ts';
 
-const PAGE_ROWS = 100;
 const MAX_PAGE = 1_000_000;
-/** Statistics read the store, so they wait until the user has stopped typing. */
-const STATISTICS_DELAY_MS = 200;
-const STATISTICS_EVERY_MS = 15_000;
 
-const ROW_FIELDS = ['id', 'name', 'kind', 'size', 'owner', 'labels', 'states'] as const;
-type Row = Pick<VolumeRow, (typeof ROW_FIELDS)[number]>;
-type Statistics = ReadonlyMap<string, Pick<VolumeRow, 'clients' | 'allocatedBytes' | 'unresponsiveNodes'>>;
 type Selection = Signal<ReadonlySet<string>>;
-
-const changesVolumes = ({ type }: EventView) => /^(volume|node|cluster\.recovered)/.test(type);
 
 function currentPage(): number {
   const page = Number(query.value.get('page'));
@@ -42,36 +34,22 @@ function currentPage(): number {
 
 const setPage = (page: number) => setQuery({ page: page > 1 ? String(page) : null });
 
-function useRows(filters: Filters, page: number) {
-  const pageQuery = { ...filters, limit: PAGE_ROWS, offset: (page - 1) * PAGE_ROWS };
-  const listing = useResource(
-    async (signal) => {
-      const [rows, { total }] = await Promise.all([
-        api('listVolumes', { query: { ...pageQuery, fields: ROW_FIELDS.join(',') } }, signal),
-        api('countVolumes', { query: filters }, signal),
-      ]);
-      return { rows: rows as unknown as Row[], total, pageQuery };
-    },
-    [JSON.stringify(pageQuery)],
-    { refreshOn: changesVolumes, keepPrevious: true },
-  );
-  const { rows = [], pageQuery: shownQuery } = listing.data ?? {};
-  const statistics = useResource<Statistics>(
-    async (signal) => {
-      if (rows.length === 0) return new Map();
-      await new Promise<void>((resolve) => setTimer(STATISTICS_DELAY_MS, resolve));
-      const found = await api('listVolumes', { query: { ...shownQuery, fields: 'id,clients,allocatedBytes' } }, signal);
-      return new Map(found.map((row) => [row.id, row]));
-    },
-    [rows.map(({ id }) => id).join()],
-    { everyMs: STATISTICS_EVERY_MS, keepPrevious: true },
-  );
-  return { listing, statistics: statistics.error === null ? statistics.data : undefined };
+/** The node validates the order. */
+function positionOf(page: number): Position {
+  const sort = (query.value.get('sort') || 'name') as Position['sort'];
+  return { sort, order: query.value.get('order') === 'desc' ? 'desc' : 'asc', offset: (page - 1) * PAGE_ROWS };
 }
+
+const sortingOf = ({ sort, order }: Position): Sorting => ({
+  order: { key: sort, isDescending: order === 'desc' },
+  onSort: ({ key, isDescending }) => setQuery({ sort: key, order: isDescending ? 'desc' : null, page: null }),
+});
 
 export function VolumesPage() {
   const [filters, page] = [currentFilters(), currentPage()];
-  const { listing, statistics } = useRows(filters, page);
+  const position = positionOf(page);
+  const listing = useListing(filters, position);
+  const statistics = useStatistics(listing.data);
   const selection: Selection = useSignal(new Set<string>());
   const { rows = [], total } = listing.data ?? {};
   useLayoutEffect(() => {
@@ -89,7 +67,6 @@ export function VolumesPage() {
     if (can('createVolume')) createVolume();
   }, [wantsCreation]);
   const hasFailed = listing.data === undefined && listing.error !== null;
-  const isFiltered = Object.keys(filters).length > 0;
   const actions = (
     <>
       {can('cloneFile') && (
@@ -104,42 +81,66 @@ export function VolumesPage() {
       )}
     </>
   );
-  const clear = <Button onClick={() => clearFilters()}>Clear filters</Button>;
-  const empty = isFiltered ? (
-    <Empty icon="search" title="Nothing matches" action={clear}>
-      Try another search, or fewer filters.
-    </Empty>
-  ) : (
-    <NoVolumes />
-  );
-  const content = ({ pageQuery, total }: NonNullable<typeof listing.data>) => (
+  const content = (shown: Listing) => (
     <>
       {rows.length > 0 && can('removeVolume') && <SelectionBar rows={rows} selection={selection} />}
       <Table
         label="Volumes"
-        columns={columnsWith(statistics)}
+        columns={columnsOf(shown, statistics)}
+        sorting={shown.isBasic ? undefined : sortingOf(position)}
         rows={rows}
         rowKey={({ id }) => id}
         rowName={({ name }) => name}
         selection={can('removeVolume') ? selection : undefined}
-        empty={empty}
+        empty={<NoRows filters={shown.filters} />}
       />
-      {rows.length > 0 && <ListPager offset={pageQuery.offset} total={total} />}
+      {rows.length > 0 && <ListPager offset={shown.offset} total={shown.total} />}
+      <OmittedSnapshots listing={shown} />
     </>
   );
   return (
     <Page title="Volumes" actions={actions}>
       <MissingNodes />
+      {listing.data?.isBasic && (
+        <Notice>Sorting, snapshot counts, schedules and last backups need a node of version 0.5.0 or later.</Notice>
+      )}
       <Card flush>
-        <FilterBar filters={filters} />
+        <FilterBar />
         <Loaded resource={listing}>{content}</Loaded>
-        {hasFailed && isFiltered && <div class="card-footer">{clear}</div>}
+        {hasFailed && query.value.size > 0 && (
+          <div class="card-footer">
+            <Button onClick={() => clearFilters([...query.value.keys()])}>Clear filters</Button>
+          </div>
+        )}
       </Card>
     </Page>
   );
 }
 
-function NoVolumes() {
+function OmittedSnapshots({ listing }: { listing: Listing }) {
+  const count = useOmittedSnapshots(listing);
+  if (!count) return null;
+  return (
+    <div class="card-footer">
+      <span>{plural(count, 'matching snapshot is', 'matching snapshots are')} not listed.</span>
+      <Button small onClick={() => showKind('snapshot')}>
+        Show snapshots
+      </Button>
+    </div>
+  );
+}
+
+function NoRows({ filters }: { filters: Filters }) {
+  if (isFiltered(filters)) {
+    const clear = <Button onClick={() => clearFilters()}>Clear filters</Button>;
+    return (
+      <Empty icon="search" title={filters.kind ? `No ${filters.kind} matches` : 'Nothing matches'} action={clear}>
+        Try another search, or fewer filters.
+      </Empty>
+    );
+  }
+  if (filters.kind === 'snapshot')
+    return <Empty icon="snapshot" title={filters.internal === 'only' ? 'No backup bases' : 'No snapshots'} />;
   const action = can('createVolume') && (
     <Button icon="plus" onClick={createVolume}>
       Create the first volume
@@ -167,52 +168,6 @@ export function MissingNodes() {
     >
       The clients and the I/O on {formatList(missing)} are unknown, and are not counted here.
     </Notice>
-  );
-}
-
-function columnsWith(statistics: Statistics | undefined): Column<Row>[] {
-  const allocated = ({ id, size }: Row) => {
-    const bytes = statistics?.get(id)?.allocatedBytes ?? null;
-    // The last block may extend beyond the end of the volume.
-    return formatBytes(bytes === null ? null : Math.min(bytes, size));
-  };
-  return [
-    { header: 'Name', kind: 'main', cell: nameCell },
-    { header: 'Labels', hide: 'medium', cell: labelsCell },
-    { header: 'Size', kind: 'number', cell: ({ size }) => formatBytes(size) },
-    { header: 'Allocated', kind: 'number', hide: 'narrow', cell: allocated },
-    { header: 'Owner', hide: 'narrow', cell: ({ owner }) => owner?.node ?? <span class="muted">–</span> },
-    {
-      header: 'Clients',
-      kind: 'number',
-      hide: 'narrow',
-      cell: ({ id }) => <ClientsCell id={id} counted={statistics?.get(id)} />,
-    },
-    { header: 'IOPS', kind: 'number', cell: ({ id }) => <IopsCell id={id} /> },
-    { header: 'Latency', kind: 'number', hide: 'medium', cell: ({ id }) => <LatencyCell id={id} /> },
-  ];
-}
-
-function nameCell({ id, name, kind, states }: Row) {
-  return (
-    <div class="row">
-      <span class="muted" role="img" aria-label={kind} title={kind}>
-        <Icon name={kind} />
-      </span>
-      <Name text={name} href={volumeLink(id)} />
-      {stateBadges(states)}
-    </div>
-  );
-}
-
-function labelsCell({ labels }: Row) {
-  const text = plainText(labelLines(labels).join(', ').replaceAll('archipelago/', ''));
-  return (
-    text && (
-      <span class="muted small row-labels">
-        <Name text={text} />
-      </span>
-    )
   );
 }
 

@@ -1,6 +1,7 @@
 /** How the pages refer to a volume or snapshot: always by id, so that a rename or a reused name cannot mislead them. */
 import type { VolumeRow } from '../../../../../api/admin.ts';
 import { ApiError, api } from '../../api.ts';
+import { hasRole } from '../../session.ts';
 
 export const ACCOUNT_LABEL = 'archipelago/account';
 export const DOUBT_LABEL = 'archipelago/doubtful';
@@ -11,6 +12,13 @@ export type Target = Pick<VolumeRow, 'id' | 'name' | 'kind'>;
 export const volumeLink = (id: string) => `#/volumes/${id}`;
 export const familyLink = (id: string) => `#/volumes/${id}/family`;
 export const listLink = (filters: Record<string, string>) => `#/volumes?${new URLSearchParams(filters)}`;
+
+/** The list of a volume's snapshots or of a snapshot's clones, newest first. */
+export const childrenLink = ({ id, kind }: Target) =>
+  listLink({ origin: `id:${id}`, kind: kind === 'volume' ? 'snapshot' : 'volume', sort: 'created', order: 'desc' });
+
+/** Only admins see the path of an image, and may filter by it. */
+export const imageLink = (image: string) => (hasRole('admin') ? listLink({ image }) : undefined);
 
 /** Returns the reference for a change. Below feature level 3, a volume could take the name `id:42`, which then wins. */
 export async function addressOf({ id }: Pick<Target, 'id'>): Promise<string> {
@@ -36,6 +44,11 @@ export async function fetchFamily(id: string, limit: number, signal?: AbortSigna
 
 export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.code === 'not-found';
+}
+
+/** The CLI serves these pages for a node of any version, and a node rejects a query parameter that it lacks. */
+export function isOlderNode(error: unknown): boolean {
+  return error instanceof ApiError && error.code === 'invalid-argument' && error.message.includes('Unrecognized key');
 }
 
 function shadowed(id: string): ApiError {
