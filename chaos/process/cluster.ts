@@ -12,6 +12,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/api/locate.ts';
+import { parseSize } from '../../src/api/quantities.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { loadConfig } from '../../src/daemon/config.ts';
@@ -28,7 +29,6 @@ import {
 } from '../../src/daemon/processes.ts';
 import { DATA_PID_FILE, INDEX_PID_FILE } from '../../src/daemon/start-checks.ts';
 import { startDaemon } from '../../src/setup/local/daemons.ts';
-import { parseSize } from '../../src/terminal/sizes.ts';
 import type { AtEnd } from './ending.ts';
 import { type Ended, LAUNCHER, run, runToEnd } from './programs.ts';
 import { RawAdminClient, volumePath } from './raw-admin.ts';
@@ -365,7 +365,7 @@ export class Cluster {
 
   /** Creates a volume, and makes `owner` its owner if one is named. */
   async createVolume(name: string, size: string, owner?: string): Promise<VolumeInfo> {
-    await (await this.client(null)).call('POST', '/v1/volumes', { name, size: parseSize(size, 'size') });
+    await (await this.client(null)).call('POST', '/v1/volumes', { name, size: parseSize(size) });
     if (owner !== undefined) await this.migrate(name, owner);
     return this.info(name);
   }

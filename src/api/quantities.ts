@@ -84,7 +84,7 @@ export function parseCount(text: string): number {
 
 /** Recognizes the words for "no limit". The meaning of 0 is up to the caller: a quota of 0 is a limit. */
 export function isNoLimit(text: string): boolean {
-  return /^(none|off|unlimited)$/i.test(text.trim());
+  return /^(none|off)$/i.test(text.trim());
 }
 
 /** `lastDigitBytes` is the value of the last digit of a fraction, and 0 for a whole number. */

@@ -7,7 +7,11 @@ import {
   isSystemError,
   JOURNAL_PREFIXES,
 } from '../base/index.ts';
+import { COLUMN_GAP, fitTable, widest, wrap } from './table-layout.ts';
 import { visible, visibleLines, width, withoutControls } from './text.ts';
+
+/** For a terminal that reports no size. */
+const DEFAULT_COLUMNS = 80;
 
 /** A command's result, in machine-readable and human-readable form. */
 export interface Result {
@@ -63,29 +67,43 @@ export function printDiagnostic(text: string, level: keyof typeof JOURNAL_PREFIX
   process.stderr.write(`${prefix}${withoutControls(text).replaceAll('\n', `\n${prefix}`)}\n`);
 }
 
-/** Renders a table with each column padded to its widest cell. `right` names the right-aligned (numeric) columns. */
+/**
+ * Renders a table. `right` names the right-aligned (numeric) columns. `optional` names those that a narrow terminal may
+ * hide, the most useful first. A pipe gets all columns, and one line for each row.
+ */
 export function table(
   header: readonly string[],
   cells: readonly (readonly string[])[],
   right: readonly string[] = [],
+  optional: readonly string[] = [],
 ): string {
   const rows = cells.map((row) => row.map(visible));
-  const widths = header.map((title, column) =>
-    rows.reduce((widest, row) => Math.max(widest, width(row[column]!)), width(title)),
-  );
+  if (!process.stdout.isTTY) return alignColumns(header, rows, right);
+  const available = process.stdout.columns || Number(process.env['COLUMNS']) || DEFAULT_COLUMNS;
+  const { hidden, ...fitted } = fitTable(header, rows, optional, available);
+  const note = hidden.length === 0 ? [] : wrap(`(Hidden: ${hidden.join(', ')}. Add \`| cat\` to see all.)`, available);
+  return [alignColumns(fitted.header, fitted.rows, right), ...note].join('\n');
+}
+
+function alignColumns(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  right: readonly string[],
+): string {
+  const widths = header.map((title, column) => widest([title, ...rows.map((row) => row[column]!)]));
   const line = (row: readonly string[]) =>
     row
       .map((cell, column) => {
         const padding = ' '.repeat(widths[column]! - width(cell));
         return right.includes(header[column]!) ? padding + cell : cell + padding;
       })
-      .join('  ')
+      .join(COLUMN_GAP)
       .trimEnd();
   return [header, ...rows].map(line).join('\n');
 }
 
 /** Renders one aligned `key: value` pair per line. */
 export function sheet(entries: readonly (readonly [string, string])[]): string {
-  const widest = Math.max(...entries.map(([key]) => key.length));
-  return entries.map(([key, value]) => `${`${key}:`.padEnd(widest + 2)}${visible(value)}`.trimEnd()).join('\n');
+  const keyWidth = widest(entries.map(([key]) => key));
+  return entries.map(([key, value]) => `${`${key}:`.padEnd(keyWidth + 2)}${visible(value)}`.trimEnd()).join('\n');
 }

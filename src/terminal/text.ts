@@ -41,10 +41,16 @@ export function width(text: string): number {
   return stringWidth(composed) + (composed.match(/\p{Mc}/gu)?.length ?? 0);
 }
 
+/** Splits text into the characters that a reader sees. */
+export function graphemes(text: string): string[] {
+  if (/^[ -~]*$/.test(text)) return [...text];
+  return Array.from(new Intl.Segmenter().segment(text), ({ segment }) => segment);
+}
+
 /** Fits escaped text into a number of terminal columns, by replacing its middle with an ellipsis. */
 export function shorten(text: string, columns: number): string {
   if (width(text) <= columns) return text;
-  const characters = Array.from(new Intl.Segmenter().segment(text), ({ segment }) => segment);
+  const characters = graphemes(text);
   const take = (from: readonly string[], available: number) => {
     let used = 0;
     return from.filter((character) => {

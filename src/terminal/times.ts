@@ -15,3 +15,8 @@ export function formatRetention(retentionMs: number): string {
 export function formatTime(time: string): string {
   return time.replace(/\.\d+Z$/, 'Z');
 }
+
+/** Like `formatTime` on a terminal. A pipe gets the time unchanged, because scripts read it. */
+export function displayTime(time: string): string {
+  return process.stdout.isTTY ? formatTime(time) : time;
+}

@@ -4,6 +4,7 @@ import type { GrantChangeView, GrantView } from '../../api/access.ts';
 import { printDiagnostic, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
+import { removeEach } from './removals.ts';
 import { checkedName } from './volume-names.ts';
 
 /** A grant that a recovery revokes. */
@@ -49,15 +50,17 @@ export function addAccessCommands(program: Command, session: CliSession): void {
     },
   });
   addLeaf(access, session, {
-    usage: 'revoke <volume> <client>',
+    usage: 'revoke <volume> <client...>',
+    aliases: ['rm', 'remove'],
     summary: "Revoke a TLS client's access, and close its connections",
     details: 'A write that has already started can still complete; `volume disconnect` waits for those.',
     examples: ['access revoke disk1 host7.example.org'],
-    async run({ args, api, asJson }) {
-      const view = await api('revokeAccess', { name: checkedName(args[0]!), client: args[1]! });
-      if (!asJson) printWarnings(view);
-      return { json: view, text: `Revoked the grant of client '${view.client}' on '${visible(view.volume)}'.` };
-    },
+    run: (call) =>
+      removeEach(call, async (client) => {
+        const view = await call.api('revokeAccess', { name: checkedName(call.args[0]!), client });
+        if (!call.asJson) printWarnings(view);
+        return { json: view, text: `Revoked the grant of client '${view.client}' on '${visible(view.volume)}'.` };
+      }),
   });
 }
 

@@ -1,9 +1,10 @@
 /** `archipelago account quota`, and the quota columns of `account ls`. */
 import { type Command, Option } from 'commander';
 import type { QuotaView } from '../../api/accounts.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { parseArgument } from '../../api/arguments.ts';
+import { isNoLimit, parseCount, parseSize } from '../../api/quantities.ts';
 import { table } from '../../terminal/output.ts';
-import { formatSize, parseBytes } from '../../terminal/sizes.ts';
+import { formatSize } from '../../terminal/sizes.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 const NO_LIMIT = 'none';
@@ -14,7 +15,8 @@ export function addQuotaCommand(account: Command, session: CliSession): void {
     summary: "Show or set an account's quota",
     details:
       'A quota counts object sizes before deduplication, with old versions, parts and posted blocks; ' +
-      'volumes do not count. An account that is over its quota keeps its data, and can still read and delete.',
+      'volumes do not count. An account that is over its quota keeps its data, and can still read and delete. ' +
+      'none or off removes a limit, while 0 is a limit that allows nothing.',
     options: [
       new Option('--bytes <size>', `limit on the total size, such as 100G, or ${NO_LIMIT}`),
       new Option('--objects <count>', `limit on the number of objects and versions, or ${NO_LIMIT}`),
@@ -22,8 +24,8 @@ export function addQuotaCommand(account: Command, session: CliSession): void {
     examples: ['account quota demo --bytes 100G', `account quota demo --bytes ${NO_LIMIT}`, 'account quota demo'],
     async run({ args, options, api }) {
       const body = {
-        bytes: limitOf(options.bytes, (text) => parseBytes(text, '--bytes')),
-        objects: limitOf(options.objects, parseCount),
+        bytes: limitOf('--bytes', options.bytes, parseSize),
+        objects: limitOf('--objects', options.objects, parseCount),
       };
       const view =
         body.bytes === undefined && body.objects === undefined
@@ -58,14 +60,7 @@ function quotaTable({ account, usedBytes, usedObjects, quotaBytes, quotaObjects 
 
 const percent = (used: number, limit: number) => `${limit === 0 ? 100 : Math.floor((100 * used) / limit)}%`;
 
-function limitOf(text: string | undefined, parse: (text: string) => number): number | null | undefined {
+function limitOf(option: string, text: string | undefined, parse: (text: string) => number): number | null | undefined {
   if (text === undefined) return undefined;
-  return text === NO_LIMIT ? null : parse(text);
-}
-
-function parseCount(text: string): number {
-  if (/^\d+$/.test(text)) return Number(text);
-  throw new ArchipelagoError('invalid-argument', `--objects '${text}' is not a count`, {
-    hint: `give a whole number, or ${NO_LIMIT} to remove the limit`,
-  });
+  return isNoLimit(text) ? null : parseArgument(option, text, parse);
 }

@@ -8,9 +8,11 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { addQuotaCommand, describeQuota } from './account-quota.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { progressOf } from './progress.ts';
+import { removeEach } from './removals.ts';
 
 const FIRST_USER = 'admin';
 const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
@@ -77,18 +79,22 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     options: [userOption(), keyOption()],
     examples: ['account key demo:anna', 'account key demo --user anna'],
     async run({ args, options, api }) {
-      const user = await findUser(api, args[0]!, options.user, FIRST_USER);
+      const user = findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER);
       const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
       return { json: view, text: keySheet(view) };
     },
   });
   addS3Command(account, session);
+  addRemoveCommand(account, session);
+}
+
+function addRemoveCommand(account: Command, session: CliSession): void {
   addLeaf<{ user?: string; purge?: true }>(account, session, {
-    usage: 'rm <user>',
-    summary: 'Remove a user, or purge an account',
+    usage: 'rm <user...>',
+    summary: 'Remove users, or purge accounts',
     details:
       `${USER_SYNTAX} An account without users keeps its objects and volumes, and only superusers can access it. ` +
-      '--purge takes an account name only; it is safe to interrupt and repeat.',
+      '--purge takes only account names; it is safe to interrupt and repeat.',
     options: [
       userOption(),
       new Option(
@@ -98,10 +104,17 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     ],
     examples: ['account rm demo:anna', 'account rm demo --purge'],
     async run(call) {
-      const { args, options, api } = call;
-      if (options.purge) return purge(args[0]!, call);
-      const view = await api('removeUser', await findUser(api, args[0]!, options.user, null));
-      return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
+      const { rest, options, api } = call;
+      if (options.purge) {
+        await refuseUsers(api, rest);
+        return removeEach(call, (name) => purge(name, call));
+      }
+      // One list serves all names, so that a removal cannot make a later, ambiguous name match another user.
+      const users = await api('listUsers');
+      return removeEach(call, async (name) => {
+        const view = await api('removeUser', findUser(users, name, options.user, null));
+        return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
+      });
     },
   });
 }
@@ -116,7 +129,7 @@ function addS3Command(account: Command, session: CliSession): void {
     options: [userOption()],
     examples: ['account s3 demo:anna', 'account s3 demo --json'],
     async run({ args, options, api }) {
-      const view = await api('issueS3Keys', await findUser(api, args[0]!, options.user, FIRST_USER));
+      const view = await api('issueS3Keys', findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER));
       const rows = sheet([
         ['user', fullName(view)],
         ...s3Rows(view.s3),
@@ -127,16 +140,22 @@ function addS3Command(account: Command, session: CliSession): void {
   });
 }
 
+/** `rm demo anna --purge` may be meant for one user, and must not purge the account. */
+async function refuseUsers(api: AdminRequest, names: readonly string[]): Promise<void> {
+  const users = names.length > 1 ? await api('listUsers') : [];
+  const isUser = (name: string) =>
+    users.some(({ user }) => user === name) && !users.some(({ account }) => account === name);
+  const named = names.find((name) => name.includes(':') || isUser(name));
+  if (named === undefined) return;
+  throw new ArchipelagoError('invalid-argument', `--purge takes an account name, and '${named}' names a user`, {
+    hint: 'to remove only this user, omit --purge',
+  });
+}
+
 async function purge(
   account: string,
   { api, clock, asJson }: Pick<CommandContext<unknown>, 'api' | 'clock' | 'asJson'>,
 ): Promise<Result> {
-  if (account.includes(':')) {
-    const hint = 'to remove only this user, omit --purge';
-    throw new ArchipelagoError('invalid-argument', `--purge takes an account name, and '${account}' names a user`, {
-      hint,
-    });
-  }
   const total = { users: 0, volumes: 0, containers: 0, objects: 0, bytes: 0 };
   const progress = progressOf(`Purging ${account}`, clock, asJson ? 'none' : 'bar');
   try {
@@ -159,17 +178,16 @@ async function purge(
 }
 
 /**
- * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `usual` is the
- * default user of an account with several users.
+ * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `defaultUser`
+ * applies to an account with several users.
  */
-async function findUser(
-  api: AdminRequest,
+function findUser(
+  users: readonly UserView[],
   named: string,
   option: string | undefined,
   defaultUser: string | null,
-): Promise<Pick<UserView, 'account' | 'user'>> {
+): Pick<UserView, 'account' | 'user'> {
   if (option !== undefined) return { account: named, user: option };
-  const users = await api('listUsers');
   const ofAccount = users.filter(({ account }) => account === named);
   const matching =
     ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
@@ -267,7 +285,7 @@ function accountTable(rows: readonly AccountRow[]): string {
     const user =
       row.user === null
         ? ['-', '-', '-']
-        : [row.user, row.operator ? 'operator' : row.member ? 'member' : 'owner', row.keyChangedAt];
+        : [row.user, row.operator ? 'operator' : row.member ? 'member' : 'owner', displayTime(row.keyChangedAt)];
     const usage = [
       shown(row.objects, String),
       shown(row.bytes, formatSize),
@@ -279,5 +297,6 @@ function accountTable(rows: readonly AccountRow[]): string {
     return [row.account, ...user, ...(rows[place - 1]?.account === row.account ? usage.map(() => '') : usage)];
   });
   const usageColumns = ['OBJECTS', 'SIZE', 'UNPACKED', 'VOLUMES', 'VERSIONS'];
-  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY CHANGED', ...usageColumns, 'QUOTA'], cells, usageColumns);
+  const optional = ['SIZE', 'OBJECTS', 'QUOTA', 'VOLUMES', 'VERSIONS', 'UNPACKED', 'KEY CHANGED'];
+  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY CHANGED', ...usageColumns, 'QUOTA'], cells, usageColumns, optional);
 }

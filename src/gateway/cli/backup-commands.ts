@@ -5,9 +5,11 @@ import { plural } from '../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { formatTime } from '../../terminal/times.ts';
 import type { BackupCall } from './backup-runner.ts';
 import { addGroup, addLeaf, type CliSession, type LeafCommand } from './leaf.ts';
 import { progressOption } from './transfer-commands.ts';
+import { warnOfUnknownAccounts } from './unknown-accounts.ts';
 import { checkedName } from './volume-names.ts';
 
 const EXAMPLE_ID = '5f3a9c2e81d04b67';
@@ -87,6 +89,7 @@ const restoreCommand = (): LeafCommand<FromOptions & { account?: string }> => ({
     const [id, name] = [call.args[0]!, checkedName(call.args[1]!)];
     const runner = await runnerOf(call, call.options.from, `Restoring ${name}`);
     const volume = await runner.restore({ id, name, account: call.options.account });
+    await warnOfUnknownAccounts(call);
     return { json: volume, text: `Restored backup ${id} as '${visible(volume.name)}', ${formatSize(volume.size)}.` };
   },
 });
@@ -132,12 +135,17 @@ function backupTable(backups: readonly BackupView[]): string {
   const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule }) => [
     id,
     volume,
-    snapshotAt.replace(/\.\d+Z$/, 'Z'),
+    formatTime(snapshotAt),
     formatSize(size),
     formatSize(dataBytes),
     schedule?.name ?? '-',
   ]);
-  return table(['ID', 'VOLUME', 'TIME', 'SIZE', 'DATA', 'SCHEDULE'], rows, ['SIZE', 'DATA']);
+  return table(
+    ['ID', 'VOLUME', 'TIME', 'SIZE', 'DATA', 'SCHEDULE'],
+    rows,
+    ['SIZE', 'DATA'],
+    ['SIZE', 'DATA', 'SCHEDULE'],
+  );
 }
 
 function verificationReport({ backups, chunks, readBytes }: BackupVerification): string {

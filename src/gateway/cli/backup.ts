@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { ArchipelagoError, isSystemError, writeAtomically } from '../../base/index.ts';
 import { descriptorOf } from '../../images/locations.ts';
 import { visible } from '../../terminal/text.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 export function addBackupCommand(cluster: Command, session: CliSession): void {
@@ -32,7 +33,7 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
       const { volumes, snapshots, index, savedAt } = view;
       const text =
         `Wrote ${visible(file)}: ${volumes} volumes and ${snapshots} snapshots as of ` +
-        `${savedAt}, log index ${index}.`;
+        `${displayTime(savedAt)}, log index ${index}.`;
       return { json: { file: resolve(file), ...view }, text };
     },
   });

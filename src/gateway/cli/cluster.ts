@@ -206,7 +206,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
       new Option('--detach', 'run in the background, and return when the cluster has a leader and every node responds'),
       new Option(
         '--timeout <time>',
-        'fail if the cluster is not ready within this time: seconds, or a number with s, m, h or d (default: ' +
+        'fail if the cluster is not ready within this time: seconds, or a duration such as 10m (default: ' +
           'wait while the nodes make progress)',
       ),
       new Option(

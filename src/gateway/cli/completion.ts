@@ -7,7 +7,7 @@ import type { AdminRequest } from '../../api/client.ts';
 import { lazyRequest } from '../../api/lazy-request.ts';
 import { connect, currentContext, type LocateOptions } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { addLeaf, type CliSession } from './leaf.ts';
+import { addLeaf, type CliSession, subcommandOf } from './leaf.ts';
 
 const COMPLETE_COMMAND = '_complete';
 
@@ -82,14 +82,13 @@ async function candidatesFor(program: Command, words: readonly string[], session
     );
   }
   if (current.startsWith('-')) return matching(visibleOptions(command));
-  if (command.commands.length > 0)
-    return matching(command.commands.map((each) => each.name()).filter((name) => name !== COMPLETE_COMMAND));
-  const argument = command.registeredArguments[Math.min(values, command.registeredArguments.length - 1)];
-  return matching(
-    argument === undefined || values >= command.registeredArguments.length
-      ? []
-      : await namesFor(argument, options, session),
-  );
+  if (command.commands.length > 0) {
+    // Aliases would only lengthen the list of all commands.
+    const names = command.commands.flatMap((each) => [each.name(), ...(current === '' ? [] : each.aliases())]);
+    return matching(names.filter((name) => name !== COMPLETE_COMMAND));
+  }
+  const argument = command.registeredArguments[values] ?? command.registeredArguments.find(({ variadic }) => variadic);
+  return matching(argument === undefined ? [] : await namesFor(argument, options, session));
 }
 
 /** Parses the preceding words: descends into subcommands, and skips options and their values. */
@@ -108,7 +107,7 @@ function walk(
       continue;
     }
     const option = optionOf(command, word);
-    const inner = command.commands.find((each) => each.name() === word);
+    const inner = subcommandOf(command, word);
     if (option !== undefined) pending = option.required ? (option.long ?? null) : null;
     else if (inner !== undefined) command = inner;
     else if (!word.startsWith('-')) values++;

@@ -1,23 +1,17 @@
 /** Parsing of durations on the command line. */
+import { parseArgument } from '../../api/arguments.ts';
+import * as quantities from '../../api/quantities.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
-/** Parses a whole number with s, m, h or d into milliseconds. `option` is the name used in error messages. */
+/** Returns milliseconds. `option` is the name used in error messages. */
 export function parseDuration(text: string, option: string): number {
-  const [, number, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
-  if (number === undefined || unit === undefined) {
-    throw new ArchipelagoError('invalid-argument', `${option} ${text} is not a valid duration`, {
-      hint: 'use a number with s, m, h or d, for example 30m',
-    });
-  }
-  return Number(number) * UNIT_MS[unit]!;
+  return parseArgument(option, text, quantities.parseDuration);
 }
 
-/** Parses `--timeout`: a positive duration, in seconds if it has no unit. */
+/** Parses `--timeout`: a duration of at least a second, in seconds if it has no unit. */
 export function parseTimeout(text: string): number {
-  const timeoutMs = parseDuration(/^\d{1,9}$/.test(text) ? `${text}s` : text, '--timeout');
-  if (timeoutMs > 0) return timeoutMs;
+  const timeoutMs = parseArgument('--timeout', text, () => quantities.parseDuration(text, 's'));
+  if (timeoutMs >= 1000) return timeoutMs;
   throw new ArchipelagoError('invalid-argument', `--timeout must be at least 1s, not ${text}`, {
     hint: 'omit it to wait as long as the nodes make progress',
   });

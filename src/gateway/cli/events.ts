@@ -4,9 +4,11 @@ import { type Command, Option } from 'commander';
 import { AdminClient, type AdminRequest } from '../../api/client.ts';
 import { type EventView, MAX_LISTED_EVENTS } from '../../api/events.ts';
 import { currentContext, isRemote, locate } from '../../api/locate.ts';
+import { isNoLimit } from '../../api/quantities.ts';
 import { ArchipelagoError, escapeJsonControls } from '../../base/index.ts';
 import { printDiagnostic, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 
 const DEFAULT_LIMIT = 20;
@@ -39,8 +41,9 @@ export function addEventsCommand(program: Command, session: CliSession): void {
       const { options, api } = context;
       if (options.follow) return follow(context);
       const { events } = await recentEvents(api, options);
-      const rows = events.map(({ id, time, type, message }) => [id, time, type, message]);
-      const text = rows.length === 0 ? 'There are no events.' : table(['ID', 'TIME', 'TYPE', 'MESSAGE'], rows);
+      const rows = events.map(({ id, time, type, message }) => [id, displayTime(time), type, message]);
+      const text =
+        rows.length === 0 ? 'There are no events.' : table(['ID', 'TIME', 'TYPE', 'MESSAGE'], rows, [], ['TYPE', 'ID']);
       return { json: events, text };
     },
   });
@@ -69,6 +72,7 @@ async function recentEvents(api: AdminRequest, { after, limit, skipRoutine }: Ev
 }
 
 function parseLimit(text = String(DEFAULT_LIMIT)): number {
+  if (isNoLimit(text)) return Number.POSITIVE_INFINITY;
   if (/^\d{1,9}$/.test(text)) return Number(text);
   throw new ArchipelagoError('invalid-argument', `--limit '${text}' is not a whole number`, {
     hint: 'for example: --limit 100',
@@ -92,7 +96,7 @@ async function follow({ options, api, client, clock, asJson }: CommandContext<Ev
     const { id, time, type, message } = event;
     const line = asJson
       ? escapeJsonControls(JSON.stringify(event))
-      : `${id}  ${time}  ${type.padEnd(TYPE_COLUMNS)}  ${visible(message)}`;
+      : `${id}  ${displayTime(time)}  ${type.padEnd(TYPE_COLUMNS)}  ${visible(message)}`;
     // A signal or a closed pipe ends the wait, and then the loop.
     if (!process.stdout.write(`${line}\n`)) await once(process.stdout, 'drain', { signal }).catch(() => undefined);
   };

@@ -6,6 +6,7 @@ import { ArchipelagoError, type Clock, pause, plural } from '../../base/index.ts
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 
@@ -112,7 +113,7 @@ function adoptionReport({
   ];
   return [
     ...problems.map((problem) => `Not used: ${visible(problem)}`),
-    ...(copy === null ? [] : [`The registry backup in the store was saved at ${copy.savedAt}.`]),
+    ...(copy === null ? [] : [`The registry backup in the store was saved at ${displayTime(copy.savedAt)}.`]),
     rows.length === 0 ? 'There is nothing to adopt.' : table(['NAME', 'KIND', 'SIZE', 'OUTCOME'], rows, ['SIZE']),
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
     collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
@@ -162,7 +163,7 @@ function gcReport(view: GcView): string {
   const before =
     last === null
       ? 'none yet'
-      : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ` +
+      : `cycle ${last.cycle} at ${last.node}, ${displayTime(last.finishedAt)}: ` +
         `${last.error?.message ?? `${freedText(last)} freed`}` +
         (last.removals === undefined ? '' : ` after ${plural(last.removals, 'removal')}`);
   return sheet([

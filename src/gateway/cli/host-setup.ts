@@ -141,10 +141,7 @@ export const userOption = () =>
 export function serviceOptions(): Option[] {
   return [
     userOption(),
-    new Option(
-      '--timeout <time>',
-      'how long to wait for the node: seconds, or a number with s, m, h or d (default: 5m)',
-    ),
+    new Option('--timeout <time>', 'how long to wait for the node: seconds, or a duration such as 10m (default: 5m)'),
   ];
 }
 

@@ -13,6 +13,7 @@ import { nbdSink } from '../../images/endpoints.ts';
 import { type ImageRequest, openImage } from '../../images/open.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import { formatSize } from '../../terminal/sizes.ts';
+import type { Labels } from './labels.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
 
 /**
@@ -26,6 +27,7 @@ export interface ImportRequest extends ImageRequest {
   blockSize?: number;
   /** A volume size larger than the source; the remainder reads as zeros. */
   size?: number;
+  labels?: Labels | undefined;
 }
 
 export interface TransferContext {
@@ -51,11 +53,14 @@ async function importFrom(
   { client, clock, progress }: TransferContext,
   signal: AbortSignal,
 ): Promise<VolumeView> {
-  const { name, blockSize } = request;
+  const { name, blockSize, labels } = request;
   const size = sizeOf(source, request);
   const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize } });
   const job = new TransferJob(client, clock, session);
+  const own = session.jobId === null ? name : `id:${session.value.id}`;
   try {
+    // The volume is still hidden, so it never appears without its labels.
+    if (labels !== undefined) await client.request('labelVolume', { name: own, body: labels });
     const copied = await copyInto(
       session.value.uri,
       source,
@@ -69,7 +74,6 @@ async function importFrom(
     session.lost.throwIfAborted();
     if (size === null) {
       if (copied === 0) throw emptySource(request.source);
-      const own = session.jobId === null ? name : `id:${session.value.id}`;
       await client.request('resizeVolume', { name: own, body: { size: padded(copied), shrink: true } });
     }
     return await client.request('finishImport', { name });

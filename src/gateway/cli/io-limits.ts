@@ -12,10 +12,10 @@ export function addLimitCommand(volume: Command, session: CliSession): void {
     summary: 'Set or show the I/O limits of a volume',
     details:
       'The limits apply at once, to the sum of all clients on all nodes. Requests above a limit are delayed. ' +
-      '0 removes a limit, and an omitted option keeps its value.',
+      '0, none or off removes a limit, and an omitted option keeps its value.',
     options: [
       new Option('--iops <count>', 'reads, writes, trims and zeroing requests per second'),
-      new Option('--bandwidth <size>', 'bytes read and written per second, with K, M, G or T (powers of 1024)'),
+      new Option('--bandwidth <size>', 'bytes read and written per second, such as 20M or 1.5GiB (powers of 1024)'),
       new Option('--burst <duration>', 'let the volume save the unused allowance of this long, such as 30s'),
     ],
     examples: [

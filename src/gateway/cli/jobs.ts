@@ -5,6 +5,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic, type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { withProgress } from './progress.ts';
 
@@ -131,8 +132,10 @@ function jobTable(jobs: readonly JobView[]): string {
       stateText(job),
       progressText(job.progress),
       job.caller ?? '-',
-      job.startedAt,
+      displayTime(job.startedAt),
     ]),
+    [],
+    ['PROGRESS', 'STARTED', 'CALLER'],
   );
 }
 
@@ -145,8 +148,8 @@ function jobSheet(job: JobView): string {
     ['caller', job.caller],
     ['state', stateText(job)],
     ['progress', job.progress && progressText(job.progress)],
-    ['started', job.startedAt],
-    ['finished', job.finishedAt],
+    ['started', displayTime(job.startedAt)],
+    ['finished', job.finishedAt && displayTime(job.finishedAt)],
     ['error', job.error?.message ?? null],
     ['hint', job.error?.hint ?? null],
     ['result', job.result === null ? null : JSON.stringify(job.result)],

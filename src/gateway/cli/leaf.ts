@@ -28,6 +28,8 @@ export interface CommandContext<O> {
 export interface LeafCommand<O> {
   /** Name and arguments, in commander's syntax. */
   usage: string;
+  /** Other names of the command, besides those that every command of this name has. */
+  aliases?: readonly string[];
   summary: string;
   /** Help text that follows the summary, in full sentences. */
   details?: string;
@@ -51,6 +53,8 @@ export interface CliSession {
   clock: Clock;
   exitStatus: number;
 }
+
+const ALIASES: Readonly<Record<string, readonly string[]>> = { ls: ['list'], rm: ['remove'], remove: ['rm'] };
 
 const COMMON = 'Common options:';
 
@@ -77,6 +81,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
     .command(leaf.usage, { isDefault: leaf.isDefault === true })
     .summary(leaf.summary)
     .description(leaf.details === undefined ? leaf.summary : `${leaf.summary}. ${leaf.details}`);
+  command.aliases([...(ALIASES[command.name()] ?? []), ...(leaf.aliases ?? [])]);
   for (const option of leaf.options ?? []) command.addOption(option);
   for (const option of [jsonOption(), ...(leaf.local === true ? [] : nodeOptions())]) {
     if (!command.options.some((own) => own.long === option.long)) command.addOption(option);
@@ -109,6 +114,11 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
     session.exitStatus = result.exitStatus ?? 0;
   });
   return command;
+}
+
+/** Finds a subcommand by its name or an alias. */
+export function subcommandOf(parent: Command, word: string): Command | undefined {
+  return parent.commands.find((each) => each.name() === word || each.aliases().includes(word));
 }
 
 export function pathOf(command: Command): string {

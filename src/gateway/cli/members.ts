@@ -4,6 +4,7 @@ import type { Output } from '../../api/admin.ts';
 import { olderNode } from '../../api/client.ts';
 import { HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
+import { displayTime } from '../../terminal/times.ts';
 import type { CliHandlers } from './cluster.ts';
 import { parseDuration } from './durations.ts';
 import { outputFor } from './handler-output.ts';
@@ -19,6 +20,7 @@ import {
   zoneOption,
 } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
+import { removeEach } from './removals.ts';
 import { upgradeReport } from './views.ts';
 
 export function addMemberCommands(cluster: Command, session: CliSession, handlers: CliHandlers): void {
@@ -84,7 +86,7 @@ function addInvitations(cluster: Command, session: CliSession): void {
     usage: 'invite',
     summary: 'Create a join token for one new node',
     details: 'The token is single-use and contains a secret: treat it like a password.',
-    options: [new Option('--expires <time>', 'token lifetime: a number with s, m, h or d, up to 7d (default: 1h)')],
+    options: [new Option('--expires <time>', 'token lifetime, such as 30m, up to 7d (default: 1h)')],
     examples: [
       'archipelago cluster invite | archipelago cluster join - --name n4',
       'cluster invite --expires 10m --json',
@@ -96,7 +98,7 @@ function addInvitations(cluster: Command, session: CliSession): void {
       if (!asJson) {
         const join = `archipelago cluster join - --name NAME ${joinOptionsHint()}`;
         process.stderr.write(
-          `The token is valid for one use, until ${view.expiresAt}. ` +
+          `The token is valid for one use, until ${displayTime(view.expiresAt)}. ` +
             `On the new node, pass it on standard input to:\n  ${join}\n\n`,
         );
       }
@@ -109,21 +111,22 @@ function addInvitations(cluster: Command, session: CliSession): void {
     examples: ['cluster invitations', 'cluster invitations --json'],
     async run({ api }) {
       const open = await api('listInvitations');
-      const rows = open.map(({ id, expiresAt }) => [id, expiresAt]);
+      const rows = open.map(({ id, expiresAt }) => [id, displayTime(expiresAt)]);
       return { json: open, text: open.length === 0 ? 'No pending invitations.' : table(['ID', 'EXPIRES'], rows) };
     },
   });
   addLeaf(cluster, session, {
-    usage: 'revoke <id>',
+    usage: 'revoke <id...>',
     summary: 'Revoke an invitation',
     details:
       'Its token becomes invalid. A node that has already joined with it remains a member; ' +
       'use `cluster remove` to remove it.',
     examples: ['cluster revoke 3q2-7wYx01Zk'],
-    async run({ args, api }) {
-      const view = await api('revokeInvitation', { id: args[0]! });
-      return { json: view, text: `Revoked invitation ${view.id}.` };
-    },
+    run: (call) =>
+      removeEach(call, async (id) => {
+        const view = await call.api('revokeInvitation', { id });
+        return { json: view, text: `Revoked invitation ${view.id}.` };
+      }),
   });
 }
 

@@ -12,6 +12,7 @@ import { formatTime } from '../../terminal/times.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { CREDENTIALS, connected } from './object-session.ts';
 import { interruptible, progressOf } from './progress.ts';
+import { removeEach } from './removals.ts';
 
 interface ChangeFlags {
   recursive?: true;
@@ -90,17 +91,27 @@ function addChangeCommands(objects: Command, session: CliSession): void {
     },
   });
   addLeaf<ChangeFlags>(objects, session, {
-    usage: 'rm <path>',
-    summary: 'Delete an object, a folder or a version',
+    usage: 'rm <path...>',
+    summary: 'Delete objects, folders or a version',
     details: `A deletion can be undone only in a container with versioning. The container itself stays. ${CREDENTIALS}`,
     options: [recursiveOption(), versionOption('permanently delete this version or delete marker')],
     local: true,
     examples: ['objects rm object:/demo/images/old.raw', 'objects rm object:/demo/photos/2019 --recursive'],
     async run(call) {
-      const location = parseLocation(call.args[0]!);
+      for (const path of call.rest) parseLocation(path);
+      if (call.rest.length > 1 && call.options.versionId !== undefined)
+        throw new ArchipelagoError('invalid-argument', '--version-id names a version of one object', {
+          hint: 'give one path',
+        });
       const { removeObjects } = await import('../../object-client/objects/change.ts');
-      const deleted = await change('Deleting', call, (gateway, options) => removeObjects(gateway, location, options));
-      return { json: { deleted }, text: `Deleted ${plural(deleted, call.options.versionId ? 'version' : 'object')}.` };
+      return removeEach(call, async (path) => {
+        const location = parseLocation(path);
+        const deleted = await change('Deleting', call, (gateway, options) => removeObjects(gateway, location, options));
+        const text = `Deleted ${plural(deleted, call.options.versionId ? 'version' : 'object')}.`;
+        return call.rest.length === 1
+          ? { json: { deleted }, text }
+          : { json: { path, deleted }, text: `${visible(path)}: ${text}` };
+      });
     },
   });
 }

@@ -1,5 +1,4 @@
 /** What the commands share that are clients of the object gateway. */
-import { Option } from 'commander';
 import type { Clock } from '../../base/index.ts';
 import type { ClientSession } from '../../object-client/session.ts';
 
@@ -13,11 +12,4 @@ export async function connected<Result>(
 ): Promise<Result> {
   const { withSession } = await import('../../object-client/session.ts');
   return withSession({ environment: process.env, clock, signal }, work);
-}
-
-export function repeatable(flags: string, description: string): Option {
-  return new Option(flags, `${description}; can be repeated`).argParser((value, list: string[] = []) => [
-    ...list,
-    value,
-  ]);
 }

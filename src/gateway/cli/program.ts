@@ -16,12 +16,14 @@ import { addDoctorCommand } from './doctor.ts';
 import { addEventsCommand } from './events.ts';
 import { addGanetiCommands } from './ganeti.ts';
 import { addGcCommands } from './gc.ts';
+import { assignHelpGroups, HELP_CONFIGURATION } from './help.ts';
 import { addLimitCommand } from './io-limits.ts';
 import { addJobCommands } from './jobs.ts';
-import { addGroup, type CliSession, jsonOption, nodeOptions, pathOf } from './leaf.ts';
+import { addGroup, type CliSession, jsonOption, nodeOptions, pathOf, subcommandOf } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
 import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
+import { warnOfRepeatedOptions } from './repeated-options.ts';
 import { addRestoreCommand } from './restore.ts';
 import { addRotateSecretCommand } from './rotate-secret.ts';
 import { addScheduleCommands } from './schedule.ts';
@@ -48,6 +50,7 @@ export async function runCli(args: readonly string[], { handlers, clock, version
   const session: CliSession = { clock, exitStatus: 0 };
   const program = makeProgram(session, handlers, version);
   const asJson = wantsJson(args);
+  warnOfRepeatedOptions(program, asJson);
   try {
     await program.parseAsync(args, { from: 'user' }).catch((error) => {
       // Commander also throws after printing the help or the version.
@@ -80,7 +83,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
     .version(version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'show this help')
     .helpCommand(false)
-    .configureHelp({ showGlobalOptions: false })
+    .configureHelp(HELP_CONFIGURATION)
     .addOption(jsonOption().hideHelp())
     .exitOverride()
     // runCli prints usage errors itself, as text or JSON.
@@ -129,9 +132,15 @@ Examples:
   archipelago volume create disk1 --size 10G
   qemu-img info "$(archipelago volume uri disk1)"
 
-Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.`,
+Every \`ls\` is also called \`list\`, and every \`rm\` also \`remove\`.
+
+Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict,
+5 unavailable.`,
   );
-  for (const command of [program, ...program.commands]) requireSubcommand(command);
+  for (const command of [program, ...program.commands]) {
+    requireSubcommand(command);
+    assignHelpGroups(command);
+  }
   return program;
 }
 
@@ -165,7 +174,7 @@ function usageError(error: CommanderError, program: Command, args: readonly stri
 function commandOf(program: Command, args: readonly string[]): Command {
   let command = program;
   for (const word of args.filter((arg) => !arg.startsWith('-'))) {
-    const inner = command.commands.find((each) => each.name() === word);
+    const inner = subcommandOf(command, word);
     if (inner === undefined) break;
     command = inner;
   }

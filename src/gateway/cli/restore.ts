@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import { sheet } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { type RevokedGrant, revokedGrantLines } from './access.ts';
 import { userOption } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
@@ -73,7 +74,7 @@ function report(
 ): string {
   const facts = sheet([
     ['node', `${node}, currently the only member`],
-    ['as of', savedAt],
+    ['as of', displayTime(savedAt)],
     ['volumes', `${volumes}, ${formatSize(sizeBytes)}`],
     ['snapshots', String(snapshots)],
     ['removed', removed.join(', ') || '-'],
@@ -83,7 +84,7 @@ function report(
     facts,
     ...(newerAt === null
       ? []
-      : ['', `The store has a newer registry backup than the file, as of ${newerAt}: ${outcome}.`]),
+      : ['', `The store has a newer registry backup than the file, as of ${displayTime(newerAt)}: ${outcome}.`]),
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
     ...recoveredTokenLines(tokens),
     ...revokedGrantLines(revokedGrants),

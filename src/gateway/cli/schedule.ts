@@ -4,8 +4,13 @@ import { MAX_KEEP, type ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/location.ts';
 import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
+import { formatTime } from '../../terminal/times.ts';
+import { listFiltered } from './filtered-lists.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from './leaf.ts';
+import { removeEach } from './removals.ts';
+import { listInPages } from './volume-pages.ts';
 
+const MAX_NAMED_VOLUMES = 5;
 const POLL_MS = 200;
 /** A run outlasts an election and the restart of a node, and so does the wait for it. */
 const STATUS_RETRY = { timeoutMs: 30_000, intervalMs: 500 };
@@ -27,6 +32,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       return { json: views, text: views.length === 0 ? 'No schedules.' : scheduleTable(views) };
     },
   });
+  addLeaf(group, session, infoCommand());
   addLeaf<{ cron?: string; keep?: number }>(group, session, {
     usage: 'update <name>',
     summary: 'Change the times or the retention of a schedule',
@@ -39,7 +45,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       if (cron === undefined && keep === undefined)
         throw new ArchipelagoError('invalid-argument', 'there is nothing to change', { hint: 'give --cron or --keep' });
       const view = await api('updateSchedule', { name: args[0]!, body: { cron, keep } });
-      return { json: view, text: `Updated schedule '${view.name}'. The next run is at ${toSecond(view.nextRunAt)}.` };
+      return { json: view, text: `Updated schedule '${view.name}'. The next run is at ${formatTime(view.nextRunAt)}.` };
     },
   });
   addLeaf<{ wait: boolean }>(group, session, {
@@ -48,7 +54,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
     details:
       'The run prunes like any other. The command waits for it, and exits with status 1 if it has an error. The run ' +
       'continues if the command is interrupted; `job ls` shows its progress.',
-    options: [new Option('--no-wait', 'only start the run; `schedule ls` shows its result')],
+    options: [new Option('--no-wait', 'only start the run; `schedule info` shows its result')],
     examples: ['schedule run nightly', 'schedule run nightly --no-wait'],
     async run(call) {
       const started = await call.api('runSchedule', { name: call.args[0]! });
@@ -60,14 +66,15 @@ export function addScheduleCommands(program: Command, session: CliSession): void
     },
   });
   addLeaf(group, session, {
-    usage: 'rm <name>',
-    summary: 'Remove a schedule',
-    details: 'Its snapshots and backups stay. No other schedule prunes them, not even one of the same name.',
+    usage: 'rm <name...>',
+    summary: 'Remove schedules',
+    details: 'Their snapshots and backups stay. No other schedule prunes them, not even one of the same name.',
     examples: ['schedule rm hourly'],
-    async run({ args, api }) {
-      const view = await api('removeSchedule', { name: args[0]! });
-      return { json: view, text: `Removed schedule '${view.name}'. Its ${nounOf(view)}s stay.` };
-    },
+    run: (call) =>
+      removeEach(call, async (name) => {
+        const view = await call.api('removeSchedule', { name });
+        return { json: view, text: `Removed schedule '${view.name}'. Its ${nounOf(view)}s stay.` };
+      }),
   });
 }
 
@@ -103,8 +110,25 @@ function createCommand(): LeafCommand<{ label: [string, string][]; cron: string;
         printDiagnostic(`warning: the target could not be checked on ${view.uncheckedNodes.join(', ')}`, 'warn');
       const text =
         `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now. ` +
-        `The first run is at ${toSecond(view.nextRunAt)}.`;
+        `The first run is at ${formatTime(view.nextRunAt)}.`;
       return { json: view, text };
+    },
+  };
+}
+
+function infoCommand(): LeafCommand<object> {
+  return {
+    usage: 'info <name>',
+    summary: 'Show a schedule, the volumes that it covers, and its last run',
+    examples: ['schedule info nightly', 'schedule info nightly --json'],
+    async run({ args, api, asJson }) {
+      const view = await api('scheduleInfo', { name: args[0]! });
+      if (asJson) return { json: view, text: '' };
+      const volumes = await listFiltered({ label: labelsOf(view) }, undefined, ({ label }) =>
+        listInPages(api, { label, kind: 'volume', fields: 'id,name' }),
+      );
+      const names = volumes.map(({ name }) => name);
+      return { json: view, text: [scheduleSheet(view, names), ...failureReport(view)].join('\n\n') };
     },
   };
 }
@@ -131,22 +155,43 @@ async function waitForRun({ api, clock }: CommandContext<object>, started: Sched
   }
 }
 
+const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => label.join('='));
 const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
-const toSecond = (time: string) => time.replace(/\.\d+Z$/, 'Z');
 
 function scheduleTable(views: readonly ScheduleView[]): string {
   const rows = views.map((view) => [
     view.name,
-    Array.from(Object.entries(view.labels), (label) => label.join('=')).join(','),
+    labelsOf(view).join(','),
     view.cron,
     String(view.keep),
     view.target ?? '-',
     stateOf(view),
-    toSecond(view.lastSuccessAt ?? 'never'),
-    toSecond(view.nextRunAt),
+    formatTime(view.lastSuccessAt ?? 'never'),
+    formatTime(view.nextRunAt),
   ]);
   const header = ['NAME', 'LABELS', 'CRON', 'KEEP', 'TARGET', 'STATE', 'LAST SUCCESS', 'NEXT RUN'];
-  return [table(header, rows, ['KEEP']), ...views.flatMap(failureReport)].join('\n\n');
+  const optional = ['NEXT RUN', 'CRON', 'KEEP', 'LABELS', 'TARGET'];
+  return [table(header, rows, ['KEEP'], optional), ...views.flatMap(failureReport)].join('\n\n');
+}
+
+function scheduleSheet(view: ScheduleView, volumes: readonly string[]): string {
+  const { lastRun, runningSince } = view;
+  const more = volumes.length > MAX_NAMED_VOLUMES ? ` and ${volumes.length - MAX_NAMED_VOLUMES} more` : '';
+  const suspended = view.pruningSuspended ? '; nothing is pruned until `schedule update --keep`' : '';
+  const outcome = lastRun && `${lastRun.succeeded} created, ${lastRun.failed} failed, ${lastRun.pruned} pruned`;
+  return sheet([
+    ['name', view.name],
+    ['state', stateOf(view) + (runningSince === null ? '' : ` since ${formatTime(runningSince)}`)],
+    ['labels', labelsOf(view).join(' ')],
+    ['volumes', volumes.slice(0, MAX_NAMED_VOLUMES).join(', ') + more || 'none'],
+    ['cron', `${view.cron} (UTC)`],
+    ['keep', `${plural(view.keep, nounOf(view))} of each volume${suspended}`],
+    ['target', view.target ?? '-'],
+    ['created', formatTime(view.createdAt)],
+    ['last run', lastRun === null ? 'never' : `${formatTime(lastRun.finishedAt)}: ${outcome}`],
+    ['last success', formatTime(view.lastSuccessAt ?? 'never')],
+    ['next run', formatTime(view.nextRunAt)],
+  ]);
 }
 
 function stateOf({ runningSince, lastRun, overdue, pruningSuspended }: ScheduleView): string {

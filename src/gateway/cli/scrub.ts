@@ -4,6 +4,7 @@ import type { ScrubView } from '../../api/admin.ts';
 import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { progressOf, withProgress } from './progress.ts';
 import { checkedName } from './volume-names.ts';
@@ -152,11 +153,14 @@ function report(findings: Findings): string {
 }
 
 function statusReport({ running, last, canceledAt, nextAt, damagedBlocks }: ScrubView): string {
-  const idle = canceledAt === null ? 'nothing' : `nothing; a scrub was canceled at ${canceledAt}`;
+  const idle = canceledAt === null ? 'nothing' : `nothing; a scrub was canceled at ${displayTime(canceledAt)}`;
   const rows: [string, string][] = [
-    ['running', running === null ? idle : `scrub ${running.run} since ${running.startedAt}: ${summary(running)}`],
+    [
+      'running',
+      running === null ? idle : `scrub ${running.run} since ${displayTime(running.startedAt)}: ${summary(running)}`,
+    ],
     ...(running?.error ? [['stalled', running.error.message] as [string, string]] : []),
-    ['last', last === null ? 'none yet' : `scrub ${last.run}, ${last.finishedAt}: ${summary(last)}`],
+    ['last', last === null ? 'none yet' : `scrub ${last.run}, ${displayTime(last.finishedAt)}: ${summary(last)}`],
     ...(last?.unhashedSnapshots
       ? [['not hashed', plural(last.unhashedSnapshots, 'snapshot')] as [string, string]]
       : []),

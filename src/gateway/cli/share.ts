@@ -5,7 +5,8 @@ import type { Share, ShareResult } from '../../object-client/shares.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
-import { CREDENTIALS, connected, repeatable } from './object-session.ts';
+import { CREDENTIALS, connected } from './object-session.ts';
+import { repeatable } from './repeated-options.ts';
 
 export function addShareCommands(program: Command, session: CliSession): void {
   const share = addGroup(program, 'share', 'Share objects and folders with users, groups or the public');

@@ -6,8 +6,9 @@ import { printDiagnostic } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { CREDENTIALS, repeatable } from './object-session.ts';
+import { CREDENTIALS } from './object-session.ts';
 import { interruptible, progressOf } from './progress.ts';
+import { repeatable } from './repeated-options.ts';
 import { progressForm, progressOption } from './transfer-commands.ts';
 
 interface SyncFlags {

@@ -1,10 +1,13 @@
 /** `archipelago token` and `archipelago whoami`. */
 import { type Command, Option } from 'commander';
 import type { TokenView } from '../../api/admin.ts';
+import { isNoLimit } from '../../api/quantities.ts';
 import { ROLES, type Role } from '../../api/roles.ts';
 import { sheet, table } from '../../terminal/output.ts';
+import { displayTime } from '../../terminal/times.ts';
 import { parseDuration } from './durations.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
+import { removeEach } from './removals.ts';
 
 /** The names of the tokens in a recovered registry. */
 export interface RecoveredTokens {
@@ -27,15 +30,17 @@ export function addTokenCommands(program: Command, session: CliSession): void {
       'The token is printed once, and works on every node that has http.listen. Requires feature level 4.',
     options: [
       new Option('--role <role>', 'what the token may do').choices(ROLES).makeOptionMandatory(),
-      new Option('--expires <time>', 'token lifetime: a number with s, m, h or d (default: unlimited)'),
+      new Option('--expires <time>', 'token lifetime, such as 12h or 4w (default: never expires)'),
     ],
     examples: ['token create prometheus --role reader', 'token create anna --role operator --expires 30d --json'],
     async run({ args, options, api, asJson }) {
-      const expiresInMs = options.expires === undefined ? null : parseDuration(options.expires, '--expires');
+      const { expires = 'never' } = options;
+      // 0 stays an error: a computed lifetime that has run out must not yield a permanent token.
+      const expiresInMs = expires === 'never' || isNoLimit(expires) ? null : parseDuration(expires, '--expires');
       const view = await api('createToken', { body: { name: args[0]!, role: options.role, expiresInMs } });
       // Standard output has only the token, so that it can be redirected to a file.
       if (!asJson) {
-        const lifetime = view.expiresAt === null ? 'does not expire' : `expires at ${view.expiresAt}`;
+        const lifetime = view.expiresAt === null ? 'does not expire' : `expires at ${displayTime(view.expiresAt)}`;
         process.stderr.write(
           `Token '${view.name}' has the role ${view.role} and ${lifetime}. It is shown only once:\n`,
         );
@@ -49,23 +54,25 @@ export function addTokenCommands(program: Command, session: CliSession): void {
     examples: ['token ls', 'token ls --json'],
     async run({ api }) {
       const tokens = await api('listTokens');
-      const rows = tokens.map((view) => [view.name, view.role, view.createdAt, expiry(view)]);
+      const rows = tokens.map((view) => [view.name, view.role, displayTime(view.createdAt), expiry(view)]);
       return {
         json: tokens,
-        text: rows.length === 0 ? 'No tokens.' : table(['NAME', 'ROLE', 'CREATED', 'EXPIRES'], rows),
+        text: rows.length === 0 ? 'No tokens.' : table(['NAME', 'ROLE', 'CREATED', 'EXPIRES'], rows, [], ['CREATED']),
       };
     },
   });
   addLeaf(token, session, {
-    usage: 'rm <name>',
-    summary: 'Revoke a token',
-    details: 'Its dashboard sessions, event streams, imports and exports end too.',
+    usage: 'rm <name...>',
+    aliases: ['revoke'],
+    summary: 'Revoke tokens',
+    details: 'Their dashboard sessions, event streams, imports and exports end too.',
     examples: ['token rm anna'],
-    async run({ args, api, asJson }) {
-      const view = await api('removeToken', { name: args[0]! });
-      if (!view.backedUp && !asJson) process.stderr.write(NOT_BACKED_UP);
-      return { json: view, text: `Revoked token '${view.name}'.` };
-    },
+    run: (call) =>
+      removeEach(call, async (name) => {
+        const view = await call.api('removeToken', { name });
+        if (!view.backedUp && !call.asJson) process.stderr.write(NOT_BACKED_UP);
+        return { json: view, text: `Revoked token '${view.name}'.` };
+      }),
   });
   addLeaf(program, session, {
     usage: 'whoami',
@@ -76,7 +83,7 @@ export function addTokenCommands(program: Command, session: CliSession): void {
       const text = sheet([
         ['name', view.name],
         ['role', view.role],
-        ['expires', view.expiresAt ?? 'never'],
+        ['expires', displayTime(view.expiresAt ?? 'never')],
         ['node', view.node],
         ['cluster', view.clusterId],
       ]);
@@ -86,7 +93,7 @@ export function addTokenCommands(program: Command, session: CliSession): void {
 }
 
 function expiry({ expiresAt, expired }: TokenView): string {
-  return expired ? `${expiresAt} (expired)` : (expiresAt ?? 'never');
+  return displayTime(expiresAt ?? 'never') + (expired ? ' (expired)' : '');
 }
 
 /** Returns the lines about tokens in the report of a recovery. */

@@ -2,12 +2,13 @@
 import { type Command, Option } from 'commander';
 import { IMAGE_FORMATS, type ImageFormat } from '../../images/formats.ts';
 import { descriptorOf } from '../../images/locations.ts';
-import { formatSize, parseBlockSize, parseSize } from '../../terminal/sizes.ts';
+import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { labelOption, parseLabels } from './labels.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import type { ProgressForm } from './progress.ts';
+import { blockSizeOption, parseBlockSize, parseSize, sizeField } from './sizes.ts';
 import { allocatedText } from './views.ts';
-import { blockSizeOption, sizeField } from './volume.ts';
 import { checkedName } from './volume-names.ts';
 
 export const progressOption = () =>
@@ -29,6 +30,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
     progress?: 'json';
     blockSize?: string;
     size?: string;
+    label?: string[];
   }>(volume, session, {
     usage: 'import <source> <name>',
     hostOnly: true,
@@ -48,6 +50,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
       ),
       blockSizeOption(),
       new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
+      labelOption(),
       progressOption(),
     ],
     examples: [
@@ -67,7 +70,8 @@ function addImportCommand(volume: Command, session: CliSession): void {
         format: options.format ?? null,
         allowBacking: options.allowBacking ?? null,
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
-        ...sizeField('size', options.size, (text) => parseSize(text, '--size')),
+        ...sizeField('size', options.size, parseSize),
+        labels: parseLabels(options),
       };
       const { importVolume } = await import('./import.ts');
       const created = await importVolume(request, {

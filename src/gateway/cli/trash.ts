@@ -2,13 +2,17 @@
 import { type Command, Option } from 'commander';
 import type { TrashEntryView, TrashView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { isNoLimit } from '../../api/quantities.ts';
 import { MAX_TRASH_PAGE } from '../../api/trash.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { formatRetention, formatTime } from '../../terminal/times.ts';
 import { parseDuration } from './durations.ts';
+import { listFiltered } from './filtered-lists.ts';
 import { withJobProgress } from './jobs.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
+import { removeEach } from './removals.ts';
+import { repeatable } from './repeated-options.ts';
 import { allocatedText, entriesText, labelsText, volumeLine } from './views.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -49,7 +53,7 @@ export function addTrashCommands(program: Command, session: CliSession): void {
     usage: 'retention [duration]',
     summary: 'Show or set how long removed volumes and snapshots can be restored',
     details:
-      'The duration is a number with s, m, h or d, up to 3650d. With `off`, removals are permanent. A change ' +
+      'The duration (12h, 1w) is at most 3650d. With 0, none or off, removals are permanent. A change ' +
       'applies to later removals: entries that are in the trash keep their expiry.',
     examples: ['trash retention', 'trash retention 24h', 'trash retention off'],
     async run({ args: [duration], api }) {
@@ -57,7 +61,7 @@ export function addTrashCommands(program: Command, session: CliSession): void {
         const view = await api('trashStatus');
         return { json: view, text: retentionLine(view) };
       }
-      const retentionMs = duration === 'off' ? 0 : parseDuration(duration, 'the retention');
+      const retentionMs = isNoLimit(duration) ? 0 : parseDuration(duration, 'the retention');
       const view = await api('setTrashRetention', { body: { retentionMs } });
       const kept = view.entries === 0 ? '' : ` The expiry of ${entriesText(view.entries)} in the trash is unchanged.`;
       return { json: view, text: retentionLine(view) + kept };
@@ -66,13 +70,13 @@ export function addTrashCommands(program: Command, session: CliSession): void {
 }
 
 function addEntryCommands(trash: Command, session: CliSession): void {
-  addLeaf<{ search?: string }>(trash, session, {
+  addLeaf<{ search?: string[] }>(trash, session, {
     usage: 'ls',
     summary: 'List the volumes and snapshots in the trash, the last removed first',
-    options: [new Option('--search <text>', 'list only entries with this text in their name or a label value')],
+    options: [repeatable('--search <text>', 'list only entries with this text in their name or a label value')],
     examples: ['trash ls', 'trash ls --search web --json'],
     async run({ options: { search }, api }) {
-      const entries = await listEntries(api, search);
+      const entries = await listFiltered({ search }, undefined, (filters) => listEntries(api, filters.search));
       if (entries.length > 0) return { json: entries, text: trashTable(entries) };
       if (search !== undefined) return { json: entries, text: 'No matching entries.' };
       return { json: entries, text: `The trash is empty. ${retentionLine(await api('trashStatus'))}` };
@@ -93,12 +97,15 @@ function addEntryCommands(trash: Command, session: CliSession): void {
     },
   });
   addLeaf(trash, session, {
-    usage: 'rm <name>',
-    summary: 'Remove one volume or snapshot from the trash permanently',
-    examples: ['trash rm disk1', 'trash rm id:42'],
-    async run({ args, api }) {
-      const view = await api('purgeFromTrash', { name: checkedName(args[0]!) });
-      return { json: view, text: `${volumeLine('Purged', view)} ${GC_NOTE}` };
+    usage: 'rm <name...>',
+    summary: 'Remove volumes or snapshots from the trash permanently',
+    examples: ['trash rm disk1', 'trash rm id:42 id:43'],
+    async run(call) {
+      for (const name of call.rest) checkedName(name);
+      return removeEach(call, async (name) => {
+        const view = await call.api('purgeFromTrash', { name });
+        return { json: view, text: `${volumeLine('Purged', view)} ${GC_NOTE}` };
+      });
     },
   });
 }
@@ -125,7 +132,7 @@ export function addProtectCommands(volume: Command, session: CliSession): void {
   });
 }
 
-async function listEntries(api: AdminRequest, search: string | undefined): Promise<TrashEntryView[]> {
+async function listEntries(api: AdminRequest, search: string[] | undefined): Promise<TrashEntryView[]> {
   const entries: TrashEntryView[] = [];
   for (;;) {
     const last = entries.at(-1);
@@ -154,5 +161,10 @@ function trashTable(entries: readonly TrashEntryView[]): string {
     labelsText(entry) || '-',
   ]);
   const header = ['NAME', 'ID', 'KIND', 'SIZE', 'ALLOCATED', 'REMOVED', 'EXPIRES', 'LABELS'];
-  return table(header, rows, ['ID', 'SIZE', 'ALLOCATED']);
+  return table(
+    header,
+    rows,
+    ['ID', 'SIZE', 'ALLOCATED'],
+    ['EXPIRES', 'KIND', 'SIZE', 'REMOVED', 'LABELS', 'ALLOCATED'],
+  );
 }

@@ -1,22 +1,27 @@
 /** `archipelago volume du`: what uses the space in the store. */
 import { type Command, Option } from 'commander';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../api/admin.ts';
+import { isNoLimit } from '../../api/quantities.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
+import { listFiltered } from './filtered-lists.ts';
 import { withJobProgress } from './jobs.ts';
+import { splitLabel } from './labels.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
+import { repeatable } from './repeated-options.ts';
+import { warnOfUnknownAccounts } from './unknown-accounts.ts';
 import { checkedName } from './volume-names.ts';
 
-/** The rows follow the store's total at once, and come from the newest scan: that one, or a later one. */
+/** Further requests of one command use the newest scan: that of the first request, or a later one. */
 const ANY_AGE_MS = 86_400_000;
 const MAX_WARNINGS = 10;
 
 interface UsageOptions {
   by?: string;
-  label?: string;
-  account?: string;
+  label?: string[];
+  account?: string[];
   limit?: string;
   store?: true;
 }
@@ -32,8 +37,8 @@ export function addUsageCommand(volume: Command, session: CliSession): void {
       'too. With --by, a row shows what removing its whole group frees, which can be more than the sum of the ' +
       'members. The command reads all maps, and changes nothing.',
     options: [
-      new Option('--label <key=value>', 'only those with this label'),
-      new Option('--account <name>', 'only those of this account'),
+      repeatable('--label <key=value>', 'only those with this label'),
+      repeatable('--account <name>', 'only those of this account'),
       new Option('--by <grouping>', 'show totals by `account` or by `label:KEY`').conflicts(['label', 'account']),
       new Option('--limit <count>', 'only the rows with the most exclusive bytes'),
       new Option('--store', "show only the store's total and its parts").conflicts(['label', 'account', 'by', 'limit']),
@@ -53,7 +58,8 @@ async function showUsage(call: CommandContext<UsageOptions>): Promise<Result> {
     throw new ArchipelagoError('invalid-argument', `${by === undefined ? '--store' : '--by'} covers all volumes`, {
       hint: 'omit the name',
     });
-  const limit = options.limit === undefined ? undefined : parseLimit(options.limit);
+  label?.forEach(splitLabel);
+  const limit = options.limit === undefined || isNoLimit(options.limit) ? undefined : parseLimit(options.limit);
   if (by !== undefined) {
     const totals = await measure(api('usageTotals', { query: { by, limit } }));
     warn(totals, asJson);
@@ -65,8 +71,13 @@ async function showUsage(call: CommandContext<UsageOptions>): Promise<Result> {
     warn([store], asJson);
     return { json: store, text: storeTable(store) };
   }
-  const maxAgeMs = store === null ? undefined : ANY_AGE_MS;
-  const volumes = await measure(api('volumeUsage', { query: { name, label, account, limit, maxAgeMs } }));
+  let maxAgeMs = store === null ? undefined : ANY_AGE_MS;
+  const volumes = await listFiltered({ name, label, account }, limit, async (filters, rows) => {
+    const views = await measure(api('volumeUsage', { query: { ...filters, limit: rows, maxAgeMs } }));
+    maxAgeMs = ANY_AGE_MS;
+    return views;
+  });
+  await warnOfUnknownAccounts(call);
   warn(store === null ? volumes : [...volumes, store], asJson);
   return { json: volumes, text: [usageTable(volumes), ...(store === null ? [] : [storeTable(store)])].join('\n\n') };
 }
@@ -91,7 +102,12 @@ function cellsOf({ exclusiveBytes, sharedBytes, accuracy }: Figures): string[] {
 function usageTable(volumes: readonly UsageView[]): string {
   if (volumes.length === 0) return 'No volumes or snapshots.';
   const rows = volumes.map((view) => [view.name, view.kind, formatSize(view.size), ...cellsOf(view)]);
-  return table(['NAME', 'KIND', 'SIZE', 'EXCLUSIVE', 'SHARED'], rows, ['SIZE', 'EXCLUSIVE', 'SHARED']);
+  return table(
+    ['NAME', 'KIND', 'SIZE', 'EXCLUSIVE', 'SHARED'],
+    rows,
+    ['SIZE', 'EXCLUSIVE', 'SHARED'],
+    ['SIZE', 'KIND'],
+  );
 }
 
 function totalsTable(by: string, totals: readonly UsageTotalView[]): string {

@@ -14,7 +14,7 @@ import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
-import { formatRetention, formatTime } from '../../terminal/times.ts';
+import { displayTime, formatRetention, formatTime } from '../../terminal/times.ts';
 import { healthLines } from './health.ts';
 
 const NOTHING = '-';
@@ -37,11 +37,9 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
     formatTime(volume.createdAt),
     labelsText(volume) || NOTHING,
   ]);
-  const text = table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'CREATED', 'LABELS'], rows, [
-    'SIZE',
-    'ALLOCATED',
-    'CLIENTS',
-  ]);
+  const header = ['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'CREATED', 'LABELS'];
+  const optional = ['OWNER', 'CLIENTS', 'LABELS', 'ALLOCATED', 'ORIGIN', 'CREATED'];
+  const text = table(header, rows, ['SIZE', 'ALLOCATED', 'CLIENTS'], optional);
   const nodes = [...new Set(volumes.flatMap(({ unresponsiveNodes = [] }) => unresponsiveNodes))].sort();
   return nodes.length === 0 ? text : `${text}\n\n+ ${uncountedText(nodes)}`;
 }
@@ -77,11 +75,16 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ...(volume.unfencedBytes
       ? [['fencing', `at most ${formatSize(volume.unfencedBytes)} left; a snapshot waits for it`] as const]
       : []),
-    ['created', volume.createdAt],
+    ['created', displayTime(volume.createdAt)],
     ...(volume.protected ? [['protected', 'against removal, revert and shrinking'] as const] : []),
     ['labels', labelsText(volume) || NOTHING],
     ...(volume.lostWritesAt
-      ? [['lost writes', `detected ${volume.lostWritesAt}: the store's disk did not persist all writes`] as const]
+      ? [
+          [
+            'lost writes',
+            `detected ${displayTime(volume.lostWritesAt)}: the store's disk did not persist all writes`,
+          ] as const,
+        ]
       : []),
   ]);
 }
@@ -148,6 +151,7 @@ export function resizeLine(volume: VolumeView): string {
 
 export function migrationLine({ name, from, to, epoch, pauseMs }: Output<'migrateVolume'>): string {
   if (from === to) return `${to} is the owner of '${visible(name)}', epoch ${epoch}; no handover was needed.`;
+  if (from === to) return `'${visible(name)}' is owned by ${to}, epoch ${epoch}.`;
   return `'${visible(name)}' moved from ${from} to ${to}, epoch ${epoch}; I/O was paused for ${pauseMs.toFixed(1)} ms.`;
 }
 

@@ -4,7 +4,7 @@ import type { AdminRequest } from '../../api/client.ts';
 import type { Input } from '../../api/handlers.ts';
 
 /** The largest page that a node of any version serves. */
-const PAGE_VOLUMES = 1000;
+export const PAGE_VOLUMES = 1000;
 
 export async function listInPages(api: AdminRequest, query: Input<'listVolumes'>['query']): Promise<VolumeView[]> {
   const volumes: VolumeView[] = [];

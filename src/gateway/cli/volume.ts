@@ -1,18 +1,22 @@
 /** `archipelago volume …`, without import and export. */
 
 import { type Command, Option } from 'commander';
+import { parseArgument } from '../../api/arguments.ts';
 import type { AdminClient } from '../../api/client.ts';
-import type { Input } from '../../api/handlers.ts';
-import { VOLUME_KINDS, VOLUME_STATES } from '../../api/volume-queries.ts';
-import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
+import { parseNewSize } from '../../api/quantities.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
-import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
 import { appearance, visible } from '../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../nbd/attaching.ts';
 import { withJobProgress } from './jobs.ts';
+import { ensureLabels, labelChange, labelOption, parseLabels } from './labels.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
 import { remoteUri, requireTcpUri } from './remote-uri.ts';
+import { removeEach } from './removals.ts';
+import { repeatable } from './repeated-options.ts';
+import { blockSizeOption, parseBlockSize, parseSize, sizeField, sizeOption } from './sizes.ts';
+import { warnOfUnknownAccounts } from './unknown-accounts.ts';
 import {
   checkReport,
   cloneLine,
@@ -22,26 +26,16 @@ import {
   resizeLine,
   volumeLine,
   volumeSheet,
-  volumeTable,
 } from './views.ts';
+import { addListCommand } from './volume-list.ts';
 import { checkedName } from './volume-names.ts';
-import { listInPages } from './volume-pages.ts';
 
 /** Timeout of the optional lookup for similar names. */
 const LOOKALIKE_TIMEOUT_MS = 1_000;
 
-const sizeOption = () =>
-  new Option('--size <size>', 'size in bytes, or a number with K, M, G, T or P (powers of 1024)');
-export const blockSizeOption = () =>
-  new Option('--block-size <size>', 'block size: a power of two from 64K to 64M (default: 4M)');
-
-/** Returns `{ [key]: parsed }`, or an empty object if the option was not given. */
-export function sizeField<K extends string>(
-  key: K,
-  text: string | undefined,
-  parse: (text: string) => number,
-): { [P in K]?: number } {
-  return (text === undefined ? {} : { [key]: parse(text) }) as { [P in K]?: number };
+interface CreateOptions {
+  label?: string[];
+  ifMissing?: true;
 }
 
 const ifMissingOption = () =>
@@ -49,10 +43,9 @@ const ifMissingOption = () =>
 
 const accountOption = () => new Option('--account <name>', "account that may download the volume's snapshots");
 
-const parseSizeOption = (text: string) => parseSize(text, '--size');
-
 export function addVolumeCommands(volume: Command, session: CliSession): void {
   addCreateCommands(volume, session);
+  addSnapshotCommand(volume, session);
   addListCommand(volume, session);
   addInspectCommands(volume, session);
   addModifyCommands(volume, session);
@@ -63,25 +56,32 @@ export function addVolumeCommands(volume: Command, session: CliSession): void {
 }
 
 function addCreateCommands(volume: Command, session: CliSession): void {
-  addLeaf<{ size: string; blockSize?: string; account?: string; ifMissing?: true }>(volume, session, {
+  addLeaf<{ size: string; blockSize?: string; account?: string } & CreateOptions>(volume, session, {
     usage: 'create <name>',
     summary: 'Create an empty volume',
     details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
-    options: [sizeOption().makeOptionMandatory(), blockSizeOption(), accountOption(), ifMissingOption()],
-    examples: ['volume create disk1 --size 10G', 'volume create scratch --size 512M --block-size 64K --json'],
-    async run({ args, options, api, client, asJson }) {
+    options: [sizeOption().makeOptionMandatory(), blockSizeOption(), labelOption(), accountOption(), ifMissingOption()],
+    examples: [
+      'volume create disk1 --size 10G',
+      'volume create db --size 1.5T --label tier=gold --label team=web',
+      'volume create scratch --size 512M --block-size 64K --json',
+    ],
+    async run(call) {
+      const { args, options, api, client, asJson } = call;
       const body = {
         name: checkedName(args[0]!),
-        size: parseSizeOption(options.size),
+        size: parseSize(options.size),
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
+        labels: parseLabels(options),
         account: options.account,
       };
       const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
       if (!asJson) await warnOfLookalike(created.name, await client());
-      return { json: created, text: volumeLine(createdVerb(options), created) };
+      await warnOfUnknownAccounts(call);
+      return { json: await ensureLabels(api, created, body.labels), text: volumeLine(createdVerb(options), created) };
     },
   });
-  addLeaf<{ size?: string; format?: 'auto' | 'raw'; account?: string; ifMissing?: true }>(volume, session, {
+  addLeaf<{ size?: string; format?: 'auto' | 'raw'; account?: string } & CreateOptions>(volume, session, {
     usage: 'clone <snapshot> <name>',
     summary: 'Create a copy-on-write clone of a snapshot or stored object',
     details:
@@ -97,6 +97,7 @@ function addCreateCommands(volume: Command, session: CliSession): void {
         'format of a source object: ' +
           'raw uses the bytes unchanged, and auto (the default) detects the format from the content',
       ).choices(['auto', 'raw']),
+      labelOption(),
       accountOption(),
       ifMissingOption(),
     ],
@@ -111,9 +112,10 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       const file = /^object:(.*)$/s.exec(args[0]!)?.[1];
       const body = {
         name: checkedName(args[1]!),
-        ...sizeField('size', options.size, parseSizeOption),
+        ...sizeField('size', options.size, parseSize),
         account: options.account,
       };
+      const labels = parseLabels(options);
       const { format, ifMissing } = options;
       if (file === undefined && format !== undefined)
         throw new ArchipelagoError('invalid-argument', '--format applies only to objects, not to snapshots');
@@ -129,24 +131,28 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       // Older nodes send no warnings.
       if (!asJson)
         for (const warning of created.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
-      return { json: created, text: cloneLine(createdVerb(options), created) };
+      return { json: await ensureLabels(api, created, labels), text: cloneLine(createdVerb(options), created) };
     },
   });
-  addLeaf<{ ifMissing?: true }>(volume, session, {
+}
+
+function addSnapshotCommand(volume: Command, session: CliSession): void {
+  addLeaf<CreateOptions>(volume, session, {
     usage: 'snapshot <volume> <name>',
     summary: 'Create a snapshot of a volume',
     details:
       'The snapshot is a read-only, crash-consistent, point-in-time image. ' +
       'No data is copied, and the volume stays online.',
-    options: [new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
+    options: [labelOption(), new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
     examples: ['volume snapshot disk1 disk1@clean'],
     async run({ args, options, api }) {
+      const labels = parseLabels(options);
       const created = await api('snapshotVolume', {
         name: checkedName(args[0]!, 'volume'),
         query: { ifMissing: options.ifMissing },
         body: { name: checkedName(args[1]!) },
       });
-      return { json: created, text: volumeLine(createdVerb(options), created) };
+      return { json: await ensureLabels(api, created, labels), text: volumeLine(createdVerb(options), created) };
     },
   });
 }
@@ -171,44 +177,6 @@ async function warnOfLookalike(name: string, client: AdminClient): Promise<void>
       `warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}`,
       'warn',
     );
-}
-
-type ListOptions = Input<'countVolumes'>['query'] & { limit?: string; after?: string };
-
-function addListCommand(volume: Command, session: CliSession): void {
-  addLeaf<ListOptions>(volume, session, {
-    usage: 'ls',
-    summary: 'List volumes and snapshots',
-    options: [
-      new Option('--search <text>', 'list only entries with this text in their name or a label value, in any case'),
-      new Option('--kind <kind>', 'list only volumes, or only snapshots').choices(VOLUME_KINDS),
-      new Option('--owner <node>', 'list only volumes that this node owns'),
-      new Option('--account <name>', 'list only volumes and snapshots of this account'),
-      new Option('--state <state>', 'list only entries in this state').choices(VOLUME_STATES),
-      new Option('--label <key=value>', 'list only volumes and snapshots with this label'),
-      new Option('--origin <volume>', 'list only snapshots of this volume, or clones of this snapshot'),
-      new Option('--image <object>', 'list only descendants of object:/ACCOUNT/CONTAINER/NAME'),
-      new Option('--limit <count>', 'maximum number of entries, up to 1000'),
-      new Option('--after <name>', 'start after this name, for pagination'),
-    ],
-    examples: [
-      'volume ls',
-      'volume ls --label owner=web --json',
-      'volume ls --search web --kind volume --owner n2',
-      'volume ls --origin disk1',
-      'volume ls --limit 100 --after disk1',
-    ],
-    async run({ options, api }) {
-      if (options.label !== undefined) splitLabel(options.label);
-      const { search, kind, owner, account, state, label, origin, after } = options;
-      const image = options.image?.replace(/^object:/, '');
-      const limit = options.limit === undefined ? undefined : Number(options.limit);
-      const query = { search, kind, owner, account, state, label, origin, image, limit, after };
-      const volumes = limit === undefined ? await listInPages(api, query) : await api('listVolumes', { query });
-      const isPart = Object.values(query).some((value) => value !== undefined);
-      return { json: volumes, text: volumeTable(volumes, isPart) };
-    },
-  });
 }
 
 function addInspectCommands(volume: Command, session: CliSession): void {
@@ -270,8 +238,14 @@ function addModifyCommands(volume: Command, session: CliSession): void {
     examples: ['volume resize disk1 --size 20G', 'volume resize disk1 --size 5G --shrink'],
     async run({ args, options, api }) {
       // Older nodes do not accept `force`, and shrink regardless of clients.
-      const body = { size: parseSizeOption(options.size), shrink: options.shrink === true, force: options.force };
-      const view = await api('resizeVolume', { name: checkedName(args[0]!), body });
+      const body = { size: parseSize(options.size), shrink: options.shrink === true, force: options.force };
+      const name = checkedName(args[0]!);
+      // Only a size with a fraction can be taken for a rounded one.
+      if (options.size.includes('.')) {
+        const current = await api('volumeInfo', { name });
+        body.size = parseArgument('--size', options.size, (text) => parseNewSize(text, current.size));
+      }
+      const view = await api('resizeVolume', { name, body });
       return { json: view, text: resizeLine(view) };
     },
   });
@@ -313,21 +287,19 @@ function addModifyCommands(volume: Command, session: CliSession): void {
 
 function addRemoveCommand(volume: Command, session: CliSession): void {
   addLeaf<{ ifExists?: true; permanent?: true }>(volume, session, {
-    usage: 'rm <volume>',
-    summary: 'Remove a volume or snapshot that has no attached clients',
+    usage: 'rm <volume...>',
+    summary: 'Remove volumes or snapshots that have no attached clients',
     details: 'If the trash is on, `trash restore` undoes the removal, and the space is freed only after the retention.',
     options: [new Option('--if-exists', 'succeed if it does not exist'), new Option('--permanent', 'bypass the trash')],
-    examples: ['volume rm disk1', 'volume rm scratch --permanent'],
-    async run({ args, options, api }) {
-      const name = checkedName(args[0]!);
-      const view = await api('removeVolume', {
-        name,
-        query: { ifExists: options.ifExists, permanent: options.permanent },
+    examples: ['volume rm disk1', 'volume rm scratch1 scratch2 --permanent'],
+    async run(call) {
+      const { ifExists, permanent } = call.options;
+      for (const name of call.rest) checkedName(name);
+      return removeEach(call, async (name) => {
+        const view = await call.api('removeVolume', { name, query: { ifExists, permanent } });
+        const text = view === null ? `There is no volume or snapshot '${visible(name)}'.` : removalLine(view);
+        return { json: view, text };
       });
-      return {
-        json: view,
-        text: view === null ? `There is no volume or snapshot '${visible(name)}'.` : removalLine(view),
-      };
     },
   });
 }
@@ -374,7 +346,7 @@ function addServeCommands(volume: Command, session: CliSession): void {
 
 /** Disconnecting also works for clients that are unreachable. */
 function addDisconnect(volume: Command, session: CliSession): void {
-  addLeaf<{ client?: string }>(volume, session, {
+  addLeaf<{ client?: string[] }>(volume, session, {
     usage: 'disconnect <volume>',
     summary: 'Disconnect the clients of a volume',
     details:
@@ -382,34 +354,23 @@ function addDisconnect(volume: Command, session: CliSession): void {
       'Once the command returns, no write from the closed connections can reach the volume. A client that is ' +
       'still running and configured to reconnect will attach again.',
     options: [
-      new Option(
+      repeatable(
         '--client <address>',
         'disconnect only this client, as shown by `volume info`, or all clients of this host',
       ),
     ],
     examples: ['volume disconnect disk1', 'volume disconnect disk1 --client 10.0.0.7'],
     async run({ args, options, api }) {
-      const body = { client: options.client ?? null };
-      const view = await api('disconnectClients', { name: checkedName(args[0]!), body });
+      const name = checkedName(args[0]!);
+      const [first = null, ...others] = new Set(options.client);
+      const view = await api('disconnectClients', { name, body: { client: first } });
+      for (const client of others) {
+        const { clients, unresponsiveNodes } = await api('disconnectClients', { name, body: { client } });
+        view.clients.push(...clients);
+        if (unresponsiveNodes)
+          view.unresponsiveNodes = [...new Set([...(view.unresponsiveNodes ?? []), ...unresponsiveNodes])];
+      }
       return { json: view, text: disconnectLine(view) };
     },
   });
-}
-
-function labelChange(text: string): [string, string | null] {
-  if (text.includes('=')) {
-    const [key, value] = splitLabel(text);
-    refuseProblem(`the key of the label '${text}'`, labelKeyProblem(key));
-    refuseProblem(`the value of the label '${text}'`, labelValueProblem(value));
-    return [key, value];
-  }
-  // The key is not validated: no volume can have an invalid key, so removing one is a no-op.
-  if (text.length > 1 && text.endsWith('-')) return [text.slice(0, -1), null];
-  throw new ArchipelagoError('invalid-argument', `the label '${text}' is neither KEY=VALUE nor KEY-`);
-}
-
-function splitLabel(text: string): [string, string] {
-  const at = text.indexOf('=');
-  if (at < 1) throw new ArchipelagoError('invalid-argument', `the label '${text}' must have the form KEY=VALUE`);
-  return [text.slice(0, at), text.slice(at + 1)];
 }

@@ -5,7 +5,6 @@ import * as format from '../../../src/gateway/dashboard/web/format.ts';
 import { assessHealth, type HealthInput } from '../../../src/gateway/dashboard/web/health.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { summarize } from '../../../src/services/volumes/summary.ts';
-import { parseBytes } from '../../../src/terminal/sizes.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const GIB = 2 ** 30;

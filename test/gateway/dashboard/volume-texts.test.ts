@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { parseSize } from '../../../src/api/quantities.ts';
 import { exactSize } from '../../../src/gateway/dashboard/web/format.ts';
 import {
   labelChanges,
@@ -10,13 +11,12 @@ import {
   parseLabels,
   shellWord,
 } from '../../../src/gateway/dashboard/web/pages/volumes/texts.ts';
-import { parseSize } from '../../../src/terminal/sizes.ts';
 
 test('a size in a form is exact, so that submitting it unchanged resizes nothing', () => {
   const sizes = [512, 1024, 1536, 10 * 2 ** 30, 10 * 2 ** 30 + 512, 2 ** 52];
   expect(sizes.map(exactSize)).toEqual(['512', '1K', '1536', '10G', '10737418752', '4P']);
   expect(exactSize(0)).toBe('0');
-  expect(sizes.map((size) => parseSize(exactSize(size), 'size'))).toEqual(sizes);
+  expect(sizes.map((size) => parseSize(exactSize(size)))).toEqual(sizes);
 });
 
 test('editing labels changes only the edited ones', () => {

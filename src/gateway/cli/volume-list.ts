@@ -1,0 +1,67 @@
+/** `archipelago volume ls`. */
+import { type Command, Option } from 'commander';
+import type { Input } from '../../api/handlers.ts';
+import { isNoLimit } from '../../api/quantities.ts';
+import { VOLUME_KINDS, VOLUME_STATES } from '../../api/volume-queries.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { listFiltered } from './filtered-lists.ts';
+import { splitLabel } from './labels.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
+import { repeatable } from './repeated-options.ts';
+import { warnOfUnknownAccounts } from './unknown-accounts.ts';
+import { volumeTable } from './views.ts';
+import { listInPages, PAGE_VOLUMES } from './volume-pages.ts';
+
+type Query = Input<'countVolumes'>['query'];
+type ListOptions = { [Filter in keyof Query]?: Extract<Query[Filter], unknown[]> } & { limit?: string; after?: string };
+
+export function addListCommand(volume: Command, session: CliSession): void {
+  addLeaf<ListOptions>(volume, session, {
+    usage: 'ls',
+    summary: 'List volumes and snapshots',
+    details:
+      'An entry must match all filters. Of a repeated --kind, --owner, --account, --origin or --image, ' +
+      'it must match one value.',
+    options: [
+      repeatable('--search <text>', 'list only entries with this text in their name or a label value, in any case'),
+      repeatable('--kind <kind>', 'list only volumes, or only snapshots', VOLUME_KINDS),
+      repeatable('--owner <node>', 'list only volumes that this node owns'),
+      repeatable('--account <name>', 'list only volumes and snapshots of this account'),
+      repeatable('--state <state>', 'list only entries in this state', VOLUME_STATES),
+      repeatable('--label <key=value>', 'list only volumes and snapshots with this label'),
+      repeatable('--origin <volume>', 'list only snapshots of this volume, or clones of this snapshot'),
+      repeatable('--image <object>', 'list only descendants of object:/ACCOUNT/CONTAINER/NAME'),
+      new Option('--limit <count>', `maximum number of entries, up to ${PAGE_VOLUMES}`),
+      new Option('--after <name>', 'start after this name, for pagination'),
+    ],
+    examples: [
+      'volume ls',
+      'volume ls --label env=test --label team=web --json',
+      'volume ls --search web --kind volume --owner n2',
+      'volume ls --origin disk1',
+      'volume ls --limit 100 --after disk1',
+    ],
+    async run(call) {
+      const { options, api } = call;
+      const { search, kind, owner, account, state, label, origin, after } = options;
+      label?.forEach(splitLabel);
+      const image = options.image?.map((path) => path.replace(/^object:/, ''));
+      const filters = { search, kind, owner, account, state, label, origin, image, after };
+      const volumes = await listFiltered(filters, parseLimit(options.limit), (query, limit) =>
+        limit === undefined ? listInPages(api, query) : api('listVolumes', { query: { ...query, limit } }),
+      );
+      await warnOfUnknownAccounts(call);
+      const isPart = [...Object.values(filters), options.limit].some((value) => value !== undefined);
+      return { json: volumes, text: volumeTable(volumes, isPart) };
+    },
+  });
+}
+
+function parseLimit(text = 'none'): number | undefined {
+  if (isNoLimit(text)) return undefined;
+  const limit = Number(text);
+  if (Number.isInteger(limit) && limit >= 1 && limit <= PAGE_VOLUMES) return limit;
+  throw new ArchipelagoError('invalid-argument', `--limit '${text}' is not a number from 1 to ${PAGE_VOLUMES}`, {
+    hint: 'omit it to list all entries',
+  });
+}
