@@ -37,9 +37,9 @@ requireTools(['chromium'])('the volume pages', () => {
     };
     await chooseFromMenu(page, 'Limit I/O');
     await save({ IOPS: 'many' });
-    await sees(page.getByRole('dialog'), 'is not a whole number');
+    await sees(page.getByRole('dialog'), 'is not a count');
     await expectAccessible(page);
-    await save({ IOPS: '500', Bandwidth: '20M', Burst: '30' });
+    await save({ IOPS: '500', Bandwidth: '20 MiB/s', Burst: '30s' });
     await sees(card(page, 'Details'), /500 IOPS, 20.*MiB\/s, burst 30 s/);
     await chooseFromMenu(page, 'Limit I/O');
     expect(await field(page, 'Bandwidth').inputValue()).toBe('20M');

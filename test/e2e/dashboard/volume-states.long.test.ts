@@ -53,7 +53,7 @@ requireTools(['chromium'])('the volume pages', () => {
       .nth(1)
       .waitFor();
     await link(page, 'busy').click();
-    await sees(card(page, 'Clients'), 'n2');
+    await sees(card(page, 'Clients'), /\S \(Unix socket n2\//);
     await sees(card(page, 'Latency'), /\d [µm]?s mean/);
     const { epoch } = await cluster().migrate('busy', 'n3');
     await sees(page.getByRole('status'), /n2 to n3/);
@@ -192,10 +192,10 @@ requireTools(['chromium'])('the volume pages', () => {
     };
     const buttonsOf = (page: Page) => page.getByRole('main').getByRole('button').allTextContents();
     const reader = await signIn('reader');
-    expect(await buttonsOf(reader)).toEqual(['More filters']);
+    expect(await reader.locator('main button:not(th *, search *)').count()).toBe(0);
     await link(reader, 'roles').click();
     await sees(card(reader, 'Connect'), '-blockdev');
-    expect((await buttonsOf(reader)).join()).not.toMatch(/Snapshot|Resize|Migrate|More|Edit/);
+    expect((await buttonsOf(reader)).join()).not.toMatch(/Snapshot|Back up|Resize|Migrate|More|Edit/);
 
     const operator = await signIn('operator');
     expect(await buttonsOf(operator)).not.toContain('Clone image');
@@ -207,6 +207,9 @@ requireTools(['chromium'])('the volume pages', () => {
     expect((await admin().request('volumeInfo', { name: `id:${id}` })).labels).toEqual({
       'archipelago/account': 'demo',
     });
+    await link(operator, 'roles').click();
+    await sees(card(operator, 'Data protection'), 'No schedule covers');
+    expect(await buttonsOf(operator)).not.toContain('Back up');
   });
 
   daemonTest('show the load on a failed node as unknown, and the takeover of its volume', async () => {

@@ -52,9 +52,9 @@ requireTools(['chromium', 'qemu-io', 'python3'])('the volume pages', () => {
     await keys.press(link(page.getByRole('navigation', { name: 'Main' }), 'Volumes'));
     await keys.press(button(page, 'Create volume'));
     await keys.type(field(page, 'Name'), 'disk');
-    await keys.type(field(page, 'Size'), '1.5G');
-    await submit('Create', "'1.5G' is not a size");
-    await keys.type(field(page, 'Size'), '8m');
+    await keys.type(field(page, 'Size'), '10GB');
+    await submit('Create', "'10GB' is ambiguous");
+    await keys.type(field(page, 'Size'), '7.5 MiB');
     await page.keyboard.press('Enter');
     await heading(page, 'disk').waitFor();
     await qemuIo(cluster().uri('disk', 'n1'), 'write -P 1 0 64k');
@@ -107,6 +107,8 @@ requireTools(['chromium', 'qemu-io', 'python3'])('the volume pages', () => {
     await heading(page, 'Volumes').waitFor();
 
     await page.keyboard.type('/disk');
+    await expectRows(page, ['disk-b']);
+    await keys.press(button(page, 'All'));
     await expectRows(page, ['disk-b', 'disk@1']);
     await keys.press(checkbox(page, 'disk-b'), 'Space');
     await keys.press(button(page, 'Remove'));

@@ -17,7 +17,7 @@ export const sees = (scope: Page | Locator, text: string | RegExp) => scope.getB
 
 /** Waits until the list has exactly these names. */
 export async function expectRows(page: Page, names: readonly string[]): Promise<void> {
-  const links = page.getByRole('table', { name: 'Volumes' }).locator('tbody a');
+  const links = page.getByRole('table', { name: 'Volumes' }).locator('tbody .main a');
   await expect.poll(() => links.allTextContents(), { timeout: 30_000 }).toEqual(names);
 }
 
