@@ -6,9 +6,10 @@ import { earlierVersion } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';
 import { temporaryDirectory } from '../support/clients.ts';
-import { LAUNCHER, shareCluster, startCluster } from '../support/cluster.ts';
+import { shareCluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { expectPresentable, visit } from '../support/dashboard-pages.ts';
+import { LAUNCHER } from '../support/processes.ts';
 import { button, card, expectRows, field, link, sees } from '../support/volume-pages.ts';
 
 const MIB = 1 << 20;
