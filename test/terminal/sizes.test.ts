@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { formatSize, parseBlockSize, parseSize } from '../../src/terminal/sizes.ts';
+import { parseBlockSize, parseSize } from '../../src/gateway/cli/sizes.ts';
+import { formatSize } from '../../src/terminal/sizes.ts';
 
 const KIB = 1024;
 
@@ -25,13 +26,9 @@ describe('parseSize', () => {
     '0G',
     '-1G',
     '+1G',
-    '1.5G',
     '1e9',
     '0x200',
     '10GB',
-    '10GiB',
-    '10 G',
-    ' 10G',
     '1_000K',
     '511',
     '513',

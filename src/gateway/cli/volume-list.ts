@@ -1,8 +1,9 @@
 /** `archipelago volume ls`. */
 import { type Command, Option } from 'commander';
+import { olderNode } from '../../api/client.ts';
 import type { Input } from '../../api/handlers.ts';
 import { isNoLimit } from '../../api/quantities.ts';
-import { VOLUME_KINDS, VOLUME_STATES } from '../../api/volume-queries.ts';
+import { COVERAGE_GAPS, VOLUME_KINDS, VOLUME_STATES } from '../../api/volume-queries.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { listFiltered } from './filtered-lists.ts';
 import { splitLabel } from './labels.ts';
@@ -31,6 +32,11 @@ export function addListCommand(volume: Command, session: CliSession): void {
       repeatable('--label <key=value>', 'list only volumes and snapshots with this label'),
       repeatable('--origin <volume>', 'list only snapshots of this volume, or clones of this snapshot'),
       repeatable('--image <object>', 'list only descendants of object:/ACCOUNT/CONTAINER/NAME'),
+      repeatable(
+        '--without <protection>',
+        'list only volumes without an active schedule, an active backup schedule, or a backup on record',
+        COVERAGE_GAPS,
+      ),
       new Option('--limit <count>', `maximum number of entries, up to ${PAGE_VOLUMES}`),
       new Option('--after <name>', 'start after this name, for pagination'),
     ],
@@ -39,17 +45,21 @@ export function addListCommand(volume: Command, session: CliSession): void {
       'volume ls --label env=test --label team=web --json',
       'volume ls --search web --kind volume --owner n2',
       'volume ls --origin disk1',
+      'volume ls --without schedule',
       'volume ls --limit 100 --after disk1',
     ],
     async run(call) {
       const { options, api } = call;
-      const { search, kind, owner, account, state, label, origin, after } = options;
+      const { search, kind, owner, account, state, label, origin, without, after } = options;
       label?.forEach(splitLabel);
       const image = options.image?.map((path) => path.replace(/^object:/, ''));
-      const filters = { search, kind, owner, account, state, label, origin, image, after };
+      const filters = { search, kind, owner, account, state, label, origin, image, without, after };
       const volumes = await listFiltered(filters, parseLimit(options.limit), (query, limit) =>
         limit === undefined ? listInPages(api, query) : api('listVolumes', { query: { ...query, limit } }),
-      );
+      ).catch((error: unknown) => {
+        const isUnknown = error instanceof ArchipelagoError && error.message.includes('Unrecognized key');
+        throw isUnknown && without !== undefined ? olderNode('update the node, or omit --without') : error;
+      });
       await warnOfUnknownAccounts(call);
       const isPart = [...Object.values(filters), options.limit].some((value) => value !== undefined);
       return { json: volumes, text: volumeTable(volumes, isPart) };

@@ -365,7 +365,8 @@ function addDisconnect(volume: Command, session: CliSession): void {
       const [first = null, ...others] = new Set(options.client);
       const view = await api('disconnectClients', { name, body: { client: first } });
       for (const client of others) {
-        const { clients, unresponsiveNodes } = await api('disconnectClients', { name, body: { client } });
+        const { disconnected, clients, unresponsiveNodes } = await api('disconnectClients', { name, body: { client } });
+        view.disconnected += disconnected;
         view.clients.push(...clients);
         if (unresponsiveNodes)
           view.unresponsiveNodes = [...new Set([...(view.unresponsiveNodes ?? []), ...unresponsiveNodes])];

@@ -49,7 +49,7 @@ suite('invalid commands', () => {
     [['create', 'new', '--size', '1000'], 2, bad, /'1000'.*multiple of 512/],
     [['create', 'new', '--size', '-1'], 2, bad, /-1/],
     [['create', 'new', '--size', '10X'], 2, bad, /'10X'/],
-    [['create', 'new', '--size', '1.5G'], 2, bad, /'1.5G'/],
+    [['create', 'new', '--size', '10GB'], 2, bad, /10GiB.*10000000000/],
     [['create', 'new', '--size', '99999999P'], 2, bad, /99999999P/],
     [['create', 'new'], 2, bad, /--size/],
     [['create', 'new', '--size', '1G', '--block-size', '3M'], 2, bad, /'3M' is not allowed/],

@@ -117,7 +117,7 @@ suite("Ganeti's disks", () => {
     await host('n1').do('Remove', disk);
 
     const invalid = newDisk(null, 8, { iops: 'many' });
-    expect((await host('n1').try('Create', invalid)).error).toContain("--iops 'many' must be");
+    expect((await host('n1').try('Create', invalid)).error).toContain("--iops 'many' is not a count");
     await expect(cluster().info(invalid.volume)).rejects.toMatchObject({ code: 'not-found' });
   });
 

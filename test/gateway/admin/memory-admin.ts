@@ -4,6 +4,7 @@
  */
 import { type LocalAdmin, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { ClusterView, Contract, OperationId, Output, VolumeView } from '../../../src/api/admin.ts';
+import { valuesOf } from '../../../src/api/filters.ts';
 import type { AdminHandlers, Input, RequestContext, Stream } from '../../../src/api/handlers.ts';
 import { onAbort, startJob } from '../../../src/api/job.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
@@ -108,7 +109,9 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     },
     async listVolumes({ query: { label, after = '', limit } }) {
       const shown = [...volumes.values()].filter(({ name }) => !importing.has(name) && name > after).slice(0, limit);
-      return shown.filter(({ labels }) => !label || Object.entries(labels).some((pair) => pair.join('=') === label));
+      return shown.filter(({ labels }) =>
+        valuesOf(label).every((each) => Object.entries(labels).some((pair) => pair.join('=') === each)),
+      );
     },
     async volumeInfo({ name }) {
       return {

@@ -11,12 +11,12 @@ it.each([
   expect(parseTimeout(text)).toBe(ms);
 });
 
-it.each(['0', '0m', '-1', '1.5', '10ms', 'soon', '', '1234567890'])("refuses --timeout '%s'", (text) => {
+it.each(['0', '0m', '-1', '0.5', '10ms', 'soon', ''])("refuses --timeout '%s'", (text) => {
   expect(() => parseTimeout(text)).toThrow(
     expect.objectContaining({ code: 'invalid-argument', message: expect.stringContaining('--timeout') }),
   );
 });
 
 it('requires a unit in other durations', () => {
-  expect(() => parseDuration('90', '--expires')).toThrow('--expires 90 is not a valid duration');
+  expect(() => parseDuration('90', '--expires')).toThrow("--expires '90' is not a valid duration");
 });

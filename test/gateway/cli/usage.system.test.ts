@@ -113,7 +113,7 @@ describe('usage errors', () => {
     ['volume create v w --size 1G', 'too many arguments', 'archipelago volume create --help'],
     ['volume create v --size 0', "--size '0' is not above zero", 'a positive multiple of 512'],
     ['volume create v --size 1000', "--size '1000' is not a multiple of 512", 'the next larger multiple is 1024'],
-    ['volume create v --size 1x', "--size '1x' is not a size", 'sizes are bytes'],
+    ['volume create v --size 1x', "--size '1x' is not a size", 'write bytes'],
     ['volume create v --size 1G --block-size 3M', "--block-size '3M' is not allowed", 'power of two'],
     ['volume create a/b --size 1G', `the name 'a/b' has a "/"`, 'a name is 1 to 255 bytes'],
     [`volume create ${'x'.repeat(256)} --size 1G`, 'is longer than 255 bytes', 'a name is'],
@@ -200,8 +200,9 @@ describe('completion', () => {
     [['vol'], ['volume']],
     [
       ['volume', 're'],
-      ['resize', 'revert', 'rename'],
+      ['resize', 'revert', 'rename', 'remove'],
     ],
+    [['volume', 'remove', 'disk1', 'disk1@'], ['disk1@a']],
     [['volume', 'create', '--b'], ['--block-size']],
     [
       ['volume', 'info', 'd'],

@@ -70,6 +70,20 @@ function newCluster(level = 4, stored: Stats | null = []) {
 const outline = ({ members }: FamilyView) => members.map(({ depth, name }) => ' '.repeat(depth) + (name ?? '-'));
 
 describe('a list', () => {
+  test('matches all values of a repeated label or search, and any of a repeated owner', async () => {
+    const { harness, names } = newCluster();
+    const create = (name: string, env: string, team: string) =>
+      harness.do({ ...creation(name), labels: { env, team } });
+    harness.acquire(create('x', 'test', 'web').id, 'a');
+    harness.acquire(create('y', 'prod', 'web').id, 'b');
+    create('z', 'test', 'db');
+    expect(await names({ label: ['env=test', 'team=web'] })).toEqual(['x']);
+    expect(await names({ search: ['web', 'prod'] })).toEqual(['y']);
+    expect(await names({ owner: ['a', 'b'] })).toEqual(['x', 'y']);
+    for (const label of ['env', ['env=test', 'team']]) await expect(names({ label })).rejects.toThrow('KEY=VALUE');
+    await expect(names({ kind: 'disk' as never })).rejects.toThrow('"snapshot"');
+  });
+
   test('has the allocation from the store: 0 if it has no blocks, and null if it does not respond', async () => {
     const allocated = async (stored: Stats | null) => {
       const { harness, request } = newCluster(4, stored);

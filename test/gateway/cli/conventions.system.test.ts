@@ -1,0 +1,147 @@
+/** What commands have in common: repeated options, several names, labels and aliases. The CLI runs in this process. */
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { startJob } from '../../../src/api/job.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { makeProgram, runCli } from '../../../src/gateway/cli/program.ts';
+import { type Served, serve } from '../admin/serve.ts';
+import { memoryAdmin } from '../admin/memory-admin.ts';
+
+const admin = memoryAdmin();
+/** Replaces handlers for one test. */
+let overrides: Record<string | symbol, (input: never) => unknown> = {};
+let node: Served;
+
+beforeAll(async () => {
+  node = await serve({
+    handlers: new Proxy(admin.handlers, { get: (all, id) => overrides[id] ?? Reflect.get(all, id) }),
+  });
+});
+afterAll(() => node.stop());
+beforeEach(async () => {
+  overrides = {};
+  admin.volumes.clear();
+  const volumes = { a: { env: 'prod', team: 'web' }, b: { env: 'test', team: 'db' }, c: { env: 'test', team: 'web' } };
+  for (const [name, labels] of Object.entries(volumes))
+    await admin.request('createVolume', { body: { name, size: 2 ** 30 + 512, labels } });
+});
+
+async function run(line: string) {
+  const output = { stdout: '', stderr: '' };
+  const spies = (['stdout', 'stderr'] as const).flatMap((stream) => [
+    vi.spyOn(process[stream], 'on').mockReturnThis(),
+    vi.spyOn(process[stream], 'write').mockImplementation((text, done: unknown) => {
+      output[stream] += text;
+      if (typeof done === 'function') done();
+      return true;
+    }),
+  ]);
+  const args = ['--socket', node.socketPath, ...line.split(' ')];
+  const status = await runCli(args, { handlers: {} as never, clock: systemClock, version: '' });
+  for (const spy of spies) spy.mockRestore();
+  return { status, ...output };
+}
+
+const json = async (line: string) => JSON.parse((await run(`${line} --json`)).stdout);
+const remaining = () => [...admin.volumes.keys()];
+const outage = () => Promise.reject(new ArchipelagoError('unavailable', 'no quorum'));
+const usersOfDemo = (...names: string[]) => names.map((user) => ({ account: 'demo', user }));
+
+describe('a repeated option', () => {
+  it('combines labels, also before a limit and on a node that refuses repeated filters', async () => {
+    expect(await json('volume list --label env=test --label team=web')).toMatchObject([{ name: 'c' }]);
+    const older = ({ query }: { query: { label?: string; limit?: number } }) => {
+      if (Array.isArray(query.label)) throw new ArchipelagoError('invalid-argument', 'expected string');
+      return admin.request('listVolumes', { query: { label: query.label, limit: query.limit } });
+    };
+    overrides = { listVolumes: older, volumeUsage: (input) => startJob('usage', null, async () => older(input)) };
+    for (const command of ['ls', 'du'])
+      expect(await json(`volume ${command} --label env=test --label team=web --limit 1`)).toMatchObject([
+        { name: 'c' },
+      ]);
+  });
+
+  it('disconnects each client', async () => {
+    const view = await json('volume disconnect a --client n1/1 --client n1/2');
+    expect(view).toMatchObject({ disconnected: 2, clients: [{ address: 'n1/1' }, { address: 'n1/2' }] });
+  });
+
+  it('otherwise has its last value, with a warning that leaves a JSON error intact', async () => {
+    const line = 'volume create d --size 1G --size 2G';
+    expect(await run(line)).toEqual({
+      status: 0,
+      stdout: "Created volume 'd', 2G.\n",
+      stderr: 'warning: --size takes one value; only the last one applies\n',
+    });
+    expect(JSON.parse((await run(`${line} --json`)).stderr).error.code).toBe('exists');
+  });
+});
+
+describe('rm', () => {
+  it('prints an object for one name, and a list for several', async () => {
+    expect(await json('volume rm a')).toMatchObject({ name: 'a' });
+    expect(await json('volume remove b c b')).toMatchObject([{ name: 'b' }, { name: 'c' }]);
+  });
+
+  it('continues after a refusal, and reports both outcomes', async () => {
+    const { status, stdout, stderr } = await run('volume rm a x c --json');
+    expect([status, JSON.parse(stdout).length, remaining()]).toEqual([3, 2, ['b']]);
+    expect(JSON.parse(stderr).error.message).toContain("1 of 3 names:\n'x': ");
+  });
+
+  it('does not start with a malformed name, and stops in an outage', async () => {
+    expect([(await run('volume rm a x/y')).status, remaining().length]).toEqual([2, 3]);
+    overrides = { removeVolume: outage };
+    expect(await run('volume rm a b')).toMatchObject({
+      status: 5,
+      stderr: expect.stringContaining("'b': not attempted"),
+    });
+  });
+
+  it('removes no account or user that the names do not clearly select', async () => {
+    const users = usersOfDemo('admin', 'anna');
+    overrides = { listUsers: () => users, removeUser: () => users.pop(), purgeAccount: outage };
+    expect((await run('account rm demo anna --purge')).stderr).toContain("'anna' names a user");
+    expect([(await run('account rm anna demo')).status, users]).toEqual([4, usersOfDemo('admin')]);
+  });
+});
+
+describe('--label', () => {
+  it('labels a snapshot and a clone', async () => {
+    for (const command of ['snapshot a s', 'clone s d'])
+      expect((await json(`volume ${command} --label x=1 --label y=a=b`)).labels).toEqual({ x: '1', y: 'a=b' });
+  });
+
+  it('is part of a creation, and reports a snapshot that is left without it', async () => {
+    overrides = { labelVolume: outage };
+    expect((await json('volume create d --size 1G --label x=1')).labels).toEqual({ x: '1' });
+    expect((await run('volume snapshot a s --label x=1')).stderr).toMatch(/'s' exists.*\nhint: .*label id:\d+ x=1/);
+  });
+
+  it.each(['x', 'a:b=1', 'x=1 --label x=2'])('%s creates nothing', async (label) => {
+    expect([(await run(`volume snapshot a s --label ${label}`)).status, remaining().length]).toEqual([2, 3]);
+  });
+});
+
+it('a resize refuses the rounded current size', async () => {
+  expect((await run('volume resize a --size 1.0G --shrink')).stderr).toContain('to cut off the last 512 bytes');
+  expect((await json('volume resize a --size 1.5GiB')).size).toBe(1.5 * 2 ** 30);
+});
+
+it('an unknown account gets a warning', async () => {
+  overrides = { listUsers: () => usersOfDemo('admin') };
+  expect((await run('volume create d --size 1G --account demo')).stderr).toBe('');
+  expect((await run('volume create e --size 1G --account demoo')).stderr).toContain("account 'demoo' does not exist");
+});
+
+it('schedule info names the volumes that have all labels', async () => {
+  const times = { createdAt: '', nextRunAt: '', runningSince: null, lastRun: null };
+  overrides = { scheduleInfo: () => ({ name: 'hourly', labels: { env: 'test', team: 'web' }, ...times }) };
+  expect((await run('schedule info hourly')).stdout).toMatch(/^volumes: +c$/m);
+});
+
+it('every command of a long list has a group in the help', () => {
+  const program = makeProgram({} as never, {} as never, '');
+  const commands = [...program.commands, ...program.commands.find((each) => each.name() === 'volume')!.commands];
+  expect(commands.filter((each) => !each.helpGroup()).map((each) => each.name())).toEqual(['_complete']);
+});
