@@ -42,6 +42,8 @@ export const EVENT_TYPES = [
   'cluster.upgraded',
   'cluster.recovered',
   'cluster.secretRotated',
+  'health.muted',
+  'health.unmuted',
   'trash.purged',
   'trash.retentionChanged',
   'gc.started',

@@ -76,7 +76,7 @@ function checkRecovery({ summary, volumes }: HealthFacts): RuleResults {
       message:
         `${count} doubtful ${count === 1 ? 'volume is' : 'volumes are'} not served` +
         `${doubtful.length === 0 ? '' : `: ${listOf(doubtful)}`}. The data may be damaged or stale after a recovery.`,
-      hint: 'Examine each with `archipelago volume check NAME`, then remove it or run `archipelago volume accept NAME`.',
+      hint: 'Run `archipelago volume check NAME` for each, then remove it or run `archipelago volume accept NAME`.',
       affected: affectedOf('volume', doubtful),
       count,
     },

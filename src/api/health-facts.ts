@@ -13,6 +13,9 @@ export interface HealthFacts {
   readonly cluster: ClusterView;
   /** The node is connected to a leader, but cannot confirm that its registry is current. */
   readonly isLagging?: boolean;
+  /** The nodes whose leases the leader has not expired. One late heartbeat of theirs is no finding. */
+  readonly liveNodes?: ReadonlySet<string>;
+  readonly isIndexDoubtful?: boolean;
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {
@@ -22,7 +25,7 @@ export interface HealthFacts {
   readonly scrub: Fact<Pick<ScrubView, 'running' | 'last' | 'damagedBlocks'>>;
   readonly schedules: Fact<readonly ScheduleView[]>;
   /** `pending` is that of the diagnostics. */
-  readonly gc: Fact<Pick<GcView, 'last'> & { readonly pending: boolean }>;
+  readonly gc: Fact<{ readonly last: Pick<NonNullable<GcView['last']>, 'error'> | null; readonly pending: boolean }>;
   /** The leader's entry in the diagnostics. */
   readonly leader: Fact<Pick<NodeDiagnostics, 'gcIntervalMs' | 'workers'>>;
 }

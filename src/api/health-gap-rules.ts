@@ -40,10 +40,8 @@ function missingChecks(facts: HealthFacts, gap: Gap) {
     'leader workers': typeof leader === 'string' ? leader : (leader.workers ?? gapOf(leaderNode)),
     'recent changes': (!cluster.quorum || facts.isLagging) && 'failed',
     'free space': spaceOf(cluster) ?? 'failed',
-    'object index': isOldView
-      ? 'unsupported'
-      : cluster.objectIndex?.state === 'unknown' &&
-        gapOf(cluster.nodes.find(({ name }) => name === cluster.objectIndex?.node)),
+    // The state `unknown` means that its owner has no probes, which is reported for that node.
+    'object index': isOldView && 'unsupported',
   };
   const checks = Object.entries(outcomes).flatMap(([name, outcome]) => (outcome === gap ? { name } : []));
   const nodes = cluster.nodes.filter(

@@ -17,11 +17,11 @@ import { majorityZone } from './zones.ts';
 /** Below this feature level, an owner stops serving when its lease expires. A browser cannot load `base`. */
 const SEAL_LEVEL: typeof FEATURES.seals = 4;
 
-export function checkMembers({ cluster, isLagging = false }: HealthFacts): RuleResults {
+export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFacts): RuleResults {
   return [
     checkQuorum(cluster, isLagging),
     ...checkAvailability(cluster),
-    ...checkRunningNodes(cluster),
+    ...checkRunningNodes(cluster, liveNodes),
     checkZones(cluster),
     checkVersions(cluster),
   ];
@@ -88,9 +88,11 @@ function checkAvailability(cluster: ClusterView): RuleResults {
   ];
 }
 
-function checkRunningNodes({ nodes, quorum }: ClusterView): RuleResults {
+function checkRunningNodes({ nodes, quorum }: ClusterView, liveNodes: HealthFacts['liveNodes']): RuleResults {
+  const isOnlyLate = ({ name, slow, probes }: NodeView) =>
+    (liveNodes?.has(name) ?? slow) && probes?.dataProcess.state !== 'starting';
   // Without a quorum, no node has a lease.
-  const unleased = nodes.filter(({ up, lease, slow }) => quorum && up && !lease && !slow);
+  const unleased = nodes.filter((node) => quorum && node.up && !node.lease && !isOnlyLate(node));
   const full = nodes.filter(({ clients }) => clients !== undefined && clients.attached >= clients.limit);
   return [
     problemOf('node-no-lease', 'node', unleased, () => ({

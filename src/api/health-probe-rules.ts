@@ -29,12 +29,20 @@ const FAULTS: Readonly<Record<string, string>> = {
   damaged: 'damaged',
 };
 
-export function checkProbes({ cluster, nowMs }: HealthFacts): RuleResults {
+const REPAIR_INDEX = 'Run `archipelago objects check`, and then `archipelago objects repair`.';
+const DOUBTFUL_INDEX: HealthProblem = {
+  code: 'object-index-failing',
+  message: 'The object index is doubtful: it may be damaged or stale after a recovery.',
+  hint: REPAIR_INDEX,
+  keys: () => ['doubtful'],
+};
+
+export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): RuleResults {
   return [
     ...checkStore(cluster),
     checkSpace(cluster),
     ...checkProcesses(cluster),
-    checkObjectIndex(cluster),
+    isIndexDoubtful ? DOUBTFUL_INDEX : checkObjectIndex(cluster),
     ...checkCertificates(cluster, nowMs),
   ];
 }
@@ -51,7 +59,8 @@ function checkStore(cluster: ClusterView): RuleResults {
   const failing = probes.filter(({ state }) => state === 'failing');
   const check = kind === 'rados' ? 'Check Ceph with `ceph -s`.' : 'Check the disk or the mount of the store.';
   return [
-    (silent || waiting.length > 0) && {
+    // Unlike the probes, `silent` has no grace period.
+    ((silent && probes.length === 0) || waiting.length > 0) && {
       code: 'store-unresponsive',
       message:
         `The store is unresponsive${waiting.length === 0 ? '' : ` on ${namesOf('node', waiting)}`}. ` +
@@ -138,16 +147,15 @@ function checkProcesses(cluster: ClusterView): RuleResults {
 }
 
 /** The error is left out, because it may quote the key of a tenant's object. */
-function checkObjectIndex({ objectIndex }: ClusterView): HealthProblem | false {
+function checkObjectIndex({ objectIndex, quorum }: ClusterView): HealthProblem | false {
   if (objectIndex === undefined || !(objectIndex.state in FAULTS)) return false;
   const { state, node } = objectIndex;
+  if (state === 'no-owner' && !quorum) return false;
   return {
     code: 'object-index-failing',
     message: `The object index is ${FAULTS[state]}${node === null ? '' : ` on node ${node}`}. Object requests fail.`,
     hint:
-      state === 'damaged'
-        ? "Find the damage in the node's log, and with `archipelago objects check`."
-        : "Check the store, find the cause in the node's log, and restart the node.",
+      state === 'damaged' ? REPAIR_INDEX : "Check the store, find the cause in the node's log, and restart the node.",
     affected: node === null ? [] : [{ kind: 'node', name: node }],
     keys: () => [`${node} ${state}`],
   };
@@ -157,7 +165,8 @@ function checkCertificates({ nodes }: ClusterView, nowMs: number): RuleResults {
   const all = nodes.flatMap(({ name, probes }) => probes?.certificates.map((each) => ({ ...each, name })) ?? []);
   type Certificate = (typeof all)[number];
   const leftMs = ({ expiresAt }: Certificate) => (expiresAt === null ? Infinity : Date.parse(expiresAt) - nowMs);
-  const label = ({ name, listener, kind }: Certificate) => `${listener}${kind === 'ca' ? ' CA' : ''} on ${name}`;
+  const label = ({ name, listener, kind }: Certificate) =>
+    `${listener}${kind === 'certificate' ? '' : ` ${kind.toUpperCase()}`} on ${name}`;
   const dated = (each: Certificate) => `${label(each)} (${each.expiresAt?.slice(0, 10)})`;
   const details = (some: readonly Certificate[]) => ({
     hint: `Replace the files, then send SIGHUP to the node. On ${some[0]!.name}, the file is ${some[0]!.file}.`,
@@ -178,7 +187,7 @@ function checkCertificates({ nodes }: ClusterView, nowMs: number): RuleResults {
     })),
     problemOf('certificate-unusable', 'node', unusable, () => ({
       severity: unusable.some(({ expiresAt }) => expiresAt === null) ? 'critical' : 'warning',
-      message: `The files of a TLS certificate cannot be loaded: ${listOf(unusable, label)}.${causeOf(unusable)}`,
+      message: `The files of a TLS certificate cannot be used: ${listOf(unusable, label)}.${causeOf(unusable)}`,
       ...details(unusable),
     })),
   ];

@@ -120,6 +120,10 @@ export const FEATURES = {
   pendingUploads: 5,
   /** On NFS, a fence is safe even if another program of the host has the block open. */
   linkFences: 5,
+  /** Mutes of health findings. */
+  healthMutes: 5,
+  /** For its metrics, a learner takes the health assessment of a voter. */
+  sharedHealth: 5,
   /** Node records have the host name. */
   hostNames: 5,
   /** Every node reports its I/O load of the last hour. */

@@ -3,7 +3,7 @@
  * JSON, so they contain no bytes and no `undefined`.
  */
 
-import type { AuditView, ClusterView, MembersView } from '../api/admin.ts';
+import type { AuditView, ClusterView, HealthView, MembersView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { NodeProbes } from '../api/probes.ts';
 import {
@@ -358,6 +358,8 @@ export const NODE_METHODS = {
     timeoutMs: 3000,
     level: FEATURES.diagnostics,
   }),
+  /** Returns a recent assessment, or null while the node is starting. */
+  health: method<None, HealthView | null>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: FEATURES.sharedHealth }),
   /** Also called at level 3, where a node that lacks the method only cannot help. */
   eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: FEATURES.diagnostics }),
   /** Returns true if this node is connected to `node`. */

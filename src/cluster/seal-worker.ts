@@ -60,20 +60,21 @@ export class SealWorker implements LeaderWorker {
   private async run(): Promise<void> {
     const { registry, log, sealLogs } = this.options;
     const { tenure } = this;
+    if (tenure === null) return;
     const records = registry.byIds([...this.pending]);
     this.pending.clear();
     const failed: VolumeId[] = [];
     // Each log has its own call, so that a damaged one does not keep the others unsealed.
     await forEachBounded(records, PARALLEL_SEALS, (record) =>
-      sealLogs(requestedSeal(record)).catch((error: unknown) => {
+      tenure.track(sealLogs(requestedSeal(record))).catch((error: unknown) => {
         if (failed.push(record.id) > 1) return;
-        tenure?.failed(error);
+        tenure.failed(error);
         if (!this.isFailing)
           log.warn({ volume: record.id, error: String(error) }, 'cannot seal the log of a volume yet; retrying');
       }),
     );
     this.isFailing = failed.length > 0;
-    if (!this.isFailing) tenure?.succeeded();
+    if (!this.isFailing) tenure.succeeded();
     this.timer = null;
     this.enqueue(failed, this.isFailing ? RETRY_MS : 0);
   }

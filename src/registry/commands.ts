@@ -12,6 +12,7 @@ import { damageCommands } from './damage.ts';
 import { exportSnapshotCommands } from './export-snapshots.ts';
 import { gcCommands } from './gc.ts';
 import { groupSnapshotCommands } from './group-snapshots.ts';
+import { healthMuteCommands } from './health-mutes.ts';
 import { holdCommands } from './holds.ts';
 import { ioLimitCommands } from './io-limits.ts';
 import { logCommands } from './logs.ts';
@@ -51,6 +52,7 @@ export const COMMANDS = {
   ...scrubCommands,
   ...damageCommands,
   ...tokenCommands,
+  ...healthMuteCommands,
 };
 
 type Commands = typeof COMMANDS;

@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
 import { type DamageEntry, damageEntry, damageKey } from './damage.ts';
+import { type HealthMute, healthMute } from './health-mutes.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
 import {
   type Counters,
@@ -40,6 +41,7 @@ export interface Entries {
   readonly collection: GcRecord;
   readonly damage: DamageEntry;
   readonly invitation: Invitation;
+  readonly mute: HealthMute;
   readonly node: NodeRecord;
   readonly removal: Removal;
   readonly removedNode: RemovedNode;
@@ -58,6 +60,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   collection: { schema: gcRecord, keyOf: () => 'g' },
   damage: { schema: damageEntry, keyOf: damageKey },
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
+  mute: { schema: healthMute, keyOf: ({ code }) => `m/${code}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
   removal: { schema: removalRecord, keyOf: ({ id }) => `x/${hex16(id)}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
@@ -79,6 +82,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   i: 'invitation',
   j: 'schedule',
   k: 's3Secret',
+  m: 'mute',
   n: 'node',
   r: 'removedNode',
   s: 'tokenSecret',

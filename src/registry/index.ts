@@ -11,6 +11,7 @@ export { gcSuspendedError } from './gc.ts';
 export { scopeIdOf } from './gc-scopes.ts';
 export { logOf } from './generations.ts';
 export { GROUP_LABEL, type GroupPoint } from './group-snapshots.ts';
+export type { HealthMute } from './health-mutes.ts';
 export { IdGroups } from './id-groups.ts';
 export type { IoLimits } from './io-limits.ts';
 export { LeaseHolder } from './leases/core/holder.ts';

@@ -54,6 +54,8 @@ export const recoveryCommands = {
       }
       // The scopes of these removals may have members that this registry lacks.
       dropRemovalsBefore(state, Number.POSITIVE_INFINITY);
+      // The lost registry may have ended a mute. None exists below level 5.
+      for (const { code } of state.mutes()) state.removeMute(code);
       return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
     FEATURES.recovery,

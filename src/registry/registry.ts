@@ -17,6 +17,7 @@ import { advanceRevision, checkBasis, hasBasis } from './basis.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { type DamageEntry, isDamageInUse } from './damage.ts';
+import type { HealthMute } from './health-mutes.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
@@ -275,6 +276,11 @@ export class Registry implements StateMachine {
 
   damageInUse(): DamageEntry[] {
     return (this.damageEntries() ?? []).filter((entry) => isDamageInUse(entry, this.scrub()));
+  }
+
+  /** Returns the mutes of health findings, including expired ones, sorted by code. */
+  mutes(): HealthMute[] {
+    return this.state.mutes();
   }
 
   scrub(): ScrubRecord {

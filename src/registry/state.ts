@@ -7,6 +7,7 @@ import type { StateChange } from '../raft/index.ts';
 import type { DamageEntry } from './damage.ts';
 import { decodeEntry, type Entries, encodeEntry, keyOf, type RegistryEntry } from './entries.ts';
 import { generationProblem } from './generations.ts';
+import type { HealthMute } from './health-mutes.ts';
 import { IdGroups } from './id-groups.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import type {
@@ -77,6 +78,7 @@ export class State {
   private readonly removedMaps = new Map<VolumeId, Removal>();
   private readonly schedulesById = new Map<string, Schedule>();
   private readonly damageEntries = new Map<string, DamageEntry>();
+  private readonly mutesByCode = new Map<string, HealthMute>();
   private secret: string | null = null;
   private secretForS3: string | null = null;
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -116,6 +118,7 @@ export class State {
       if (kind === 'schedule') state.schedulesById.set(value.scheduleId, freeze(value));
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
+    for (const { kind, value } of stored) if (kind === 'mute') state.mutesByCode.set(value.code, freeze(value));
     // The volumes are checked against the counters and the nodes.
     for (const volume of volumes) {
       state.loadVolume(volume);
@@ -138,6 +141,7 @@ export class State {
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
       ...Array.from(this.schedulesById.values(), (value) => ({ kind: 'schedule', value }) as const),
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
+      ...this.mutes().map((value) => ({ kind: 'mute', value }) as const),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
       ...Array.from(this.removedMaps.values(), (value) => ({ kind: 'removal', value }) as const),
@@ -315,6 +319,25 @@ export class State {
     this.damageEntries.delete(keyOf('damage', entry));
     this.pendingWrites.set(keyOf('damage', entry), null);
     this.pendingEvents.push({ kind: 'damage', entry, isDropped: true });
+  }
+
+  /** Sorted by code. */
+  mutes(): HealthMute[] {
+    return [...this.mutesByCode.values()].sort((a, b) => (a.code < b.code ? -1 : 1));
+  }
+
+  putMute(mute: HealthMute): HealthMute {
+    this.mutesByCode.set(mute.code, freeze(mute));
+    this.write('mute', mute);
+    return mute;
+  }
+
+  removeMute(code: string): HealthMute | null {
+    const mute = this.mutesByCode.get(code);
+    if (mute === undefined) return null;
+    this.mutesByCode.delete(code);
+    this.pendingWrites.set(keyOf('mute', mute), null);
+    return mute;
   }
 
   scrub(): ScrubRecord {

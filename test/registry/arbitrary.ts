@@ -374,6 +374,8 @@ const TYPES: [Command['type'], number][] = [
   ['cancelScrub', 1],
   ['recordDamage', 1],
   ['keepDamage', 1],
+  ['muteFinding', 1],
+  ['unmuteFinding', 1],
   ['recordHealing', 1],
   ['createTable', 2],
   ['openUploads', 8],
@@ -640,6 +642,10 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'recordDamage':
     case 'recordHealing':
       return { type, blocks: [{ generation: generation(1), index: Number(flag), sha256: 'ab', failedDigest: null }] };
+    case 'muteFinding':
+      return { type, mute: { code: `code-${flag}`, mutedUntil: NOON, severity: 'warning', count: 1, checksums: [7] } };
+    case 'unmuteFinding':
+      return { type, code: `code-${flag}` };
     case 'keepDamage':
       return { type, blocks: [{ generation: generation(1), index: Number(flag) }] };
     case 'cancelScrub':

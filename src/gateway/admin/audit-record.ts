@@ -28,6 +28,9 @@ export function isChange({ method }: FastifyRequest): boolean {
 /** Returns the name of the object that a request concerns. Its body is not validated, and may not have been read. */
 export function targetOf({ params, body }: FastifyRequest): string | null {
   const fields = (value: unknown) => (typeof value === 'object' ? (value ?? {}) : {}) as Record<string, unknown>;
+  // Only from the path: in a body, a code may be a credential.
+  const { code } = fields(params);
+  if (typeof code === 'string') return code;
   for (const { account, user, volume, name, node, id, to } of [fields(params), fields(body)]) {
     if (typeof account === 'string' && typeof user === 'string') return `${account}:${user}`;
     const target = [volume, name, account, node, id, to].find((value) => typeof value === 'string');

@@ -33,6 +33,7 @@ import type { IndexCaller } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import { NodeEvents } from '../../services/events/events.ts';
+import type { HealthMonitor } from '../../services/health/monitor.ts';
 import { ControlCounts } from '../../services/metrics/counts.ts';
 import { StoreSpaceMonitor } from '../../services/metrics/store-space.ts';
 import { Diagnostics } from '../../services/nodes/diagnostics.ts';
@@ -84,6 +85,7 @@ export class Components {
   leaderNotice!: LeaderNotice;
   membership!: Membership;
   members!: MemberOperations;
+  health: HealthMonitor | null = null;
   leases: NodeLeases | null = null;
   http!: HttpServer;
 

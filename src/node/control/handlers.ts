@@ -11,6 +11,8 @@ import { backupHandlers } from '../../services/backups/handlers.ts';
 import { backupSessionHandlers } from '../../services/backups/sessions.ts';
 import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
 import { type GcHandlerOptions, gcHandlers } from '../../services/gc/handlers.ts';
+import { healthHandlers } from '../../services/health/handlers.ts';
+import type { HealthMonitor } from '../../services/health/monitor.ts';
 import { jobHandlers } from '../../services/jobs/handlers.ts';
 import { type ClusterOptions, clusterHandlers } from '../../services/nodes/handlers.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules/handlers.ts';
@@ -32,6 +34,7 @@ import { lockHandlers } from '../../services/volumes/locks.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
   readonly exports: ExportSnapshots;
+  readonly health: HealthMonitor;
   readonly jobs: JobTable;
   readonly runJob: RunJob;
   readonly events: NodeEvents;
@@ -61,6 +64,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...scheduleHandlers(cluster, options),
     ...scrubHandlers(cluster, options.config, options.runJob),
     ...clusterHandlers(cluster, options),
+    ...healthHandlers(cluster, options.health),
     ...accessHandlers(cluster, options),
     ...accountHandlers(cluster, options),
     ...tokenHandlers(cluster, options),

@@ -6,13 +6,19 @@ import { VERSION } from '../../daemon/version.ts';
 import { startHttpServer } from '../../gateway/admin/server.ts';
 import { localBasesOf } from '../../recovery/registry-backup/base.ts';
 import { AccountList } from '../../services/accounts/handlers.ts';
+import { HealthMonitor } from '../../services/health/monitor.ts';
 import { NodeMetrics } from '../../services/metrics/metrics.ts';
+import { clusterStatus } from '../../services/nodes/cluster-status.ts';
 import { adminGate } from '../../services/tokens/gate.ts';
 import type { Components } from './components.ts';
 
 export async function serveHttp(node: Components): Promise<void> {
   const { config, raft, links, services, log } = node;
+  const { cluster } = services;
+  const health = new HealthMonitor({ cluster, raft, links, status: () => clusterStatus(cluster, node) });
+  node.health = health;
   const handlers = services.createAdmin({
+    health,
     raft,
     links,
     invitations: node.invitations,
@@ -28,7 +34,7 @@ export async function serveHttp(node: Components): Promise<void> {
   });
   node.events.addFeeds(handlers);
   const { socket: socketPath, access, listen, tokenFile } = config.http;
-  const metrics = createMetrics(node);
+  const metrics = createMetrics(node, health);
   node.http = await startHttpServer({
     handlers,
     jobs: services.jobs,
@@ -44,7 +50,7 @@ export async function serveHttp(node: Components): Promise<void> {
   });
 }
 
-function createMetrics(node: Components): NodeMetrics {
+function createMetrics(node: Components, health: HealthMonitor): NodeMetrics {
   const { registry, raft, links, counts, child } = node;
   return new NodeMetrics({
     ...node.shared,
@@ -55,6 +61,7 @@ function createMetrics(node: Components): NodeMetrics {
     counts,
     liveness: node.liveness,
     isReady: node.isReady,
+    health: () => health.forScrape(),
     store: () => node.reporter.store(),
     dataStatistics: () => child.request('figures', {}),
     volumeSeries: () => child.request('volumeSeries', { limit: node.config.metrics.maxVolumes }),

@@ -21,6 +21,7 @@ export function nodeMethods(node: Components): Handlers<NodeMethods> {
       status: () => node.reporter.status(),
       eventHistory: (request) => node.events.recorder.serve(request),
       measure: () => node.diagnostics.measure(),
+      health: () => node.health?.recent() ?? null,
       audit: ({ limit }) => node.audit.recent(limit),
       reaches: ({ node: name }) => node.links.isConnected(name),
       findVoters: ({ node: name }) => node.membership?.standingOf(name) ?? { removed: false },

@@ -233,7 +233,8 @@ export class RegistryBackupWriter implements LeaderWorker {
   private async writeNext(): Promise<void> {
     const { tenure } = this;
     try {
-      await (this.baseBackup === null ? this.writeFull() : this.writeChanges(this.baseBackup));
+      const writing = this.baseBackup === null ? this.writeFull() : this.writeChanges(this.baseBackup);
+      await (tenure?.track(writing) ?? writing);
       tenure?.succeeded();
       this.retryMs = RETRY_MS;
       if (this.isCurrent) this.behindSinceMs = null;

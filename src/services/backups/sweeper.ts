@@ -63,6 +63,7 @@ export class BackupSweeper implements LeaderWorker {
         tenure.failed(error);
         this.cluster.log.warn({ error: String(error), snapshot: id }, 'cannot remove an unused backup snapshot yet');
       });
+      tenure.progressed();
     });
   }
 }

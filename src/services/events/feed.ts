@@ -11,6 +11,11 @@ export interface FeedSource {
 }
 
 const CALLS_PER_TICK = 64;
+/** A new `checkedAt` alone counts as a change at this interval, so that a client can detect a stalled feed. */
+const CHECKED_AT_STEP_MS = 5000;
+
+const roundCheckedAt = (key: string, value: unknown) =>
+  key === 'checkedAt' ? Math.floor(Date.parse(String(value)) / CHECKED_AT_STEP_MS) : value;
 
 /**
  * Returns the interval of a feed that calls all members. It is never 2: a load window is discarded at that age, so the
@@ -49,7 +54,7 @@ export class Feed {
 
   private async read(): Promise<void> {
     const value = await this.source.read();
-    const json = this.source.repeats ? '' : JSON.stringify(value);
+    const json = this.source.repeats ? '' : JSON.stringify(value, roundCheckedAt);
     if (this.clients > 0 && (this.source.repeats || json !== this.latest?.json)) this.latest = { value, json };
   }
 }

@@ -7,6 +7,7 @@ import type { HistoryRequest, HistoryResponse } from '../../cluster/history-mess
 import type { AppliedCommand, Command, Registry } from '../../registry/index.ts';
 import { CLUSTER_EVENTS, describeElection, describeVoters } from './cluster-events.ts';
 import { type Describer, type Describers, type Description, fieldsOf } from './description.ts';
+import { HEALTH_EVENTS } from './health-events.ts';
 import { EventHistory, seriesOf } from './history.ts';
 import { LostOwners } from './lost-owners.ts';
 import { SCHEDULE_EVENTS } from './schedule-events.ts';
@@ -14,7 +15,13 @@ import { TRASH_EVENTS } from './trash-events.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
 
 /** A new command needs an entry, or this is a type error. */
-const DESCRIBERS: Describers = { ...VOLUME_EVENTS, ...TRASH_EVENTS, ...CLUSTER_EVENTS, ...SCHEDULE_EVENTS };
+const DESCRIBERS: Describers = {
+  ...VOLUME_EVENTS,
+  ...TRASH_EVENTS,
+  ...CLUSTER_EVENTS,
+  ...SCHEDULE_EVENTS,
+  ...HEALTH_EVENTS,
+};
 /** Each history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
 const LIMITS = { capacity: 10_000, pageEvents: 500 };
 const MAX_PEERS = 4;

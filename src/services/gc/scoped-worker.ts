@@ -19,6 +19,8 @@ export class ScopedGcWorker implements LeaderWorker {
   readonly name = 'scoped-gc';
   /** A volume that the registry lacks may share the blocks of a removed one. */
   readonly duringRecovery = 'pauses';
+  /** A cycle reports no progress. */
+  readonly stallMs = 3_600_000;
   /** The number of block objects and pages that scoped cycles on this node have examined. */
   seen = 0;
   private readonly options: GcWorkerOptions;
@@ -66,6 +68,7 @@ export class ScopedGcWorker implements LeaderWorker {
     for (const removal of registry.removals.values()) if (removals.push(removal) === MAX_BATCH) break;
     const cycle = startJob('gc', null, (job) => this.runCycle(removals, job));
     this.cycle = cycle;
+    void tenure?.track(cycle.result);
     const id = jobs.add(cycle, { caller: null, role: 'operator' });
     let delayMs = removals.length === MAX_BATCH ? 0 : SOON_MS;
     await cycle.result.then(

@@ -3,6 +3,7 @@
  * and its successor resumes it. It is harmless if both run for a while. `ScopedGcWorker` has the scoped cycles.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, type ErrorBody, supports, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
@@ -23,6 +24,7 @@ export class GcWorker implements LeaderWorker {
   readonly name = 'gc';
   /** A scan would delete the data of the volumes that the registry lacks. */
   readonly duringRecovery = 'pauses';
+  readonly stallMs = 5 * 60_000;
   /** The number of block objects and pages that full scans on this node have examined. */
   seen = 0;
   private readonly options: GcWorkerOptions;
@@ -138,7 +140,7 @@ export class GcWorker implements LeaderWorker {
     });
     this.cycle = cycle;
     const id = this.options.jobs.add(cycle, { caller: null, role: 'operator' });
-    await cycle.result.catch((error: unknown) => {
+    await tenure.track(cycle.result).catch((error: unknown) => {
       if (!cycle.signal.aborted) tenure.failed(error);
       if (!isRecorded && error !== cycle.signal.reason)
         this.options.log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
@@ -187,10 +189,13 @@ export class GcWorker implements LeaderWorker {
     const stop = () => void request('stopCollecting', {}).catch(() => undefined);
     onAbort(signal, stop);
     let positionDueMs = clock.nowMs() + POSITION_MS;
+    let previous: unknown = null;
     void repeatUntil(ended.signal, clock, async () => {
       // The scan does not depend on its progress.
       const progress = await request('collection', {}).catch(() => null);
       if (progress === null || ended.signal.aborted) return;
+      if (!isDeepStrictEqual(progress, previous)) this.tenure?.progressed();
+      previous = progress;
       const { phase, volumesRead, volumes, listed, position } = progress;
       job.progress =
         phase === 'sweeping'

@@ -4,7 +4,7 @@
  */
 
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
-import type { AccountView } from '../../api/admin.ts';
+import type { AccountView, HealthView } from '../../api/admin.ts';
 import { majorityZone } from '../../api/zones.ts';
 import { type Clock, withTimeout } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
@@ -20,6 +20,7 @@ import { scheduleMetrics } from '../schedules/metrics.ts';
 import { scrubMetrics } from '../scrub/metrics.ts';
 import { trashMetrics } from '../trash/metrics.ts';
 import type { ControlCounts } from './counts.ts';
+import { healthMetrics } from './health.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
 import { volumeMetrics } from './volumes.ts';
 
@@ -60,6 +61,7 @@ export interface MetricSources {
   readonly liveness: Pick<NodeLiveness, 'expirations'>;
   /** True if this node has a lease and serves I/O. */
   readonly isReady: () => boolean;
+  readonly health: () => Promise<HealthView>;
   readonly store: () => Promise<NodeStatus['store']>;
   /** Fetches the statistics of the data process. */
   readonly dataStatistics: () => Promise<DataStatistics>;
@@ -90,7 +92,7 @@ export class NodeMetrics {
     collectDefaultMetrics({ register: this.process, eventLoopMonitoringPrecision: 1000 });
   }
 
-  /** Completes in about one timeout, even if other processes are unresponsive. */
+  /** Completes within seconds, even if other processes are unresponsive. */
   async metrics(): Promise<string> {
     const ours = new MetricsRegistry();
     for (const metric of await this.collect()) ours.registerMetric(toPromMetric(metric));
@@ -99,12 +101,14 @@ export class NodeMetrics {
 
   /** Returns the `archipelago_*` metrics. */
   async collect(): Promise<MetricFamily[]> {
-    const [remote, gateway] = await Promise.all([
+    const [health, remote, gateway] = await Promise.all([
+      this.sources.health(),
       this.fetchRemote(),
       objectGatewayMetrics(this.sources.gatewayStatistics()),
     ]);
     const { data } = remote;
     return [
+      ...healthMetrics(health),
       ...this.ofNode(remote, this.sources.registry.indexes.byTrait.count('unclean')),
       ...this.ofRaft(),
       ...this.ofLinks(remote),

@@ -9,7 +9,7 @@ import { addressedTo } from '../../cluster/node-handlers.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import { summarize } from '../volumes/summary.ts';
-import { type ClusterStatusOptions, clusterStatus } from './cluster-status.ts';
+import type { ClusterStatusOptions } from './cluster-status.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { drainCompletely } from './drain.ts';
 
@@ -23,7 +23,6 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
   const { registry, clock } = cluster;
   const { config, raft, invitations, members, diagnostics } = options;
   return {
-    clusterStatus: () => clusterStatus(cluster, options),
     clusterSummary: () => summarize(registry),
     identity: async () => ({ name: cluster.node, clusterId: config.clusterId }),
     diagnostics: () => diagnostics.view(),

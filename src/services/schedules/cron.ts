@@ -1,10 +1,12 @@
 /** When schedules are due. Cron expressions are in UTC, and have five fields, or six with the seconds first. */
 import { Cron } from 'croner';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap } from '../../base/index.ts';
 import { latestStartOf, type Schedule } from '../../registry/index.ts';
 
 /** A start that is further in the future was recorded with a wrong clock, and must not suspend the schedule. */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
+/** Each health assessment needs three matches of each schedule, and parsing an expression is slow. */
+const matches = new BoundedMap<string, number>(2048);
 
 /** Throws `invalid-argument` unless the expression matches some future time. */
 export function checkCron(expression: string, wallMs: number): void {
@@ -26,7 +28,12 @@ function cronProblem(expression: string, wallMs: number): string | null {
 }
 
 function nextMatchMs(expression: string, afterMs: number): number {
-  return new Cron(expression, { utcOffset: 0 }).nextRun(new Date(afterMs))?.getTime() ?? Number.POSITIVE_INFINITY;
+  const key = `${afterMs} ${expression}`;
+  const known = matches.get(key);
+  if (known !== undefined) return known;
+  const matchMs = new Cron(expression, { utcOffset: 0 }).nextRun(new Date(afterMs))?.getTime() ?? Infinity;
+  matches.set(key, matchMs);
+  return matchMs;
 }
 
 /** Returns when the next run is due. After an outage that time has passed, and one run replaces all missed ones. */

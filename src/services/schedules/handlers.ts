@@ -6,7 +6,7 @@ import { type Principal, requireRole } from '../../api/roles.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import type { Schedule } from '../../registry/index.ts';
+import type { Registry, Schedule } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { checkCron, dueMs, overdueMs } from './cron.ts';
@@ -23,7 +23,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
   return {
     async listSchedules() {
       await cluster.barrier();
-      return [...registry.schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map(view);
+      return scheduleViews(registry, clock.wallMs());
     },
     async createSchedule({ body }, { principal, signal }) {
       if (body.target !== null) requireRole(principal, 'admin', 'choosing a backup target');
@@ -79,6 +79,10 @@ async function findToChange(cluster: ClusterAccess, name: string, principal: Pri
   const schedule = await find(cluster, name);
   if (schedule.target !== null) requireRole(principal, 'admin', 'managing a backup schedule');
   return schedule;
+}
+
+export function scheduleViews({ schedules }: Registry, wallMs: number): ScheduleView[] {
+  return [...schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => scheduleView(each, wallMs));
 }
 
 function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {

@@ -27,6 +27,8 @@ export class ScheduleWorker implements LeaderWorker {
   readonly name = 'schedules';
   /** Opening a volume before its adoption would keep an outdated state, and a protection may have been lost. */
   readonly duringRecovery = { failsWith: adoptionPending };
+  /** The limit for a whole run of snapshots. */
+  readonly stallMs = 3_600_000;
   private readonly options: ScheduleWorkerOptions;
   private tenure: Tenure | null = null;
   /** By schedule id. On the leader, each schedule has either a job or a timer. */
@@ -82,6 +84,8 @@ export class ScheduleWorker implements LeaderWorker {
     const { tenure } = this;
     const job = startJob('schedule', name, work);
     this.jobs.set(scheduleId, job);
+    // A backup may take days, and its process has a watchdog.
+    if (schedule.target === null) void tenure?.track(job.result);
     void job.result
       .catch(async (error: unknown) => {
         // A changed record has the outcome, or the step was outdated.

@@ -9,7 +9,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type RunJob, STORE_WATCHDOG } from '../../daemon/job/run.ts';
 import { SharedWork, type WorkControl } from '../../daemon/shared-work.ts';
-import { logOf, refuseDoubtful, type ScrubProgress, type VolumeRecord } from '../../registry/index.ts';
+import { logOf, type Registry, refuseDoubtful, type ScrubProgress, type VolumeRecord } from '../../registry/index.ts';
 import { BLOCK_HASH_JOB, HASH_JOB, type SnapshotHash } from './methods.ts';
 import { nextScrubMs } from './worker.ts';
 
@@ -62,8 +62,12 @@ async function acceptBlock(cluster: ClusterAccess, config: NodeConfig, runJob: R
 }
 
 function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
-  const { run, running, last, canceledAt } = registry.scrub();
   const nextMs = nextScrubMs(registry, config.scrub);
+  return { ...scrubResults(registry), nextAt: nextMs === null ? null : new Date(nextMs).toISOString() };
+}
+
+export function scrubResults(registry: Registry): Omit<ScrubView, 'nextAt'> {
+  const { run, running, last, canceledAt } = registry.scrub();
   const viewOf = (findings: ScrubProgress['findings']) => ({
     ok: findings.damagedCount === 0,
     ...findings,
@@ -78,11 +82,10 @@ function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
       error: running.error,
     },
     last: last && { run: last.run, startedAt: last.startedAt, finishedAt: last.finishedAt, ...viewOf(last.findings) },
-    ...(registry.damageEntries() && {
+    ...(supports(registry.level, 'damageRecord') && {
       damagedBlocks: registry.damageInUse().map(({ generation, index, sha256 }) => ({ generation, index, sha256 })),
     }),
     canceledAt,
-    nextAt: nextMs === null ? null : new Date(nextMs).toISOString(),
   };
 }
 

@@ -63,6 +63,8 @@ const adoptionPending = () =>
 export class ScrubWorker implements LeaderWorker {
   readonly name = 'scrub';
   readonly duringRecovery = { failsWith: adoptionPending };
+  /** The watchdog of the job process normally ends a stall sooner. */
+  readonly stallMs = 15 * 60_000;
   private readonly options: ScrubWorkerOptions;
   private tenure: Tenure | null = null;
   /** `run` is null while the job proposes a periodic run. */
@@ -123,6 +125,7 @@ export class ScrubWorker implements LeaderWorker {
     const { tenure } = this;
     const job = startJob('scrub', null, work);
     this.active = { run, job };
+    void tenure?.track(job.result);
     if (run !== null) jobs.add(job, { caller: null, role: 'operator' });
     void job.result
       .then(
@@ -157,6 +160,7 @@ export class ScrubWorker implements LeaderWorker {
     let recording: Promise<unknown> | null = null;
     const scrubbed = (reported: ScrubProgress) => {
       progress = reported;
+      this.tenure?.progressed();
       job.progress = { done: reported.findings.bytes, total: null, unit: 'bytes' };
       if (recording !== null || clock.nowMs() < recordAtMs) return;
       recordAtMs = clock.nowMs() + everyMs;

@@ -72,7 +72,7 @@ export class TrashExpiry implements LeaderWorker {
   private async check(): Promise<void> {
     const { tenure } = this;
     try {
-      await this.expire();
+      await tenure?.track(this.expire());
       tenure?.succeeded();
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;

@@ -33,6 +33,7 @@ export class ShrinkSweeper implements LeaderWorker {
           tenure.failed(error);
           log.info({ volume: id, error: String(error) }, 'cannot open a shrunk volume yet; retrying');
         });
+        tenure.progressed();
       }),
     );
   }

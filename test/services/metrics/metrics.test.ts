@@ -53,6 +53,7 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
     counts: new ControlCounts('a'),
     liveness: { expirations: 0 },
     isReady: () => true,
+    health: async () => ({ status: 'ok', checkedAt: '', findings: [] }),
     store: async () => ({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null, copyBehindMs: 0 }),
     dataStatistics: () => Promise.reject(new Error('no data process')),
     volumeSeries: () => Promise.reject(new Error('no data process')),

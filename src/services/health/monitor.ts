@@ -1,0 +1,121 @@
+/**
+ * Gathers the health facts on this node. It needs neither a quorum nor the store, and every call has a timeout. It
+ * works only on request, and concurrent requests share the calls to other nodes.
+ */
+import type { ClusterView, HealthView } from '../../api/admin.ts';
+import type { HealthFacts } from '../../api/health-facts.ts';
+import { CoalescedRuns, supports } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import { SMALL_CLUSTER_NODES } from '../../registry/index.ts';
+import { assessWithMutes } from './mutes.ts';
+import { type RegistryFacts, registryFacts } from './registry-facts.ts';
+
+/** The time for the read barrier and the call to the leader together. The call gets at least the second value. */
+const LEADER_TIMEOUT_MS = 3000;
+const MIN_CALL_MS = 500;
+/** A response of the leader replaces missing ones for this long. */
+const LEADER_GRACE_MS = 30_000;
+/** In a large cluster, scrapes reuse the responses of the nodes for this long. */
+const SCRAPE_REUSE_MS = 5000;
+
+export interface HealthMonitorOptions {
+  readonly cluster: Pick<ClusterAccess, 'node' | 'clock' | 'registry' | 'tryNode' | 'members'>;
+  readonly raft: Pick<ClusterAccess['raft'], 'readBarrier'> & {
+    status(): { leader: string | null; voters: readonly string[] };
+  };
+  readonly links: Pick<ClusterLinks, 'isConnected'>;
+  /** Returns the cluster status, without `health`. */
+  readonly status: () => Promise<ClusterView>;
+}
+
+/** The facts that need calls to other nodes. */
+type Survey = Omit<HealthFacts, keyof RegistryFacts>;
+
+export class HealthMonitor {
+  private readonly options: HealthMonitorOptions;
+  private readonly surveys = new CoalescedRuns(() => this.survey());
+  private latest: { readonly survey: Survey; readonly atMs: number } | null = null;
+  private lastResponse: { readonly node: string; readonly fact: Survey['leader']; readonly atMs: number } | null = null;
+
+  constructor(options: HealthMonitorOptions) {
+    this.options = options;
+  }
+
+  /** All facts are newer than the call, so they include the effect of any command that has returned. */
+  async facts(): Promise<HealthFacts> {
+    await this.surveys.run();
+    return this.latestFacts();
+  }
+
+  async status(): Promise<ClusterView & { health: HealthView }> {
+    const facts = await this.facts();
+    return { ...facts.cluster, health: this.assess(facts) };
+  }
+
+  /** A learner takes a voter's assessment, so that scraping all nodes costs one call for each. */
+  async forScrape(): Promise<HealthView> {
+    const { cluster, raft, links } = this.options;
+    const { leader, voters } = raft.status();
+    if (voters.includes(cluster.node) || !supports(cluster.registry.level, 'sharedHealth')) return this.recent();
+    const voter = [leader, ...voters].find((node) => node !== null && links.isConnected(node));
+    return (voter && (await cluster.tryNode(voter, 'health', {}, LEADER_TIMEOUT_MS + MIN_CALL_MS))) || this.recent();
+  }
+
+  /** Assesses the current registry, and responses of the nodes that may be a few seconds old. */
+  async recent(): Promise<HealthView> {
+    const { cluster } = this.options;
+    const reuseMs = cluster.members().length > SMALL_CLUSTER_NODES ? SCRAPE_REUSE_MS : 0;
+    if (this.latest === null || cluster.clock.nowMs() - this.latest.atMs >= reuseMs)
+      await (this.surveys.inFlight ?? this.surveys.run());
+    return this.assess(this.latestFacts());
+  }
+
+  private latestFacts(): HealthFacts {
+    const { registry, clock } = this.options.cluster;
+    return { ...this.latest!.survey, ...registryFacts(registry, clock.wallMs()) };
+  }
+
+  private assess(facts: HealthFacts): HealthView {
+    return assessWithMutes(facts, this.options.cluster.registry.mutes());
+  }
+
+  private async survey(): Promise<void> {
+    const { node, clock } = this.options.cluster;
+    const [cluster, { leader, hasTimedOut }] = await Promise.all([this.options.status(), this.queryLeader()]);
+    // A valid lease shows that the leader was only slow.
+    const isLagging = hasTimedOut && !cluster.nodes.some(({ name, lease }) => name === node && lease);
+    this.latest = { survey: { cluster, leader, isLagging }, atMs: clock.nowMs() };
+  }
+
+  private reachableLeader(): string | null {
+    const { cluster, raft, links } = this.options;
+    const { leader } = raft.status();
+    return leader !== null && (leader === cluster.node || links.isConnected(leader)) ? leader : null;
+  }
+
+  /** Brings the registry up to date, and then calls the leader, which may have changed meanwhile. */
+  private async queryLeader(): Promise<{ leader: Survey['leader']; hasTimedOut: boolean }> {
+    const { cluster, raft } = this.options;
+    const deadlineMs = cluster.clock.nowMs() + LEADER_TIMEOUT_MS;
+    let hasTimedOut = false;
+    if (this.reachableLeader() !== null)
+      await raft.readBarrier({ timeoutMs: LEADER_TIMEOUT_MS }).catch(() => {
+        hasTimedOut = true;
+      });
+    const timeoutMs = Math.max(MIN_CALL_MS, Math.round(deadlineMs - cluster.clock.nowMs()));
+    return { leader: await this.measureLeader(timeoutMs), hasTimedOut };
+  }
+
+  private async measureLeader(timeoutMs: number): Promise<Survey['leader']> {
+    const { cluster } = this.options;
+    if (!supports(cluster.registry.level, 'diagnostics')) return 'unsupported';
+    const node = this.reachableLeader();
+    if (node === null) return 'failed';
+    const fact = await cluster.tryNode(node, 'measure', {}, timeoutMs);
+    const atMs = cluster.clock.nowMs();
+    if (fact !== null) this.lastResponse = { node, fact, atMs };
+    const last = this.lastResponse;
+    return last?.node === node && atMs - last.atMs < LEADER_GRACE_MS ? last.fact : 'failed';
+  }
+}

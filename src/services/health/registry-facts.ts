@@ -1,0 +1,47 @@
+/** The health facts in this node's registry. They come from indexes, so healthy volumes cost nothing. */
+import type { HealthFacts } from '../../api/health-facts.ts';
+import { DOUBT_LABEL, doubtOf, type Registry } from '../../registry/index.ts';
+import { scheduleViews } from '../schedules/handlers.ts';
+import { scrubResults } from '../scrub/handlers.ts';
+
+export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'leader'>;
+
+export function registryFacts(registry: Registry, nowMs: number): RegistryFacts {
+  const { last, wanted, cycle } = registry.collection();
+  const index = registry.table();
+  return {
+    nowMs,
+    ...volumeFacts(registry),
+    isIndexDoubtful: index !== null && doubtOf(index) !== null,
+    liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
+    scrub: scrubResults(registry),
+    schedules: scheduleViews(registry, nowMs),
+    gc: { last, pending: wanted > cycle || registry.removals.size > 0 },
+  };
+}
+
+function volumeFacts(registry: Registry): Pick<RegistryFacts, 'summary' | 'volumes'> {
+  const { indexes } = registry;
+  const byReason = indexes.byLabel(DOUBT_LABEL);
+  const doubtful = [];
+  for (const reason of byReason.keys())
+    for (const id of byReason.ids(reason)) {
+      const record = registry.byId(id);
+      if (record?.importer === null) doubtful.push(record);
+    }
+  // The order of the reasons differs between nodes.
+  doubtful.sort((a, b) => a.id - b.id);
+  const lostWrites = [];
+  let latest = '';
+  for (const id of indexes.byTrait.ids('lostWrites')) {
+    const record = registry.byId(id);
+    if (record?.lostWrites === undefined || record.importer !== null) continue;
+    const { noticedAt } = record.lostWrites;
+    lostWrites.push({ name: record.name, noticedAt });
+    if (noticedAt > latest) latest = noticedAt;
+  }
+  return {
+    summary: { doubtful: doubtful.length, lostWritesAt: latest || null, gcSuspended: registry.awaitsAdoption },
+    volumes: { doubtful, lostWrites },
+  };
+}
