@@ -3,6 +3,78 @@
 groups:
   - name: archipelago
     rules:
+      # Identifies the jobs of clusters, whatever their names. The rule reads its own history, so that the series of a
+      # dead cluster remains, at 0, as long as its job has targets.
+      - record: job:archipelago:scraped_nodes
+        expr: |
+          count by (job) (archipelago_build_info)
+          or (0 * last_over_time(job:archipelago:scraped_nodes[1d]) and on (job) up)
+
+      # Only its name identifies a job that has never had a successful scrape.
+      - alert: ArchipelagoClusterSilent
+        expr: job:archipelago:scraped_nodes == 0 or max by (job) (up{job=~"(?i).*archipelago.*"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No node of the cluster {{ $labels.job }} can be scraped
+          description: All nodes are down or unreachable, or the token has expired. No other alert can fire.
+          runbook: docs/guides/troubleshooting.md#missing-metrics
+
+      - alert: ArchipelagoNodeSilent
+        expr: up == 0 and on (job) job:archipelago:scraped_nodes > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: The node is down or unreachable, or refuses the token. Its own alerts cannot fire.
+          runbook: docs/guides/troubleshooting.md#missing-metrics
+
+      - alert: ArchipelagoTargetsMissing
+        expr: last_over_time(job:archipelago:scraped_nodes[1d]) unless job:archipelago:scraped_nodes
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The scrape job {{ $labels.job }} has lost all its targets
+          description: The cluster is no longer monitored. If the job was renamed or retired, this ends after a day.
+          runbook: docs/guides/troubleshooting.md#missing-metrics
+
+      - alert: ArchipelagoNoMetrics
+        expr: absent_over_time(job:archipelago:scraped_nodes[1d]) unless on () up{job=~"(?i).*archipelago.*"} == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Prometheus has no metrics of any Archipelago cluster
+          description: These rules are loaded, but no scrape job reaches a node.
+          runbook: docs/guides/troubleshooting.md#missing-metrics
+
+      # Every node exports the unmuted findings. A partitioned node would report the majority as down, and lacks new
+      # mutes, so nodes without a leader count only if no node has one.
+      - alert: ArchipelagoHealthCritical
+        expr: |
+          max by (job, code) (
+            archipelago_health_finding{severity="critical"}
+            unless on (job, instance) (archipelago_raft_has_leader == 0 and on (job) archipelago_raft_has_leader == 1)
+          ) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster {{ $labels.job }} has the health finding {{ $labels.code }}
+          description: The command `archipelago health` shows what is affected, and the remedy.
+          runbook: docs/guides/monitoring.md#health
+
+      - alert: ArchipelagoHealthWarning
+        expr: |
+          max by (job, code) (
+            archipelago_health_finding{severity="warning"}
+            unless on (job, instance) (archipelago_raft_has_leader == 0 and on (job) archipelago_raft_has_leader == 1)
+          ) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster {{ $labels.job }} has the health finding {{ $labels.code }}
+          description: The command `archipelago health` shows what is affected, and the remedy.
+          runbook: docs/guides/monitoring.md#health
+
       - alert: ArchipelagoNoLeader
         expr: max by (job) (archipelago_raft_has_leader) == 0
         for: 1m

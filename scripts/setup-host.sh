@@ -50,6 +50,7 @@ unpack() { # PACKAGE PATH TARGET
   rm -r "$folder"
 }
 command -v promtool >/dev/null || unpack prometheus ./usr/bin/promtool /usr/local/bin
+if [ -n "$micromamba" ] && ! command -v prometheus >/dev/null; then unpack prometheus ./usr/bin/prometheus /usr/local/bin; fi
 if ! compgen -G '/usr/share/ganeti/3.*' >/dev/null && ! compgen -G '/usr/local/share/ganeti/3.*' >/dev/null; then
   unpack "$(apt-cache search --names-only '^ganeti-3\.[0-9]+$' | cut -d ' ' -f 1 | sort -V | tail -n 1)" ./usr/share/ganeti /usr/local/share
 fi

@@ -12,7 +12,7 @@ const ALERTS = [...TEXT.matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name
 
 /**
  * Values in the notation of promtool, by default one for each minute: `1x60` is 1 for an hour, `0+2x60` grows by 2.
- * Names begin with `archipelago_`.
+ * Names other than `up` begin with `archipelago_`.
  */
 type Series = Readonly<Record<string, string>>;
 
@@ -47,7 +47,54 @@ const syncs = (slow: number): Series => ({
   'raft_log_sync_seconds_bucket{le="+Inf"}': '0+10x60',
 });
 
+/** A target whose scrapes succeed for five samples, and then continue, fail or end. */
+function target(instance: string, then: 'continues' | 'fails' | 'vanishes', job = 'storage'): Series {
+  const labels = `{job="${job}",instance="${instance}"}`;
+  return {
+    [`up${labels}`]: { continues: '1x99', fails: '1x4 0x94', vanishes: '1x4 stale' }[then],
+    [`build_info${labels}`]: then === 'continues' ? '1x99' : '1x4 stale',
+  };
+}
+const finding = (instance: string, severity: string, hasLeader: 0 | 1, values = '1x60'): Series => ({
+  [`health_finding{instance="${instance}",code="some",severity="${severity}"}`]: values,
+  [`raft_has_leader{instance="${instance}"}`]: `${hasLeader}x60`,
+});
+/** In the quiet case, n1 has muted the finding, n2 is partitioned, and n3 reports the other severity. */
+const findingCase = (severity: string, other: string, hasLeader: 0 | 1): Case => ({
+  fires: { ...finding('n1', severity, hasLeader), ...finding('n2', severity, hasLeader) },
+  quiet: { ...finding('n1', severity, 1, '1x20 stale'), ...finding('n2', severity, 0), ...finding('n3', other, 1) },
+  notYetAt: '0m',
+});
+const FOREIGN_JOBS: Series = { 'up{job="database"}': '0x99', 'up{job="archipelago-hosts"}': '1x99' };
+
 const CASES: Readonly<Record<string, Case>> = {
+  ArchipelagoClusterSilent: {
+    fires: { ...target('n1', 'fails'), ...target('n2', 'fails'), ...target('n1', 'continues', 'second') },
+    quiet: { ...target('n1', 'fails'), ...target('n2', 'continues'), ...FOREIGN_JOBS },
+    at: '90h',
+    notYetAt: '5h',
+    every: '1h',
+  },
+  ArchipelagoNodeSilent: {
+    fires: { ...target('n1', 'fails'), ...target('n2', 'continues') },
+    quiet: { ...target('n1', 'fails'), ...target('n2', 'fails'), ...FOREIGN_JOBS },
+    notYetAt: '9m',
+  },
+  ArchipelagoTargetsMissing: {
+    fires: { ...target('n1', 'vanishes'), ...target('n1', 'continues', 'second') },
+    quiet: { ...target('n1', 'vanishes'), ...target('n2', 'fails') },
+    at: '24h',
+    every: '1h',
+  },
+  ArchipelagoNoMetrics: {
+    fires: { ...target('n1', 'vanishes'), ...FOREIGN_JOBS },
+    quiet: target('n1', 'fails'),
+    at: '48h',
+    notYetAt: '24h',
+    every: '1h',
+  },
+  ArchipelagoHealthCritical: findingCase('critical', 'warning', 0),
+  ArchipelagoHealthWarning: findingCase('warning', 'critical', 1),
   ArchipelagoNoLeader: {
     fires: { 'raft_has_leader{instance="n1"}': '0x60', 'raft_has_leader{instance="n2"}': '0x60' },
     quiet: { 'raft_has_leader{instance="n1"}': '0x60', 'raft_has_leader{instance="n2"}': '1x60' },
@@ -132,11 +179,26 @@ function alertTest(alert: string, series: Series, at: string, isThere: boolean, 
   const firing = `ALERTS{alertname="${alert}",alertstate="firing"}`;
   return {
     interval,
-    input_series: Object.entries(series).map(([name, values]) => ({ series: `archipelago_${name}`, values })),
+    input_series: Object.entries(series).map(([name, values]) => ({
+      series: name.startsWith('up{') ? name : `archipelago_${name}`,
+      values,
+    })),
     promql_expr_test: [
       { expr: `count(${firing}) or vector(0)`, eval_time: at, exp_samples: [{ labels: '{}', value: isThere ? 1 : 0 }] },
     ],
   };
+}
+
+async function runTests(tests: readonly object[], interval: string): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'alerts-'));
+  try {
+    // JSON is valid YAML.
+    const file = join(directory, 'test.json');
+    writeFileSync(file, JSON.stringify({ rule_files: [FILE], evaluation_interval: interval, tests }));
+    await run('promtool', ['test', 'rules', file]);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
 }
 
 requireTools(['promtool'])('alerts', () => {
@@ -147,15 +209,17 @@ requireTools(['promtool'])('alerts', () => {
   it.each(Object.entries(CASES))('%s', async (alert, { fires, quiet, at = '30m', notYetAt, every = '1m' }) => {
     const tests = [alertTest(alert, fires, at, true, every), alertTest(alert, quiet, at, false, every)];
     if (notYetAt !== undefined) tests.push(alertTest(alert, fires, notYetAt, false, every));
-    const directory = mkdtempSync(join(tmpdir(), 'alerts-'));
-    try {
-      // JSON is valid YAML.
-      const file = join(directory, 'test.json');
-      writeFileSync(file, JSON.stringify({ rule_files: [FILE], evaluation_interval: every, tests }));
-      await run('promtool', ['test', 'rules', file]);
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
+    await runTests(tests, every);
+  });
+
+  it('include exactly one for a job whose token was never valid, whatever its name', () => {
+    const expected = { 'Archipelago-east': 'ArchipelagoClusterSilent', storage: 'ArchipelagoNoMetrics' };
+    const tests = Object.entries(expected).flatMap(([job, firing]) =>
+      Object.values(expected).map((alert) =>
+        alertTest(alert, { [`up{job="${job}"}`]: '0x9' }, '6m', alert === firing, '1m'),
+      ),
+    );
+    return runTests(tests, '1m');
   });
 });
 

@@ -12,6 +12,8 @@ import { requireTools } from '../support/tools.ts';
 
 /** By panel title and query: a single value, or the values by the label that the legend shows. */
 const EXPECTED: Readonly<Record<string, number | Readonly<Record<string, number>>>> = {
+  'Status A': 1,
+  'Findings A': { 'fault-2': 2, 'risk-2': 1 },
   'Leader A': 1,
   'Voters down A': 1,
   'Serving nodes A': 2,

@@ -44,6 +44,9 @@ function volume(name: string, op: string, iops: number, latencySeconds: number):
 export function knownSeries(node: 1 | 2): Record<string, string> {
   return {
     [`build_info{version="1",node="n${node}"}`]: constant(1),
+    health_status: constant(3 - node),
+    [`health_finding{code="fault-${node}",severity="critical"}`]: constant(1),
+    [`health_finding{code="risk-${node}",severity="warning"}`]: constant(1),
     lease_valid: constant(1),
     takeovers_total: `0+${node}x61`,
     unclean_volumes: constant(4),
