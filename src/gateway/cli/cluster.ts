@@ -23,11 +23,10 @@ import {
 } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
 import { withJobProgress } from './jobs.ts';
-import { briefClusterReport, MAX_LISTED_NODES } from './large-cluster.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { addRecover, type Recover } from './recover.ts';
 import type { Restore } from './restore.ts';
-import { clusterReport } from './views.ts';
+import { addNodeList, addStatusCommand } from './status.ts';
 
 const DEFAULT_DIRECTORY = './archipelago-data';
 
@@ -108,20 +107,9 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   addUpAndDown(program, session, handlers);
   const cluster = addGroup(program, 'cluster', 'Manage cluster membership, upgrades and backups');
   addInit(cluster, session, handlers);
-  addLeaf<{ all?: true }>(cluster, session, {
-    usage: 'status',
-    summary: 'Show cluster health: nodes, leader, quorum and store',
-    details:
-      `Also works without a quorum. With more than ${MAX_LISTED_NODES} nodes, it lists the voters, some learners ` +
-      'that have a problem, and the totals of each zone. The JSON always has all nodes.',
-    options: [new Option('--all', 'list every node of a large cluster')],
-    examples: ['cluster status', 'cluster status --all', 'cluster status --node n2 --json'],
-    async run({ api, options: { all } }) {
-      const view = await api('clusterStatus');
-      return { json: view, text: all ? clusterReport(view) : briefClusterReport(view) };
-    },
-  });
+  addStatusCommand(cluster, session);
   const node = addGroup(program, 'node', 'Run, drain and recover individual nodes');
+  addNodeList(node, session);
   addLeaf<{ config: string; front?: true; keepLevel?: true }>(node, session, {
     usage: 'start',
     summary: 'Run a node in the foreground',

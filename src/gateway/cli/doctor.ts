@@ -1,12 +1,11 @@
 /** `archipelago doctor`: the command and its report. The checks are in `src/setup/doctor`. */
 import { type Command, Option } from 'commander';
 import type { LocateOptions } from '../../api/locate.ts';
-import { visible } from '../../terminal/text.ts';
+import { wrap } from '../../terminal/wrap.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 /** Most severe first. `unchecked` means that the check could not run. Only notes leave the exit status at 0. */
 const SEVERITIES = ['error', 'warning', 'unchecked', 'note'] as const;
-const WIDTH = 100;
 
 export type CheckName =
   | 'node'
@@ -19,6 +18,11 @@ export type CheckName =
   | 'log-disk'
   | 'gc'
   | 'space'
+  | 'data'
+  | 'objects'
+  | 'schedules'
+  | 'workers'
+  | 'certificates'
   | 'store'
   | 'ceph'
   | 'keyring'
@@ -51,7 +55,7 @@ export function addDoctorCommand(program: Command, session: CliSession, doctor: 
     hostOnly: true,
     summary: 'Diagnose this host and its cluster, and suggest fixes',
     details:
-      "Checks nodes, quorum, zones, versions, clocks, open file limits, the Raft log's disk, garbage collection, the " +
+      "Shows the findings of `health`, and also checks clocks, open file limits, the Raft log's disk, the " +
       'store, Ceph, sockets, certificates, systemd units, kernel modules and tools. ' +
       'It changes nothing, and also works while ' +
       'the node is down. Exits with status 1 if it finds an error or a warning, or cannot run a check.',
@@ -91,18 +95,4 @@ function report(findings: readonly Finding[]): string {
     ...entries,
     `${[...(problems.length === 0 ? ['No problems found'] : problems), ...count('note', 'note', 'notes')].join(', ')}.`,
   ].join('\n\n');
-}
-
-/** Wraps text, keeping each command in backquotes on one line so that it can be copied. */
-function wrap(label: string, text: string): string {
-  const lines: string[] = [];
-  let line = label.trimEnd();
-  for (const word of visible(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {
-    if (line.length > label.length && line.length + 1 + word.length > WIDTH) {
-      lines.push(line);
-      line = ' '.repeat('  Reason:'.length);
-    }
-    line += ` ${word}`;
-  }
-  return [...lines, line].join('\n');
 }

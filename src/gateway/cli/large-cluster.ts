@@ -1,23 +1,22 @@
 /** Shortens `cluster status` of a large cluster, so that the health summary stays on the screen. */
-import type { ClusterView, NodeView } from '../../api/admin.ts';
+import type { NodeView } from '../../api/admin.ts';
 import { table } from '../../terminal/output.ts';
-import { needsAttention } from './health.ts';
+import type { AssessedCluster } from './health-report.ts';
 import { clusterReport } from './views.ts';
 
 /** Clusters of released versions have at most this many nodes, and their output must not change. */
 export const MAX_LISTED_NODES = 64;
 const MAX_LISTED_LEARNERS = 10;
 
-/** Of a large cluster, lists the voters, the first learners that need attention, and the totals of each zone. */
-export function briefClusterReport(view: ClusterView): string {
+/** Of a large cluster, lists the voters, the first learners that a finding names, and the totals of each zone. */
+export function briefClusterReport(view: AssessedCluster): string {
   const { nodes } = view;
   if (nodes.length <= MAX_LISTED_NODES) return clusterReport(view);
   const { voter = [], learner = [] } = Object.groupBy(nodes, ({ role }) => role);
-  const troubled = learner.filter(needsAttention);
-  const listed = [...voter, ...troubled.slice(0, MAX_LISTED_LEARNERS)];
-  const unlisted = troubled.length - MAX_LISTED_LEARNERS;
-  const state = unlisted > 0 ? `${unlisted} of them with a problem` : 'all healthy';
-  const rest = `${nodes.length - listed.length} more learners, ${state}: archipelago cluster status --all`;
+  const named = view.health.findings.flatMap(({ affected }) => affected.filter(({ kind }) => kind === 'node'));
+  const troubled = new Set(named.flatMap(({ name }) => learner.find((node) => node.name === name) ?? []));
+  const listed = [...voter, ...[...troubled].slice(0, MAX_LISTED_LEARNERS)];
+  const rest = `${nodes.length - listed.length} more learners: archipelago cluster status --all`;
   return `${clusterReport(view, listed)}\n${rest}\n\n${zoneTable(nodes)}`;
 }
 

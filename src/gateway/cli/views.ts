@@ -15,7 +15,7 @@ import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime, formatRetention, formatTime } from '../../terminal/times.ts';
-import { healthLines } from './health.ts';
+import { type AssessedCluster, healthReport } from './health-report.ts';
 
 const NOTHING = '-';
 /** A full PeerId would make the status table wider than 100 columns, and all PeerIds share their prefix. */
@@ -163,12 +163,12 @@ export function checkReport({ name, ok, blocks, pages, problems }: Output<'check
 }
 
 /** Renders `cluster status`, with the health summary first. */
-export function clusterReport(view: ClusterView, listed = view.nodes): string {
-  const { leader, term, quorum, nodes, volumes, store } = view;
+export function clusterReport(view: AssessedCluster, listed = view.nodes): string {
+  const { leader, term, quorum, nodes, volumes, snapshots = 0, store } = view;
   const available = store.availableBytes === null ? '' : `, ${formatSize(store.availableBytes)} available`;
   const head = sheet([
     ['leader', leader === null || !quorum ? 'none' : `${leader}, term ${term}`],
-    ['volumes', String(volumes)],
+    ['volumes', `${volumes - snapshots}${snapshots > 0 ? ` (and ${plural(snapshots, 'snapshot')})` : ''}`],
     ...(view.trash ? [['trash', trashText(view.trash)] as const] : []),
     ['store', `${store.kind} ${store.location}`.trimEnd()],
     [
@@ -194,7 +194,7 @@ export function clusterReport(view: ClusterView, listed = view.nodes): string {
   ]);
   const zone = hasZones ? ['ZONE'] : [];
   const header = ['NODE', 'ROLE', ...zone, 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'];
-  return [healthLines(view).join('\n'), head, table(header, rows, ['VOLUMES', 'CLIENTS'])].join('\n\n');
+  return [healthReport(view), head, table(header, rows, ['VOLUMES', 'CLIENTS'])].join('\n\n');
 }
 
 export function upgradeReport({ nodes, level, latestLevel }: ClusterView): string {

@@ -3,13 +3,14 @@
  * reported as a finding.
  */
 
+import { healthOf } from '../../api/health-client.ts';
 import { currentContext, type LocateContext } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
-import { checkMembers, checkQuorum, checkSpace, checkVersions, checkZones } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGaneti } from './ganeti-checks.ts';
-import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
+import { watchGcCycle } from './gc-checks.ts';
+import { presentHealth, type ReportedNodes } from './health-findings.ts';
 import { checkModules, checkTools } from './host-checks.ts';
 import { checkHostLoss } from './host-loss-check.ts';
 import { findHostNodes, type HostNode } from './host-nodes.ts';
@@ -19,6 +20,7 @@ import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf
 import { type Remedies, remediesFor } from './remedies.ts';
 import { checkStore } from './store-checks.ts';
 import { checkUnits } from './unit-checks.ts';
+import { checkInstalledVersion } from './version-check.ts';
 
 interface DoctorEnvironment {
   readonly clock: Clock;
@@ -86,10 +88,18 @@ async function checkNodes(
   const remedies = remediesFor(installation().kind, nodes[0]?.configFile ?? null, serviceNodes(around.host ?? null));
   const configs = nodes.flatMap((node) => configOf(node) ?? []);
   const stores = Map.groupBy(configs, ({ clusterId, store }) => JSON.stringify([clusterId, store]));
+  const ports = configs.map((config) => ({ name: config.name, findings: checkNbdPort(config, clock.wallMs()) }));
+  const isFault = ({ severity }: Finding) => severity === 'error' || severity === 'warning';
+  const reported: ReportedNodes = {
+    down: nodes.flatMap(({ name, contact }) =>
+      contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
+    ),
+    nbdCertificates: ports.filter(({ findings }) => findings.some(isFault)).map(({ name }) => name),
+  };
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
-    ...configs.map((config) => checkNbdPort(config, clock.wallMs())),
-    checkCluster(nodes, remedies, environment),
+    ...ports.map(({ findings }) => findings),
+    checkCluster(nodes, reported, remedies, environment),
     ...Array.from(stores.values(), (users) =>
       attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length)),
     ),
@@ -99,15 +109,18 @@ async function checkNodes(
 
 async function checkCluster(
   nodes: readonly ContactedNode[],
+  reported: ReportedNodes,
   remedies: Remedies,
   { clock, version }: DoctorEnvironment,
 ): Promise<Finding[]> {
   const contacts = nodes.flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : contact));
   const rank = ({ view, diagnostics }: Contact) =>
-    2 * Number(view.quorum) + Number(!(diagnostics instanceof ArchipelagoError));
+    4 * Number(view.quorum) +
+    2 * Number(view.health !== undefined) +
+    Number(!(diagnostics instanceof ArchipelagoError));
   const [best] = contacts.toSorted((a, b) => rank(b) - rank(a));
   if (best === undefined) {
-    const subject = 'Quorum, versions, clocks, file limits, log disks, free space and garbage collection';
+    const subject = "Quorum, versions, clocks, file limits, log disks and the cluster's health";
     return [
       unchecked(
         'node',
@@ -120,19 +133,16 @@ async function checkCluster(
   const { view, request, diagnostics } = best;
   const members = diagnostics instanceof ArchipelagoError ? undefined : diagnostics.members;
   const local = nodes.flatMap(({ name }) => name ?? []);
-  const reported = nodes.flatMap(({ name, contact }) =>
-    contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
+  const health = await healthOf(view, request, clock.wallMs());
+  const isGcReported = health.findings.some(
+    ({ code, affected }) => code === 'worker-stalled' && affected.some(({ name }) => name === 'gc'),
   );
-  const gc = view.quorum
-    ? await attempt('gc', 'Garbage collection', () => checkGcCycles(request, clock, remedies))
-    : [unchecked('gc', 'Garbage collection', 'Its status needs a quorum.', 'Restore the quorum first.')];
+  const watchesGc = view.quorum && !isGcReported;
+  const gc = watchesGc ? await attempt('gc', 'Garbage collection', () => watchGcCycle(request, clock, remedies)) : [];
   return [
-    ...checkQuorum(view, remedies),
-    ...checkZones(view),
+    ...checkInstalledVersion(view, local, version, remedies),
+    ...presentHealth({ ...view, health }, reported, remedies),
     ...checkHostLoss(view.nodes, members, local, remedies),
-    ...checkMembers(view, reported, remedies),
-    ...checkVersions(view, local, version, remedies),
-    ...checkSpace(view, remedies),
     ...checkMeasurements(best, remedies),
     ...gc,
   ];
@@ -167,7 +177,6 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
     ...limits,
     ...checkClocks(measured),
     ...measured.flatMap(checkLogDisk),
-    ...checkGcSchedule(diagnostics, view.leader, remedies),
     ...(missing.length === 0
       ? []
       : [unchecked('node', `The clock and the log disk of ${missing.join(', ')}`, reason, remedy)]),

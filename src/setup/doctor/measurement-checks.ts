@@ -73,10 +73,8 @@ export function checkFileLimits(
   remedies: Remedies,
 ): Finding[] {
   const remedy = remedies.raiseFileLimit(name);
-  if (clients !== undefined && clients.attached >= clients.limit) {
-    const finding = `Node ${name} has ${clients.attached} NBD clients, the most that its limit of open files allows.`;
-    return [error('file-limits', finding, 'It refuses new clients.', remedy)];
-  }
+  // The health assessment reports a limit that is reached.
+  if (clients !== undefined && clients.attached >= clients.limit) return [];
   const low = measured?.openFileLimits.filter(({ limit }) => limit < MIN_OPEN_FILES) ?? [];
   const isClientLimitLow = clients !== undefined && clients.limit < maxNbdClients(MIN_OPEN_FILES);
   if (low.length === 0 && !isClientLimitLow) return [];

@@ -12,7 +12,7 @@ import type { Remedies } from './remedies.ts';
 import { checkSockets } from './socket-checks.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
-/** The status shows a node as down if it responds a second late, which can happen on a loaded host. */
+/** Before 0.5.0, the status shows a node as down if it responds a second late, as it may on a loaded host. */
 const STATUS_ATTEMPTS = 3;
 export const AS_NODE_USER = "Run this command as root or as the node's user.";
 
@@ -35,7 +35,7 @@ export async function contactNode(node: HostNode, clock: Clock): Promise<Contact
   const configured = configOf(node)?.name ?? null;
   try {
     let view = await request('clusterStatus');
-    for (let attempt = 1; attempt < STATUS_ATTEMPTS && view.nodes.some(({ up }) => !up); attempt++)
+    for (let attempt = 1; attempt < STATUS_ATTEMPTS && !view.health && view.nodes.some(({ up }) => !up); attempt++)
       view = await request('clusterStatus');
     const diagnostics = await request('diagnostics').catch(failure);
     const name = configured ?? (await request('identity')).name;

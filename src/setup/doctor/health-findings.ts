@@ -1,0 +1,151 @@
+/** Presents the health assessment as findings of `doctor`, whose check names and severities scripts rely on. */
+import type { ClusterView } from '../../api/admin.ts';
+import type { HealthFinding } from '../../api/health.ts';
+import { assessHealth } from '../../api/health-assessment.ts';
+import { type HealthCode, isHealthCode } from '../../api/health-codes.ts';
+import type { CheckName, Finding } from '../../gateway/cli/doctor.ts';
+import { record } from './findings.ts';
+import { SPACE_IS_KEPT } from './gc-checks.ts';
+import type { Remedies } from './remedies.ts';
+
+interface Presentation {
+  readonly check: CheckName;
+  /** Overrides the severity of the assessment. */
+  readonly severity?: Finding['severity'];
+  /** Applies to a message of one sentence. In other messages, the reason follows the first sentence. */
+  readonly reason?: string;
+  /** Gives each affected node its own entry, with the commands of this installation. */
+  readonly perNode?: (name: string, remedies: Remedies) => Pick<Finding, 'finding' | 'remedy'>;
+}
+
+const SEVERITIES = { critical: 'error', warning: 'warning', note: 'note' } as const;
+const CERTIFICATE: Presentation = { check: 'certificates', reason: 'TLS clients need a valid certificate to connect.' };
+const SCHEDULE: Presentation = { check: 'schedules', reason: 'Volumes may lack recent snapshots or backups.' };
+const WORKER: Presentation = { check: 'workers', reason: 'Its background work is not done.' };
+const DRAINED: Presentation = { check: 'node', reason: 'The other nodes carry its load.' };
+const UPGRADE: Presentation = { check: 'versions', reason: 'The features of the newer version stay off.' };
+
+const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
+  'node-starting': { check: 'quorum', reason: 'It cannot serve clients yet.' },
+  'no-quorum': { check: 'quorum' },
+  'no-leader': { check: 'quorum' },
+  'store-unresponsive': { check: 'store' },
+  'store-failing': { check: 'store' },
+  'store-full': { check: 'space' },
+  'store-nearly-full': { check: 'space', severity: 'warning' },
+  'store-space-unknown': { check: 'space' },
+  'data-damaged': { check: 'data', reason: 'Reads of damaged objects fail, and volumes may return wrong data.' },
+  'writes-lost': { check: 'data', reason: 'Writes that were not yet flushed may be missing.' },
+  'node-down': {
+    check: 'node',
+    severity: 'error',
+    reason: 'It serves no clients and does not vote.',
+    perNode: (name, remedies) => ({
+      finding: `Node ${name} is down or unreachable.`,
+      remedy:
+        `Check its host and link, and start it there: ${remedies.start(name)}. ` +
+        `If it is lost for good: ${remedies.command(`cluster remove ${name}`)}.`,
+    }),
+  },
+  'data-process-failing': { check: 'node' },
+  'front-failing': { check: 'node' },
+  'node-no-lease': {
+    check: 'node',
+    severity: 'error',
+    reason:
+      'A node cannot open volumes while it cannot reach the leader, or its data process or store is unresponsive.',
+    perNode: (name, remedies) => ({
+      finding: `Node ${name} has no lease.`,
+      remedy: `Find the cause in its log: ${remedies.log(name)}.`,
+    }),
+  },
+  'client-limit': {
+    check: 'file-limits',
+    severity: 'error',
+    perNode: (name, remedies) => ({
+      finding: `Node ${name} has the most NBD clients that its limit of open files allows.`,
+      remedy: remedies.raiseFileLimit(name),
+    }),
+  },
+  'object-index-failing': { check: 'objects' },
+  'gateway-failing': { check: 'objects' },
+  'certificate-expired': CERTIFICATE,
+  'certificate-unusable': CERTIFICATE,
+  'certificate-expiring': CERTIFICATE,
+  'recovery-unfinished': { check: 'gc' },
+  'volumes-doubtful': { check: 'data' },
+  'schedule-failing': SCHEDULE,
+  'schedule-overdue': SCHEDULE,
+  'schedule-empty': SCHEDULE,
+  'schedule-not-pruning': { check: 'schedules', reason: 'Snapshots or backups accumulate.' },
+  'gc-failing': { check: 'gc' },
+  'gc-disabled': { check: 'gc', reason: SPACE_IS_KEPT },
+  'scrub-stalled': { check: 'data', reason: 'The store or the object index is unreadable.' },
+  'registry-backup-stale': WORKER,
+  'worker-failing': WORKER,
+  'worker-stalled': WORKER,
+  'zone-majority': { check: 'zones' },
+  'versions-mixed': UPGRADE,
+  'upgrade-unfinished': UPGRADE,
+  'front-outdated': { check: 'versions', reason: 'A front keeps its version when its node restarts.' },
+  'node-maintenance': DRAINED,
+  'node-drained': DRAINED,
+  'check-failed': { check: 'node', severity: 'unchecked', reason: 'The quorum or the response of a node is missing.' },
+  'check-unsupported': { check: 'versions', reason: 'A fault in these goes unnoticed.' },
+};
+
+/** The gaps in `check-failed` that do not belong to the check `node`. The status of GC needs a quorum. */
+const GAP_CHECKS: Readonly<Record<string, CheckName>> = {
+  'free space': 'space',
+  'garbage collection': 'gc',
+  'recent changes': 'gc',
+};
+
+/** The nodes of this host whose faults the host checks have reported already. */
+export interface ReportedNodes {
+  readonly down: readonly string[];
+  readonly nbdCertificates: readonly string[];
+}
+
+export function presentHealth(
+  view: ClusterView & Required<Pick<ClusterView, 'health'>>,
+  reported: ReportedNodes,
+  remedies: Remedies,
+): Finding[] {
+  return view.health.findings.flatMap((finding) => {
+    if (!finding.code.startsWith('certificate-') || reported.nbdCertificates.length === 0)
+      return present(finding, finding.code === 'node-down' ? reported.down : [], remedies);
+    return assessWithoutNbdCertificates(view, reported.nbdCertificates, Date.parse(view.health.checkedAt))
+      .filter(({ code }) => code === finding.code)
+      .flatMap((rest) => present({ ...finding, ...rest }, [], remedies));
+  });
+}
+
+function present(source: HealthFinding, omittedNodes: readonly string[], remedies: Remedies): Finding[] {
+  const { code, message, hint, affected, count, mutedUntil } = source;
+  const presentation: Presentation = isHealthCode(code) ? PRESENTATIONS[code] : { check: 'node' };
+  const { severity = SEVERITIES[source.severity], perNode } = presentation;
+  const gap = affected.find(({ kind, name }) => kind === 'check' && name in GAP_CHECKS);
+  const check = code === 'check-failed' && gap !== undefined ? GAP_CHECKS[gap.name]! : presentation.check;
+  const [finding = message, ...rest] = message.split(/(?<=\.) (?=[A-Z])/);
+  const reason = rest.join(' ') || (presentation.reason ?? `The cluster reports the health finding ${code}.`);
+  const entries =
+    perNode !== undefined && count === affected.length
+      ? affected.filter(({ name }) => !omittedNodes.includes(name)).map(({ name }) => perNode(name, remedies))
+      : [{ finding, remedy: hint.replace(/`archipelago ([^`]+)`/g, (_, args) => remedies.command(args)) }];
+  return entries.map(({ finding, remedy }) =>
+    mutedUntil === undefined
+      ? { check, severity, finding, reason, remedy }
+      : record(check, `${finding} This is muted until ${mutedUntil}.`, reason, remedy),
+  );
+}
+
+/** One finding covers the certificates of all nodes, so only a new assessment can leave some out. */
+function assessWithoutNbdCertificates(view: ClusterView, names: readonly string[], nowMs: number): HealthFinding[] {
+  const cluster = structuredClone(view);
+  for (const { name, probes } of cluster.nodes)
+    if (probes !== undefined && names.includes(name))
+      probes.certificates = probes.certificates.filter(({ listener }) => listener !== 'nbd');
+  const none = 'unsupported';
+  return assessHealth({ nowMs, cluster, summary: none, scrub: none, schedules: none, gc: none, leader: none }).findings;
+}

@@ -1,0 +1,23 @@
+import type { ClusterView } from '../../api/admin.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import { warning } from './findings.ts';
+import type { Remedies } from './remedies.ts';
+
+/** `local` lists the nodes of this host, which will run version `installed` after a restart. */
+export function checkInstalledVersion(
+  { nodes }: ClusterView,
+  local: readonly string[],
+  installed: string,
+  remedies: Remedies,
+): Finding[] {
+  return nodes
+    .filter(({ name, up, version }) => up && local.includes(name) && version !== '' && version !== installed)
+    .map(({ name, version }) =>
+      warning(
+        'versions',
+        `Node ${name} runs version ${version}, but this program is version ${installed}.`,
+        'A node keeps its version until it restarts.',
+        `If this is the version that the node should run, restart it: ${remedies.restart(name)}.`,
+      ),
+    );
+}
