@@ -1,4 +1,5 @@
 /** The Nodes page in Chromium, on real nodes. */
+import { hostname } from 'node:os';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { largeClusterView } from '../../support/large-cluster.ts';
@@ -38,7 +39,7 @@ requireTools(['chromium'])('the Nodes page', () => {
         String(url).includes('include=load') ? new Response(new ReadableStream({ start })) : fetch(url, options);
     }`);
     await page.reload();
-    await page.getByText('Zone rack1 holds the majority').waitFor();
+    await page.getByText('One zone holds the majority').waitFor();
     const members = page.getByRole('region', { name: 'Members' });
     const expectFirst = (name: string) =>
       members.locator('tbody tr').first().getByText(name, { exact: true }).waitFor();
@@ -73,10 +74,16 @@ requireTools(['chromium'])('the Nodes page', () => {
     await expectAccessible(page);
 
     await choose(page, 'n2', 'Drain');
+    await page.getByRole('checkbox', { name: 'Maintenance' }).check();
     await confirm(page, 'Drain');
     await page.getByRole('link', { name: '0 owned by n2' }).waitFor();
     expect((await cluster().info('disk')).owner?.node).not.toBe('n2');
     await writer.pause();
+    await rowOf(page, 'Members', 'n2').getByText('In maintenance').waitFor();
+    await choose(page, 'n2', 'Resume');
+    await rowOf(page, 'Members', 'n2').getByText('Up', { exact: true }).waitFor();
+    const host = await rowOf(page, 'Members', 'n2').locator('[data-label="Host"]').innerText();
+    expect(host.split('\n')).toEqual([hostname(), expect.stringMatching(/^127\.[\d.]+:\d+$/)]);
 
     const next = (await cluster().leader('n1')) === 'n2' ? 'n1' : 'n2';
     await choose(page, next, 'Make leader');
@@ -104,6 +111,9 @@ requireTools(['chromium'])('the Nodes page', () => {
     await page.getByText('No load report from n3.').waitFor();
     expect(await rowOf(page, 'Performance', 'n3').locator('.number').allInnerTexts()).toEqual(Array(6).fill('–'));
 
+    await choose(page, 'n3', 'Start maintenance');
+    await confirm(page, 'Start maintenance');
+    await rowOf(page, 'Members', 'n3').getByText('Down for maintenance').waitFor();
     await choose(page, 'n3', 'Remove');
     await page.getByLabel('Type n3 to confirm').fill('n3');
     await confirm(page, 'Remove');

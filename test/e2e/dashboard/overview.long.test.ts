@@ -72,7 +72,7 @@ requireTools(['chromium'])('the dashboard', () => {
   daemonTest('guides a new user, and works by keyboard', async () => {
     const page = await openDashboard(browser(), cluster());
     expect(page.url()).toMatch(/\/#\/$/);
-    await shows(health(page), /^Healthy: all 3 nodes are up, and 1 node may fail\.$/);
+    await shows(health(page), /^Healthy: all 3 nodes are up, and the cluster tolerates the loss of any one of them\.$/);
     await card(page, 'Get started').waitFor();
     await expectPresentable(page, 390, 'light');
 
@@ -194,20 +194,19 @@ requireTools(['chromium'])('the dashboard', () => {
     await shows(row(page, 'Busiest volumes', 'db'), /^db n2 /);
 
     await cluster().kill('n2');
-    await shows(health(page), /^n2 is down: the cluster stops if another node fails\.$/);
+    await shows(card(page, 'Health'), /^Warning: .* node-down .* Affected: n2 /);
     await shows(row(page, 'Nodes', 'n2'), /Down \d+ – – –$/);
     await shows(card(page, 'Activity'), /db Taken over from n2 to n[13]/);
     await writer.progress(10);
     await writer.stop();
 
     await cluster().kill('n3');
-    await shows(health(page), /^No quorum: 1 of 3 voters is up and 2 are needed/);
-    await shows(card(page, 'Health'), /Start n2 and n3/);
+    await shows(card(page, 'Health'), /^Critical: .* no-quorum .* Affected: n2 n3 /);
     await expectPresentable(page, 820, 'light');
     await page.reload();
-    await shows(health(page), /^No quorum/);
+    await shows(health(page), /^Critical/);
     await page.getByRole('link', { name: 'Volumes', exact: true }).click();
-    await shows(page.getByRole('alert').first(), /^No quorum/);
+    await shows(page.getByRole('alert').first(), /^Critical: No quorum/);
 
     await page.goBack();
     await Promise.all([cluster().start('n2'), cluster().start('n3')]);

@@ -77,7 +77,7 @@ requireTools(['chromium'])('every page is accessible and fits the window', () =>
     const routes = await routesOf(cluster, 'db');
     const page = await openDashboard(browser(), cluster, { args: ['--node', 'n1'] });
     await cluster.kill('n2', 'n3');
-    await page.getByText('No quorum:').waitFor();
+    await page.getByText('no-quorum').waitFor();
     await expectAllPresentable(page, routes);
   });
 

@@ -36,6 +36,7 @@ requireTools(['chromium'])('the dashboard', () => {
     const eight = expect.stringMatching(/^8(\.0\d)? MiB$/);
     await expectRow('monday', 'Snapshot', '12 MiB', eight);
     expect(await page.getByRole('region', { name: 'Store' }).textContent()).toMatch(/Total\s*32(\.1)? MiB/);
+    await page.getByText(/including a reserve of [1-9][\d.]* [KM]iB/).waitFor();
     await expectAccessible(page);
 
     await page.getByRole('button', { name: 'Accounts' }).click();
@@ -82,7 +83,7 @@ requireTools(['chromium'])('the dashboard', () => {
     await expect.poll(withFirstKey, POLL).toBe(200);
 
     await choose('007', 'Edit quota');
-    await dialog.getByLabel('Size').fill('1536M');
+    await dialog.getByLabel('Size').fill('1.5 GiB');
     await page.keyboard.press('Enter');
     await page.getByText('0% of 1.5 GiB').waitFor();
     expect(await account()).toMatchObject({ quotaBytes: 1536 * MIB, quotaObjects: null });

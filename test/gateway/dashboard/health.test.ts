@@ -1,14 +1,19 @@
 /** What the overview says: the health sentence, the summary behind it, and the formats of figures. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterView, NodeView, ScrubView, SummaryView } from '../../../src/api/admin.ts';
+import type { NodeView, SummaryView } from '../../../src/api/admin.ts';
+import type { HealthFinding, HealthView } from '../../../src/api/health.ts';
 import * as format from '../../../src/gateway/dashboard/web/format.ts';
-import { assessHealth, type HealthInput } from '../../../src/gateway/dashboard/web/health.ts';
+import {
+  type HealthInput,
+  pageOfAffected,
+  summarizeHealth,
+  titleOf,
+} from '../../../src/gateway/dashboard/web/health.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { summarize } from '../../../src/services/volumes/summary.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const GIB = 2 ** 30;
-const NOW_MS = Date.parse('2026-03-02T12:00:00Z');
 const STORE = { kind: 'file', location: '/srv/store', usedBytes: GIB, availableBytes: 9 * GIB };
 const SUMMARY: SummaryView = {
   volumes: 0,
@@ -18,126 +23,74 @@ const SUMMARY: SummaryView = {
   lostWritesAt: null,
   gcSuspended: false,
 };
-const SCRUB: ScrubView = { running: null, last: null, canceledAt: null, nextAt: null };
 
 const NODE_KINDS: Record<string, Partial<NodeView>> = {
   V: {},
-  v: { up: false, lease: false },
+  m: { up: false, lease: false, drained: 'maintenance' },
   L: { role: 'learner' },
-  l: { role: 'learner', up: false, lease: false },
-  N: { lease: false },
-  C: { clients: { attached: 10, limit: 10 } },
 };
+const WARNING: HealthFinding = {
+  code: 'node-down',
+  severity: 'warning',
+  message: '',
+  hint: '',
+  affected: [],
+  count: 1,
+};
+const NOTE = { ...WARNING, severity: 'note' } as const;
+const MUTED = { ...WARNING, mutedUntil: NOON };
+const assessed = (status: HealthView['status'], ...findings: HealthFinding[]) => ({
+  assessment: { status, checkedAt: NOON, findings },
+});
 
-/** Each letter is a node: a voter or a learner, in lower case if it is down; without a lease; or full of clients. */
-function assess(letters: string, view: Partial<ClusterView> = {}, input: Partial<HealthInput> = {}) {
-  const node = { peerId: '', role: 'voter', up: true, lease: true, volumes: 0, version: '0.4.0' } as const;
+/** Each letter is a node: a voter, a learner, or a voter that is down for maintenance. */
+function sentenceOf(letters: string, input: Partial<HealthInput> = {}): string {
+  const node = { peerId: '', role: 'voter', up: true, lease: true, volumes: 0, version: '0.5.0' } as const;
   const pids = { control: null, data: [] };
   const nodes = [...letters].map((letter, index) => ({ ...node, pids, name: `n${index + 1}`, ...NODE_KINDS[letter] }));
-  const cluster = {
-    leader: 'n1',
-    term: 1,
-    quorum: true,
-    nodes,
-    level: 4,
-    latestLevel: 4,
-    volumes: 0,
-    store: STORE,
-    ...view,
-  };
-  return assessHealth({
+  const cluster = { leader: 'n1', term: 1, quorum: true, nodes, level: 5, latestLevel: 5, volumes: 0, store: STORE };
+  const { title, detail } = summarizeHealth({
     connection: 'live',
     isLagging: false,
+    isStale: false,
     cluster,
-    scrub: SCRUB,
-    summary: SUMMARY,
-    nowMs: NOW_MS,
+    ...assessed('ok'),
     ...input,
   });
+  return `${title}: ${detail}`;
 }
-
-const lines = (...input: Parameters<typeof assess>) =>
-  assess(...input).map(({ tone, title, detail }) => `${tone} ${title}: ${detail}`);
-const titles = (...input: Parameters<typeof assess>) => assess(...input).map(({ title }) => title);
-const damaged = (part: 'last' | 'running', damagedCount: number) => ({ scrub: { ...SCRUB, [part]: { damagedCount } } });
 
 describe('the health sentence', () => {
   it.each([
-    ['V', 'good Healthy: the node is up, and the cluster stops if it fails.'],
-    ['VV', 'good Healthy: all 2 nodes are up, and the cluster stops if a node fails.'],
-    ['VVV', 'good Healthy: all 3 nodes are up, and 1 node may fail.'],
-    ['VVVVVLL', 'good Healthy: all 7 nodes are up, and 2 voters may fail.'],
-    ['VvV', 'warning n2 is down: the cluster stops if another node fails.'],
-    ['VVVVv', 'warning n5 is down: 1 more node may fail.'],
-    ['VVVl', 'warning n4 is down: 1 voter may fail.'],
-    ['VVVvvllll', 'warning n4, n5, n6 and 3 more are down: the cluster stops if another voter fails.'],
-    ['VNV', 'warning n2 has no lease: a node without a lease cannot open volumes.'],
-    ['CVC', 'warning n1 and n3 are at their client limits: further clients are refused.'],
-    ['L', "warning This node is starting: it has joined, and is waiting for the leader's log."],
+    ['V', 'Healthy: the node is up.'],
+    ['VL', 'Healthy: all 2 nodes are up, with no voter to spare.'],
+    ['VVV', 'Healthy: all 3 nodes are up, and the cluster tolerates the loss of any one of them.'],
+    ['VVVVVLL', 'Healthy: all 7 nodes are up, and the cluster tolerates the loss of any 2 of them.'],
+    ['VmV', 'Healthy: 2 of 3 nodes are up, with no voter to spare.'],
   ])('describes the nodes %s', (letters, expected) => {
-    expect(lines(letters)).toEqual([expected]);
+    expect(sentenceOf(letters)).toBe(expected);
   });
 
-  it('tells a lost quorum from an election, and offers no remedy that needs a quorum', () => {
-    const lost = { quorum: false, leader: null, level: 3 };
-    expect(lines('VvvL', lost)).toEqual([
-      'danger No quorum: 1 of 3 voters is up and 2 are needed, so client I/O and all changes are blocked.',
-    ]);
-    expect(assess('VvvL', lost)[0].step).toMatch(/^Start n2 and n3/);
-    expect(titles('VvV', lost)).toEqual(['No leader']);
-    expect(titles('VVV', {}, { isLagging: true })).toEqual(['The leader does not respond']);
-  });
-
-  it('reports the state of the store', () => {
-    const store = (change: object) => ({ store: { ...STORE, ...change } });
-    expect(titles('V', store({ silent: true }))).toEqual(['The store is unresponsive']);
-    expect(lines('V', store({ availableBytes: 0 }))[0]).toMatch(/^danger The store is full/);
-    expect(lines('V', store({ availableBytes: GIB / 8 }))).toEqual([
-      'warning The store is nearly full: 128 MiB is left.',
-    ]);
-    expect(titles('V', store({ availableBytes: null }))).toEqual(['Healthy']);
-    expect(titles('V', store({ usedBytes: 85, availableBytes: 15 }))).toEqual(['Healthy']);
-    expect(titles('V', store({ usedBytes: 86, availableBytes: 14 }))).toEqual(['The store is nearly full']);
-  });
-
-  it('reports damage, and lost writes for a day', () => {
-    expect(titles('V', {}, damaged('last', 2))).toEqual(['Data is damaged']);
-    expect(titles('V', {}, damaged('running', 1))).toEqual(['Data is damaged']);
-    expect(titles('V', {}, damaged('last', 0))).toEqual(['Healthy']);
-    const lostAt = (lostWritesAt: string) => titles('V', {}, { summary: { ...SUMMARY, lostWritesAt } });
-    expect(lostAt('2026-03-01T12:00:01Z')).toEqual(['Writes were lost']);
-    expect(lostAt('2026-03-01T12:00:00Z')).toEqual(['Healthy']);
-  });
-
-  it('lists all problems, the most severe first, each with a next step', () => {
-    const view = { level: 3, store: { ...STORE, availableBytes: 1 } };
-    const findings = assess('VvN', view, {
-      ...damaged('last', 1),
-      summary: { ...SUMMARY, doubtful: 2, gcSuspended: true },
-    });
-    expect(findings.map(({ title }) => title)).toEqual([
-      'Data is damaged',
-      'The store is nearly full',
-      '2 volumes are not served',
-      'The recovery is not finished',
-      'n2 is down',
-      'n3 has no lease',
-      'The upgrade is not finished',
-    ]);
-    for (const { step, command, link } of findings) expect(step && (command ?? link)).toBeTruthy();
+  it('counts neither notes nor muted findings, but is not healthy with a muted problem', () => {
+    expect(sentenceOf('V', assessed('warning', WARNING, NOTE, MUTED))).toBe('Warning: 1 problem needs attention.');
+    expect(sentenceOf('V', assessed('ok', NOTE, MUTED))).toBe('No new problems: 1 problem is muted.');
+    expect(sentenceOf('V', assessed('ok', NOTE))).toMatch(/^Healthy/);
   });
 
   it('is never healthy on old or incomplete data', () => {
-    expect(titles('VVV', {}, { connection: 'cut' })).toEqual(['Health unknown']);
-    for (const input of [
-      { connection: 'connecting' },
-      { cluster: null },
-      { scrub: undefined },
-      { summary: undefined },
-    ] as const)
-      expect(titles('VVV', {}, input)).toEqual(['Checking']);
-    expect(titles('VvV', {}, { scrub: undefined })).toEqual(['n2 is down']);
+    for (const input of [{ connection: 'cut' }, { isStale: true }, { isLagging: true }] as const)
+      expect(sentenceOf('VVV', input)).toMatch(/^Health unknown/);
+    for (const input of [{ connection: 'connecting' }, { cluster: null }, { assessment: null }] as const)
+      expect(sentenceOf('VVV', input)).toMatch(/^Checking/);
+    expect(
+      sentenceOf('VVV', { isLagging: true, ...assessed('critical', { ...WARNING, severity: 'critical' }) }),
+    ).toMatch(/^Critical/);
   });
+});
+
+it('a finding has a title for a code of a later version, and links for any name', () => {
+  expect([WARNING, { ...WARNING, code: 'later' }].map(titleOf)).toEqual(['Node down', 'later']);
+  expect(pageOfAffected({ kind: 'snapshot', name: 'a&b#' })).toBe('#/volumes?kind=all&search=a%26b%23');
 });
 
 it('the summary counts volumes and snapshots, and provisions only volumes', async () => {
@@ -178,10 +131,5 @@ describe('formats', () => {
     expect(format.plainText('a\u202egnp.exe\u200f')).toBe('a<U+202E>gnp.exe<U+200F>');
     expect(format.plainText('דיסק 007 💾')).toBe('דיסק 007 💾');
     expect(['the store is full', 'n1 is down.'].map(format.sentence)).toEqual(['The store is full.', 'n1 is down.']);
-  });
-
-  it('parse sizes as the CLI does', () => {
-    for (const text of ['512', '10g', '3T']) expect(format.parseSize(text)).toBe(parseBytes(text, 'size'));
-    for (const text of ['', '10GB', '1.5G', '-1', '99999P']) expect(format.parseSize(text)).toBeNull();
   });
 });

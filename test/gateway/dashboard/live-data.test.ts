@@ -199,5 +199,7 @@ describe('the histories', () => {
     expect(mergeEvents(events(3, 1), events(2, 3, 10))).toEqual(events(10, 3, 2, 1));
     const many = mergeEvents([], events(...Array(2 * MAX_EVENTS).keys()));
     expect([many.length, many[0]]).toEqual([MAX_EVENTS, events(2 * MAX_EVENTS - 1)[0]]);
+    const routine = many.map((event) => ({ ...event, routine: true as const }));
+    expect(mergeEvents(events(1), routine)).toEqual([...routine, ...events(1)]);
   });
 });

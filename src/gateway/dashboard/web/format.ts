@@ -100,14 +100,6 @@ export function sentence(text: string): string {
   return /[.!?]$/.test(capitalized) ? capitalized : `${capitalized}.`;
 }
 
-/** Parses what the CLI accepts: bytes, or a whole number with K, M, G, T or P. Returns null for anything else. */
-export function parseSize(text: string): number | null {
-  const match = /^(\d+)([KMGTP]?)$/i.exec(text.trim());
-  if (match === null) return null;
-  const bytes = Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(match[2]!.toUpperCase());
-  return Number.isSafeInteger(bytes) ? bytes : null;
-}
-
 /** Returns the shortest text that `parseSize` reads as exactly this size. */
 export function exactSize(bytes: number): string {
   const unit = bytes === 0 ? 0 : SIZE_UNITS.findLastIndex((_, power) => bytes % 1024 ** power === 0);

@@ -1,12 +1,14 @@
 /** What surrounds every page: the navigation, the session, and the state of the connection. */
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { WithCommands } from './components/finding.tsx';
 import { formatClock } from './format.ts';
-import { assessHealth } from './health.ts';
+import { needsAttention, titleOf } from './health.ts';
 import { ApiError } from './http.ts';
+import { health, watchHealth } from './live-health.ts';
 import { PAGES, type PageEntry } from './pages.ts';
 import { matchPath, path } from './router.ts';
 import { can, session, signOut } from './session.ts';
-import { cluster, connection, isLagging, lastCut } from './stream.ts';
+import { connection, lastCut } from './stream.ts';
 import { isDark, switchTheme } from './theme.ts';
 import {
   Button,
@@ -38,6 +40,7 @@ export function Frame() {
     return closeDialog;
   }, [path.value]);
   useLayoutEffect(() => clearToasts, []);
+  useLayoutEffect(watchHealth, []);
   const skip = (event: Event) => {
     event.preventDefault();
     main.current!.focus();
@@ -58,7 +61,7 @@ export function Frame() {
       </header>
       <main id="main" ref={main} tabindex={-1} aria-label="Content">
         <ConnectionNotice />
-        {path.value !== '/' && <OutageNotice />}
+        {path.value !== '/' && <HealthNotice />}
         <CurrentPage key={path.value} />
         <Toasts />
       </main>
@@ -119,15 +122,21 @@ function ConnectionNotice() {
   );
 }
 
-/** Explains on other pages why their requests fail or wait. */
-function OutageNotice() {
-  const state = { connection: connection.value, isLagging: isLagging.value, cluster: cluster.value };
-  const [{ tone, title, detail }] = assessHealth({ ...state, scrub: null, summary: null, nowMs: 0 });
-  if (tone !== 'danger') return null;
+/** Names the problems on the other pages. A critical one may explain why their requests fail or wait. */
+function HealthNotice() {
+  const { state, title, detail, findings } = health.value;
+  const problems = findings.filter(needsAttention);
+  if (connection.value === 'cut' || (state !== 'unknown' && problems.length === 0)) return null;
   return (
     <div class="outage">
-      <Notice tone="danger">
-        <strong>{title}:</strong> {detail} <a href="#/">Show the next step</a>
+      <Notice tone={state === 'critical' ? 'danger' : 'warning'}>
+        <strong>{title}:</strong> {state === 'unknown' ? detail : `${problems.map(titleOf).join('. ')}.`}{' '}
+        <a href="#/">Show the next step</a>
+        {state === 'critical' && (
+          <p class="small">
+            <WithCommands text={problems[0]!.message} />
+          </p>
+        )}
       </Notice>
     </div>
   );

@@ -64,8 +64,17 @@ export function groupSamples<Value>(samples: readonly Sample<Value>[], stepMs: n
   return groups;
 }
 
-/** Returns the newest events of both lists, newest first, each once. Ids are decimal numbers that grow. */
-export function mergeEvents<Event extends { id: string }>(known: readonly Event[], added: readonly Event[]): Event[] {
+/**
+ * Returns the newest events of both lists, newest first, each once. Ids are decimal numbers that grow. Routine events
+ * have a limit of their own, so that they do not displace the others.
+ */
+export function mergeEvents<Event extends { id: string; routine?: true }>(
+  known: readonly Event[],
+  added: readonly Event[],
+): Event[] {
   const byId = new Map([...added, ...known].map((event) => [event.id, event]));
-  return [...byId.values()].sort((a, b) => Number(BigInt(b.id) - BigInt(a.id))).slice(0, MAX_EVENTS);
+  const counts = { routine: 0, other: 0 };
+  return [...byId.values()]
+    .sort((a, b) => Number(BigInt(b.id) - BigInt(a.id)))
+    .filter(({ routine }) => ++counts[routine ? 'routine' : 'other'] <= MAX_EVENTS);
 }

@@ -1,8 +1,8 @@
 /** The tab's one event stream, and the live state that it feeds. A hidden tab has no stream. */
 import { batch, effect, signal } from '@preact/signals';
 import type { EventSourceMessage } from 'eventsource-parser';
-import { api } from './api.ts';
 import { nowMs, setTimer } from './clock.ts';
+import { listEvents } from './event-history.ts';
 import { follow } from './follow.ts';
 import { addSample, MAX_EVENTS, mergeEvents, type Sample } from './history.ts';
 import { errorOf, relative } from './http.ts';
@@ -153,11 +153,14 @@ function loadEventHistory(): void {
   historyRequest.abort();
   historyRequest = new AbortController();
   const { signal } = historyRequest;
-  api('listEvents', { query: { limit: 100 } }, signal).then(
-    (recent) => {
+  Promise.all([true, false].map((skipRoutine) => listEvents({ limit: 100, skipRoutine }, signal))).then(
+    (pages) => {
       if (signal.aborted) return;
       hasHistory = true;
-      events.value = mergeEvents(events.value ?? [], recent.events);
+      events.value = mergeEvents(
+        events.value ?? [],
+        pages.flatMap((page) => page.events),
+      );
     },
     () => setTimer(HISTORY_RETRY_MS, () => signal.aborted || loadEventHistory()),
   );

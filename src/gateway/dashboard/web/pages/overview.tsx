@@ -7,12 +7,10 @@ import { Badge, LoadCharts, Page } from '../ui.ts';
 import { Activity, RecentEvents } from './overview/activity.tsx';
 import { FirstSteps } from './overview/first-steps.tsx';
 import { Capacity, Health } from './overview/status.tsx';
-import { BusiestVolumes, Nodes } from './overview/tables.tsx';
+import { ActiveGateways, BusiestVolumes, Nodes } from './overview/tables.tsx';
 
 /** The events that can change the summary of the volumes. */
 const SUMMARY_EVENTS = /^(volume\.(?!acquired|migrated|takenOver|released|opened|closed)|cluster\.|gc\.resumed)/;
-/** A running scrub reports damage without an event. */
-const SCRUB_INTERVAL_MS = 60_000;
 
 const CONNECTION_BADGES = {
   connecting: ['neutral', 'Connecting'],
@@ -27,10 +25,7 @@ export function OverviewPage() {
   const summary = useResource((signal) => api('clusterSummary', {}, signal), [], {
     refreshOn: ({ type }) => SUMMARY_EVENTS.test(type),
   });
-  const scrub = useResource((signal) => api('scrubStatus', {}, signal), [], {
-    refreshOn: 'scrub.',
-    everyMs: SCRUB_INTERVAL_MS,
-  });
+  const scrub = useResource((signal) => api('scrubStatus', {}, signal), [], { refreshOn: 'scrub.' });
   const [tone, state] = CONNECTION_BADGES[connection.value];
   // `archipelago up` creates one volume.
   const isNew = summary.data !== undefined && summary.data.volumes + summary.data.snapshots <= 1 && isUnused.value;
@@ -38,7 +33,7 @@ export function OverviewPage() {
   return (
     <Page title="Overview" badges={badge} actions={<Viewpoint />}>
       <div class="overview">
-        <Health summary={summary} scrub={scrub} />
+        <Health summary={summary.data} scrub={scrub.data} />
         <Capacity summary={summary.data} />
       </div>
       {isNew && <FirstSteps />}
@@ -47,6 +42,7 @@ export function OverviewPage() {
         <div class="overview-column">
           <BusiestVolumes />
           <Nodes />
+          <ActiveGateways />
         </div>
         <div class="overview-column">
           <Activity />

@@ -1,7 +1,8 @@
 /** The dialogs that change accounts and their users. `changed` reloads the page's data. */
 import type { AccountView, KeyView, S3KeysView, UserView } from '../../../../../api/admin.ts';
+import { isNoLimit, parseCount, parseSize } from '../../../../../api/quantities.ts';
 import { api } from '../../api.ts';
-import { exactSize, formatBytes, parseSize, plural } from '../../format.ts';
+import { exactSize, formatBytes, plural } from '../../format.ts';
 import {
   Checkbox,
   confirmAction,
@@ -132,8 +133,8 @@ export function removeUser({ account, user }: UserView, isLast: boolean, changed
 export async function editQuota({ account }: AccountView, changed: Changed): Promise<void> {
   const { quotaBytes, quotaObjects, usedBytes, usedObjects } = await api('getQuota', { account });
   const onSubmit = async (values: FormValues) => {
-    const bytes = parseLimit(values['bytes']!, parseSize, 'the size must be a whole number with K, M, G, T or P');
-    const objects = parseLimit(values['objects']!, parseCount, 'the number of objects must be a whole number');
+    const bytes = parseLimit(values['bytes']!, parseSize);
+    const objects = parseLimit(values['objects']!, parseCount);
     await api('setQuota', { account, body: { bytes, objects } });
     toast(`Changed the quota of ${account}.`);
     await changed();
@@ -145,7 +146,7 @@ export async function editQuota({ account }: AccountView, changed: Changed): Pro
         label="Size"
         name="bytes"
         initial={quotaBytes === null ? '' : exactSize(quotaBytes)}
-        hint={`Such as 500G or 2T. In use: ${formatBytes(usedBytes)}.`}
+        hint={`Such as 500G or 1.5 TiB. In use: ${formatBytes(usedBytes)}.`}
       />
       <Field
         label="Objects"
@@ -158,14 +159,9 @@ export async function editQuota({ account }: AccountView, changed: Changed): Pro
   );
 }
 
-function parseLimit(text: string, parse: (text: string) => number | null, rule: string): number | null {
-  if (text.trim() === '') return null;
-  const limit = parse(text.trim());
-  if (limit === null) throw new Error(rule);
-  return limit;
+function parseLimit(text: string, parse: (text: string) => number): number | null {
+  return text.trim() === '' || isNoLimit(text) ? null : parse(text);
 }
-
-const parseCount = (text: string) => (/^\d{1,15}$/.test(text) ? Number(text) : null);
 
 export function purgeAccount({ account, users, objects, bytes }: AccountView, changed: Changed): void {
   const stored = objects === null ? 'all objects' : `${plural(objects, 'object')} (${formatBytes(bytes)})`;

@@ -1,9 +1,9 @@
 /** The accounts of the object store, with their usage, quotas and users. */
-import { useSignal } from '@preact/signals';
 import type { AccountView, UserView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { useResource } from '../../resource.ts';
+import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import {
   Badge,
@@ -70,14 +70,12 @@ export function AccountsPage() {
 }
 
 function Lists({ accounts, users, changed }: Accounts & { changed: Changed }) {
-  const search = useSignal('');
-  const matches = (text: string) => text.toLowerCase().includes(search.value.trim().toLowerCase());
+  const search = query.value.get('search') ?? '';
+  const matches = (text: string) => text.toLowerCase().includes(search.trim().toLowerCase());
   const shownUsers = users.filter((user) => matches(fullName(user)));
   const ofUsers = new Set(shownUsers.map(({ account }) => account));
   const shownAccounts = accounts.filter(({ account }) => matches(account) || ofUsers.has(account));
-  const setSearch = (text: string) => {
-    search.value = text;
-  };
+  const setSearch = (text: string) => setQuery({ search: text });
   const clear = <Button onClick={() => setSearch('')}>Clear the search</Button>;
   return (
     <>
@@ -86,7 +84,7 @@ function Lists({ accounts, users, changed }: Accounts & { changed: Changed }) {
       )}
       <Card flush>
         <div class="toolbar">
-          <Search label="Search accounts and users" value={search.value} onChange={setSearch} />
+          <Search label="Search accounts and users" value={search} onChange={setSearch} />
           <Button href="#/space?by=account" icon="space">
             Space of volumes
           </Button>
@@ -95,30 +93,25 @@ function Lists({ accounts, users, changed }: Accounts & { changed: Changed }) {
           stacked
           label="Accounts"
           columns={accountColumns(changed)}
-          rows={shownAccounts.slice(0, ROWS)}
+          rows={shownAccounts}
+          pageRows={ROWS}
           rowKey={({ account }) => account}
           empty={<Empty icon="search" title="No account matches" action={clear} />}
         />
-        {footer(shownAccounts.length, 'accounts')}
       </Card>
       {shownUsers.length > 0 && (
         <Card flush title="Users">
           <Table
             label="Users"
             columns={userColumns(users, changed)}
-            rows={shownUsers.slice(0, ROWS)}
+            rows={shownUsers}
+            pageRows={ROWS}
             rowKey={fullName}
           />
-          {footer(shownUsers.length, 'users')}
         </Card>
       )}
     </>
   );
-}
-
-function footer(count: number, nouns: string) {
-  const text = `The first ${ROWS} of ${formatCount(count)} ${nouns}. Search to find the others.`;
-  return count > ROWS && <p class="card-footer muted small">{text}</p>;
 }
 
 function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
@@ -132,16 +125,32 @@ function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
   return [
     {
       header: 'Account',
+      sortBy: ({ account }) => account,
       kind: 'main',
       cell: ({ account }) => (
         <Name text={account} href={can('listBuckets') ? `#/accounts/${encodeURIComponent(account)}` : undefined} />
       ),
     },
-    { header: 'Users', kind: 'number', cell: ({ users }) => formatCount(users) },
-    { header: 'Volumes', kind: 'number', cell: volumes },
-    { header: 'Buckets', kind: 'number', cell: ({ containers }) => formatCount(containers) },
-    { header: 'Objects', kind: 'number', cell: ({ usedObjects }) => formatCount(usedObjects) },
-    { header: 'Size of objects', kind: 'number', cell: ({ usedBytes }) => formatBytes(usedBytes) },
+    { header: 'Users', kind: 'number', cell: ({ users }) => formatCount(users), sortBy: (view) => view.users },
+    { header: 'Volumes', kind: 'number', cell: volumes, sortBy: (view) => view.volumes },
+    {
+      header: 'Buckets',
+      kind: 'number',
+      cell: ({ containers }) => formatCount(containers),
+      sortBy: (view) => view.containers,
+    },
+    {
+      header: 'Objects',
+      kind: 'number',
+      cell: ({ usedObjects }) => formatCount(usedObjects),
+      sortBy: (view) => view.usedObjects,
+    },
+    {
+      header: 'Size of objects',
+      kind: 'number',
+      cell: ({ usedBytes }) => formatBytes(usedBytes),
+      sortBy: (view) => view.usedBytes,
+    },
     { header: 'Quota', cell: quotaCell },
     can('addUser') && {
       header: 'Actions',
@@ -180,7 +189,7 @@ function userColumns(users: readonly UserView[], changed: Changed): (Column<User
     can('removeUser') && { text: 'Remove', danger: true, onClick: () => removeUser(view, isLast(view), changed) },
   ];
   return [
-    { header: 'User', kind: 'main', cell: (view) => <Name text={fullName(view)} /> },
+    { header: 'User', sortBy: fullName, kind: 'main', cell: (view) => <Name text={fullName(view)} /> },
     { header: 'Rights', cell: ({ operator, member }) => (operator ? 'Operator' : member ? 'Member' : 'Owner') },
     { header: 'Key changed', hide: 'narrow', cell: ({ keyChangedAt }) => <Time value={keyChangedAt} /> },
     can('changeKey') && {

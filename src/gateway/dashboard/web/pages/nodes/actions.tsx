@@ -2,26 +2,39 @@
 import type { NodeView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { plural } from '../../format.ts';
-import { confirmAction, Notice, toast } from '../../ui.ts';
+import { Checkbox, confirmAction, FormDialog, type FormValues, Notice, showDialog, toast } from '../../ui.ts';
 
-export function confirmDrain({ name, volumes }: NodeView): void {
-  confirmAction({
-    title: `Drain ${name}?`,
-    body: (
-      <>
+/** A node that is down can only enter maintenance. */
+export function confirmDrain({ name, up, volumes, drained }: NodeView, hasMaintenance: boolean): void {
+  const mustLast = !up || drained === 'maintenance';
+  const submit = async (values: FormValues) => {
+    const maintenance = mustLast || 'maintenance' in values;
+    await api('drainNode', { body: { node: name, ...(maintenance && { maintenance }) } });
+    toast(maintenance ? `${name} is in maintenance.` : `Drained ${name}.`);
+  };
+  const title = up ? `Drain ${name}?` : `Start the maintenance of ${name}?`;
+  showDialog(
+    <FormDialog title={title} action={up ? 'Drain' : 'Start maintenance'} onSubmit={submit}>
+      {up && (
         <p>
           {name} owns {plural(volumes, 'volume')}. It hands those with clients over to other nodes, and releases the
-          rest.
+          rest. Its clients stay attached.
         </p>
-        <p>Its clients stay attached. A client that starts to write through it later can move a volume back.</p>
-      </>
-    ),
-    action: 'Drain',
-    async run() {
-      await api('drainNode', { body: { node: name } });
-      toast(`Drained ${name}.`);
-    },
-  });
+      )}
+      <p>
+        It avoids the leadership, and is the last choice for volumes, until {mustLast ? '' : 'it restarts or '}you
+        resume it.
+      </p>
+      {hasMaintenance && !mustLast && (
+        <Checkbox name="maintenance" label="Maintenance" hint="The node stays drained through restarts." />
+      )}
+    </FormDialog>,
+  );
+}
+
+export async function resume({ name }: NodeView): Promise<void> {
+  await api('resumeNode', { body: { node: name } });
+  toast(`Resumed ${name}.`);
 }
 
 export function confirmTransfer({ name }: NodeView): void {

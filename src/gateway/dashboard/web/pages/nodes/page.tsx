@@ -1,12 +1,13 @@
 /** The members of the cluster: their state, their load and response times, and the invitations for new ones. */
-import { useSignal } from '@preact/signals';
 import type { ClusterView } from '../../../../../api/admin.ts';
 import { formatCount, plural } from '../../format.ts';
-import { zoneFinding } from '../../health.ts';
+import { isStatusCurrent } from '../../live-health.ts';
+import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
-import { cluster, connection } from '../../stream.ts';
+import { cluster } from '../../stream.ts';
 import { Button, Empty, Loading, Notice, Page, Search } from '../../ui.ts';
 import { confirmFinishUpgrade } from './actions.tsx';
+import { Gateways } from './gateways.tsx';
 import { Invitations, showInvite } from './invitations.tsx';
 import { byImportance, searchNodes } from './selection.ts';
 import { Members, PAGE_NODES, Performance } from './tables.tsx';
@@ -26,7 +27,7 @@ export function NodesPage() {
   );
   return (
     <Page title="Nodes" description={summarize(view)} actions={invite}>
-      {connection.value === 'live' && <Advice view={view} />}
+      {isStatusCurrent.value && <Upgrade view={view} />}
       <NodeTables view={view} />
       {can('listInvitations') && view.quorum && <Invitations />}
     </Page>
@@ -34,17 +35,18 @@ export function NodesPage() {
 }
 
 function NodeTables({ view }: { view: ClusterView }) {
-  const search = useSignal('');
-  const setSearch = (text: string) => {
-    search.value = text;
-  };
+  const search = query.value.get('search') ?? '';
   const isLarge = view.nodes.length > PAGE_NODES;
-  const rows = isLarge ? byImportance(searchNodes(view.nodes, search.value)) : view.nodes;
+  const rows = isLarge ? byImportance(searchNodes(view.nodes, search)) : view.nodes;
   return (
     <>
       {isLarge && (
         <search class="toolbar">
-          <Search label="Search names, zones, roles and versions" value={search.value} onChange={setSearch} />
+          <Search
+            label="Search names, hosts, zones, roles and versions"
+            value={search}
+            onChange={(search) => setQuery({ search })}
+          />
         </search>
       )}
       {rows.length === 0 ? (
@@ -53,6 +55,7 @@ function NodeTables({ view }: { view: ClusterView }) {
         <>
           <Members view={view} rows={rows} />
           <Performance view={view} rows={rows} />
+          <Gateways nodes={rows} pageRows={PAGE_NODES} />
         </>
       )}
     </>
@@ -60,19 +63,16 @@ function NodeTables({ view }: { view: ClusterView }) {
 }
 
 function summarize({ nodes, leader, term, quorum, level }: ClusterView): string {
-  if (connection.value !== 'live') return `${plural(nodes.length, 'node')}, as last reported.`;
+  if (!isStatusCurrent.value) return `${plural(nodes.length, 'node')}, as last reported.`;
   const up = nodes.filter((node) => node.up).length;
   const count = `${formatCount(up)} of ${plural(nodes.length, 'node')} ${up === 1 ? 'is' : 'are'} up.`;
   const leadership = quorum ? `The leader is ${leader}, in term ${term}.` : 'There is no leader.';
   return `${count} ${leadership} Feature level ${level}.`;
 }
 
-function Advice({ view }: { view: ClusterView }) {
+function Upgrade({ view }: { view: ClusterView }) {
   const { quorum, nodes, level, latestLevel } = view;
-  // The frame reports the lack of a quorum.
-  if (!quorum) return null;
-  const down = nodes.filter(({ up }) => !up).length;
-  const zone = zoneFinding(view);
+  if (!quorum || level >= latestLevel) return null;
   const isUniform = nodes.every(({ version }) => version === nodes[0]?.version);
   const finish = isUniform && can('finishUpgrade') && (
     <Button small onClick={confirmFinishUpgrade}>
@@ -80,22 +80,8 @@ function Advice({ view }: { view: ClusterView }) {
     </Button>
   );
   return (
-    <>
-      {down > 0 && (
-        <Notice tone="warning">
-          Restart each node that is down. If one is permanently lost, invite a replacement first, then remove it.
-        </Notice>
-      )}
-      {zone && (
-        <Notice tone="warning">
-          {zone.title}: {zone.detail} {zone.step}
-        </Notice>
-      )}
-      {level < latestLevel && (
-        <Notice action={finish}>
-          Feature level {latestLevel} is available{isUniform ? '' : ' once all nodes run the new version'}.
-        </Notice>
-      )}
-    </>
+    <Notice action={finish}>
+      Feature level {latestLevel} is available{isUniform ? '' : ' once all nodes run the new version'}.
+    </Notice>
   );
 }

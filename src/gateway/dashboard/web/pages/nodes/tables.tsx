@@ -1,13 +1,17 @@
 /** The tables of the nodes. Only `Performance` is rendered again with each load sample. */
 import type { ClusterView, NodeDiagnostics, NodeView, Rates } from '../../../../../api/admin.ts';
+import type { FEATURES } from '../../../../../base/index.ts';
 import { api } from '../../api.ts';
 import { formatCount, formatLatency, formatList, formatRate, formatThroughput } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
-import { connection, jobs, load } from '../../stream.ts';
-import { Badge, Card, type Column, Menu, Name, Status, Table } from '../../ui.ts';
-import { confirmDrain, confirmRemove, confirmTransfer } from './actions.tsx';
+import { connection, load } from '../../stream.ts';
+import { Badge, Card, type Column, Menu, Name, Table } from '../../ui.ts';
+import { confirmDrain, confirmRemove, confirmTransfer, resume } from './actions.tsx';
+import { NodeHost, NodeState } from './state.tsx';
 
+/** A browser cannot load `base`. */
+const MAINTENANCE_LEVEL: typeof FEATURES.maintenance = 5;
 const DIAGNOSTICS_EVERY_MS = 5000;
 /** Each request calls all nodes, so a large cluster is measured less often. */
 const DIAGNOSTICS_MS_PER_NODE = 100;
@@ -27,16 +31,6 @@ const NAME: Column<NodeView> = {
   sortBy: nameOf,
 };
 
-function NodeState({ node: { name, up, lease } }: { node: NodeView }) {
-  if (connection.value !== 'live') return <Status tone="neutral">Unknown</Status>;
-  if (!up) return <Status tone="danger">Down</Status>;
-  if (!lease) return <Status tone="warning">No lease</Status>;
-  const isDraining = jobs.value?.jobs.some(
-    ({ kind, target, state }) => kind === 'drain' && target === name && state === 'running',
-  );
-  return isDraining ? <Status tone="info">Draining</Status> : <Status tone="good">Up</Status>;
-}
-
 export function Members({ view, rows }: TableProps) {
   const leader = view.quorum ? view.leader : null;
   const role = ({ name, role }: NodeView) =>
@@ -48,21 +42,34 @@ export function Members({ view, rows }: TableProps) {
   );
   const clients = ({ clients }: NodeView) =>
     clients ? `${formatCount(clients.attached)} of ${formatCount(clients.limit)}` : '–';
+  const hasPeers = view.nodes.length > 1;
+  const hasMaintenance = view.level >= MAINTENANCE_LEVEL;
   const actions = (node: NodeView) => {
-    const mayLead = node.up && node.role === 'voter' && node.name !== leader;
+    const mayLead = node.up && node.role === 'voter' && node.name !== leader && !node.drained;
+    const mayDrain = hasPeers && can('drainNode') && (node.up || (hasMaintenance && node.drained !== 'maintenance'));
     const items = [
-      node.up && can('drainNode') && { text: 'Drain', onClick: () => confirmDrain(node) },
+      node.drained !== undefined && can('resumeNode') && { text: 'Resume', onClick: () => resume(node) },
+      mayDrain && { text: node.up ? 'Drain' : 'Start maintenance', onClick: () => confirmDrain(node, hasMaintenance) },
       mayLead && can('transferLeader') && { text: 'Make leader', onClick: () => confirmTransfer(node) },
-      can('removeNode') && { text: 'Remove', danger: true, onClick: () => confirmRemove(node) },
+      hasPeers && can('removeNode') && { text: 'Remove', danger: true, onClick: () => confirmRemove(node) },
     ];
     return <Menu small label={`Actions for ${node.name}`} items={items} />;
   };
   const hasZones = view.nodes.some(({ zone }) => zone !== undefined);
-  // Each action needs a quorum, and another node.
-  const hasActions = view.quorum && view.nodes.length > 1 && (can('drainNode') || can('removeNode'));
+  // Each action needs a quorum.
+  const hasActions = view.quorum && (can('drainNode') || can('removeNode'));
   const columns: (Column<NodeView> | false)[] = [
     NAME,
-    { header: 'State', cell: (node) => <NodeState node={node} />, sortBy: ({ up, lease }) => +up + +lease },
+    {
+      header: 'Host',
+      cell: (node) => <NodeHost node={node} />,
+      sortBy: ({ host, address }) => host ?? address ?? null,
+    },
+    {
+      header: 'State',
+      cell: (node) => <NodeState node={node} />,
+      sortBy: ({ up, lease, drained }) => 2 * (+up + +lease) + +!drained,
+    },
     { header: 'Role', cell: role },
     hasZones && { header: 'Zone', cell: ({ zone }) => zone ?? '–', sortBy: ({ zone }) => zone ?? null },
     { header: 'Version', cell: ({ version }) => version || '–', sortBy: ({ version }) => version },

@@ -2,60 +2,55 @@
 
 import type { ScrubView, SummaryView } from '../../../../../api/admin.ts';
 import { isStoreScarce } from '../../../../../api/health.ts';
+import { Finding } from '../../components/finding.tsx';
 import { formatBytes, formatCount, formatPercent } from '../../format.ts';
-import { assessHealth, type Finding } from '../../health.ts';
-import type { Resource } from '../../resource.ts';
-import { cluster, connection, isLagging } from '../../stream.ts';
-import { Card, Icon, Meter, Snippet, Stats, Status, Time } from '../../ui.ts';
-import { tick } from '../../visibility.ts';
+import { health, isStatusCurrent } from '../../live-health.ts';
+import { cluster } from '../../stream.ts';
+import { Card, Icon, Meter, Snippet, Stats, Time } from '../../ui.ts';
 
-const settled = <Data,>({ data, error }: Resource<Data>) => data ?? (error === null ? undefined : null);
+const TONES = {
+  checking: 'neutral',
+  unknown: 'warning',
+  ok: 'good',
+  muted: 'info',
+  warning: 'warning',
+  critical: 'danger',
+} as const;
 
-export function Health({ summary, scrub }: { summary: Resource<SummaryView>; scrub: Resource<ScrubView> }) {
-  const [first, ...others] = assessHealth({
-    connection: connection.value,
-    isLagging: isLagging.value,
-    cluster: cluster.value,
-    summary: settled(summary),
-    scrub: settled(scrub),
-    nowMs: tick.value,
-  });
-  return (
-    <section class={`card health ${first.tone}`} aria-label="Health">
-      <div class="health-main">
-        <Icon name={first.tone} />
-        <div class="stack grow">
-          <p class="health-sentence" aria-live="polite" aria-atomic="true">
-            <strong>{first.title}:</strong> {first.detail}
-          </p>
-          <NextStep finding={first} />
-        </div>
-      </div>
-      {others.map((finding) => (
-        <div class="health-other stack">
-          <p>
-            <Status tone={finding.tone}>{finding.title}:</Status> {finding.detail}
-          </p>
-          <NextStep finding={finding} />
-        </div>
-      ))}
-      <div class="health-figures">
-        <Figures summary={summary.data} scrub={scrub.data} />
-      </div>
-    </section>
-  );
+interface FigureSources {
+  summary: SummaryView | undefined;
+  scrub: ScrubView | undefined;
 }
 
-function NextStep({ finding: { step, command, link } }: { finding: Finding }) {
+export function Health(sources: FigureSources) {
+  const { state, title, detail, findings } = health.value;
   return (
-    <>
-      {step && (
-        <p>
-          {step} {link && <a href={link.href}>{link.text}</a>}
-        </p>
+    <section class={`card health ${TONES[state]}`} aria-label="Health">
+      <div class="health-main">
+        <Icon name={TONES[state]} />
+        <div class="stack grow">
+          <p class="health-sentence" aria-live="polite" aria-atomic="true">
+            <strong>{title}:</strong> {detail}
+          </p>
+          {state === 'unknown' && (
+            <>
+              <p>This page keeps trying. If that takes long, check the cluster from one of its hosts:</p>
+              <Snippet text="archipelago doctor" label="command" />
+            </>
+          )}
+        </div>
+      </div>
+      {findings.length > 0 && (
+        <ul class="list" aria-label="Findings">
+          {findings.map((finding) => (
+            <Finding key={finding.code} finding={finding} />
+          ))}
+        </ul>
       )}
-      {command && <Snippet text={command} label="command" />}
-    </>
+      <div class="health-figures">
+        <Figures {...sources} />
+      </div>
+    </section>
   );
 }
 
@@ -69,8 +64,8 @@ const atLeast = (count: number | undefined) =>
     '–'
   );
 
-function Figures({ summary, scrub }: { summary: SummaryView | undefined; scrub: ScrubView | undefined }) {
-  const nodes = connection.value === 'live' ? cluster.value?.nodes : undefined;
+function Figures({ summary, scrub }: FigureSources) {
+  const nodes = isStatusCurrent.value ? cluster.value?.nodes : undefined;
   const up = nodes?.filter((node) => node.up).length;
   const clients = nodes?.reduce((sum, node) => sum + (node.clients?.attached ?? 0), 0);
   const isPartial = nodes?.some((node) => node.clients === undefined);

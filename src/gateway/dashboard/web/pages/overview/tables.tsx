@@ -1,9 +1,11 @@
-/** The cards of the busiest volumes and of the nodes. Both are rendered again with each load sample. */
+/** The cards of the busiest volumes, the nodes and their gateways. */
 import type { NodeView, Rates, VolumeRates } from '../../../../../api/admin.ts';
 import { formatCount, formatLatency, formatList, formatRate, formatThroughput, plural } from '../../format.ts';
 import { cluster, connection, load } from '../../stream.ts';
-import { Badge, Button, Card, type Column, Empty, meanLatencyMs, Name, Status, Table } from '../../ui.ts';
+import { Badge, Button, Card, type Column, Empty, meanLatencyMs, Name, Table } from '../../ui.ts';
+import { Gateways } from '../nodes/gateways.tsx';
 import { byImportance } from '../nodes/selection.ts';
+import { NodeState } from '../nodes/state.tsx';
 
 const MAX_VOLUMES = 6;
 const MAX_NODES = 8;
@@ -63,10 +65,9 @@ export function BusiestVolumes() {
   );
 }
 
-function nodeState({ up, lease }: NodeView) {
-  if (connection.value !== 'live') return <Status tone="neutral">Unknown</Status>;
-  if (!up) return <Status tone="danger">Down</Status>;
-  return lease ? <Status tone="good">Up</Status> : <Status tone="warning">No lease</Status>;
+export function ActiveGateways() {
+  const nodes = cluster.value?.nodes.filter(({ probes }) => probes?.gateway.state !== 'off') ?? [];
+  return nodes.some(({ probes }) => probes !== undefined) && <Gateways nodes={nodes} pageRows={MAX_NODES} />;
 }
 
 export function Nodes() {
@@ -83,10 +84,15 @@ export function Nodes() {
         <div class="row">
           <Name text={node.name} />
           {role(node)}
+          {node.host !== undefined && node.host !== node.name && (
+            <span class="name muted small" title={node.address}>
+              {node.host}
+            </span>
+          )}
         </div>
       ),
     },
-    { header: 'State', cell: nodeState },
+    { header: 'State', cell: (node) => <NodeState node={node} /> },
     { header: 'Volumes', kind: 'number', cell: ({ volumes }) => formatCount(volumes) },
     iops!,
     throughput!,
