@@ -1,4 +1,4 @@
-/** Mutes of health findings. Each code has at most one, which stays after its expiry until it is replaced or removed. */
+/** Mutes of health findings. Each code has at most one, so expired ones need no cleanup. */
 import { z } from 'zod';
 import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';

@@ -27,7 +27,7 @@ function leader(traits: Partial<LeaderWorker> = {}, isStarted = true) {
     await nextTurn();
     return runs.length;
   };
-  return { harness, workers, tenures, runs, passSecond, status: () => workers.status()![0]! };
+  return { clock, harness, workers, tenures, runs, passSecond, status: () => workers.status()![0]! };
 }
 
 it('starts no worker before the node has started', async () => {
@@ -69,6 +69,41 @@ it('counts the errors since the last success', async () => {
   runs[2]!.resolve();
   await passSecond();
   expect(status()).toMatchObject({ lastSuccessAt: expect.any(String), lastError, consecutiveErrors: 0 });
+});
+
+it('counts as failing after ten seconds of errors, until a success or a minute without work', () => {
+  let tenure!: Tenure;
+  const lead = (begun: Tenure) => {
+    tenure = begun;
+  };
+  const { clock, status } = leader({ lead });
+  const failAfter = (ms: number) => {
+    clock.advance(ms);
+    tenure.failed(FAILURE);
+    return status().failing;
+  };
+  expect([0, 9999, 1].map(failAfter)).toEqual([false, false, true]);
+  tenure.succeeded();
+  expect([0, 10_000].map(failAfter)).toEqual([false, true]);
+  clock.advance(60_000);
+  expect(status().failing).toBe(false);
+  void tenure.track(Promise.resolve());
+  expect(failAfter(0)).toBe(false);
+});
+
+it('counts as stalled while a run makes no progress, even one of an earlier tenure', async () => {
+  const { clock, workers, tenures, runs, passSecond, status } = leader();
+  await passSecond();
+  clock.advance(60_000);
+  tenures[0]!.progressed();
+  clock.advance(60_000);
+  expect(status().stalled).toBe(false);
+  for (const isLeader of [false, true]) workers.leaderChanged(isLeader);
+  await passSecond();
+  expect(status().stalled).toBe(true);
+  runs[0]!.resolve();
+  await passSecond();
+  expect(status().stalled).toBe(false);
 });
 
 it.each([
