@@ -2,10 +2,10 @@ import { expect, it } from 'vitest';
 import type { ClusterView } from '../../src/api/admin.ts';
 import { majorityZone } from '../../src/api/zones.ts';
 import { clusterReport } from '../../src/gateway/cli/views.ts';
-import { checkZones } from '../../src/setup/doctor/cluster-checks.ts';
+import { assessed } from '../support/health-facts.ts';
 
 /** One character per node: its zone, in upper case for a learner, or `-` for a voter without a zone. */
-function viewOf(zones: string): ClusterView {
+function viewOf(zones: string) {
   const nodes = [...zones].map((zone, place): ClusterView['nodes'][number] => ({
     name: `n${place + 1}`,
     peerId: `peer${place + 1}`,
@@ -18,7 +18,7 @@ function viewOf(zones: string): ClusterView {
     pids: { control: 1, data: [] },
   }));
   const store = { kind: 'file', location: '/store', usedBytes: 0, availableBytes: null };
-  return { leader: 'n1', term: 1, quorum: true, nodes, level: 4, latestLevel: 4, volumes: 0, store };
+  return assessed({ leader: 'n1', term: 1, quorum: true, nodes, level: 4, latestLevel: 4, volumes: 0, store });
 }
 
 it.each([
@@ -33,11 +33,9 @@ it.each([
   expect(majorityZone(viewOf(zones).nodes)?.zone).toBe(zone);
 });
 
-it('warns in `cluster status` and `doctor`, and lists the zones only if there are any', () => {
+it('warns in `cluster status`, and lists the zones only if there are any', () => {
   const report = clusterReport(viewOf('aa-'));
-  expect(report).toMatch(/^ZONE a HOLDS THE MAJORITY: it has 2 of 3 votes/);
+  expect(report).toMatch(/^WARNING \[zone-majority\] Zone a holds the majority: it has 2 of 3 votes/);
   expect(report).toMatch(/NODE +ROLE +ZONE +UP.*\nn1 +voter +a +yes/);
   expect(clusterReport(viewOf('---'))).not.toContain('ZONE');
-  expect(checkZones(viewOf('aab'))).toMatchObject([{ check: 'zones', severity: 'warning' }]);
-  expect(checkZones(viewOf('abc'))).toEqual([]);
 });

@@ -1,5 +1,6 @@
 /** The views and facts of a healthy cluster, into which tests and the benchmark insert faults. */
 import type { ClusterView, NodeView } from '../../src/api/admin.ts';
+import { assessHealth } from '../../src/api/health-assessment.ts';
 import type { HealthFacts } from '../../src/api/health-facts.ts';
 import type { NodeProbes } from '../../src/api/probes.ts';
 
@@ -42,3 +43,9 @@ export const HEALTHY = {
   gc: { last: null, pending: false },
   leader: { gcIntervalMs: 1000, workers: [] },
 } satisfies HealthFacts;
+
+/** Adds the assessment, as a node does. */
+export function assessed(cluster: ClusterView, facts: Partial<HealthFacts> = {}, muted: readonly string[] = []) {
+  const mutedUntilOf = ({ code }: { code: string }) => (muted.includes(code) ? '2026-02-01T12:00:00.000Z' : null);
+  return { ...cluster, health: assessHealth({ ...HEALTHY, cluster, ...facts }, mutedUntilOf) };
+}

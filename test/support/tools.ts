@@ -12,7 +12,14 @@ const INSTALL_COMMAND = 'npm run setup:host';
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
 export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 /** Only the long tier needs these, so the command installs them with `--long`. */
-const LONG_TOOLS = ['host-variants', 'kubernetes-packages', 'pgbackrest', 's3-applications', 'user-mode-linux'];
+const LONG_TOOLS = [
+  'host-variants',
+  'kubernetes-packages',
+  'pgbackrest',
+  'prometheus',
+  's3-applications',
+  'user-mode-linux',
+];
 
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {

@@ -287,7 +287,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     it('replaces a dead node', async () => {
       await cut(3);
       await eventually('the status reports the failed node', async () =>
-        /^n3 IS DOWN, AND THE NEXT FAILURE[\s\S]*archipelago cluster remove n3/.test(
+        /^WARNING \[node-down\] Node n3 .* The next failure[\s\S]*archipelago cluster remove n3/.test(
           await on(1, 'archipelago cluster status'),
         ),
       );
@@ -302,7 +302,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await cut(2);
       await cut(5);
       await eventually('the status reports the lost quorum', async () =>
-        /^NO QUORUM: 1 of 3 voters are up[\s\S]*archipelago node recover/.test(
+        /^CRITICAL \[no-quorum\] .* 1 of 3 voters are up[\s\S]*archipelago node recover/.test(
           await on(1, 'archipelago cluster status'),
         ),
       );

@@ -214,7 +214,7 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     );
     const starting = await second.run(`archipelago node start --config /var/lib/plain/n3/node.toml >/dev/null 2>&1 &
       until archipelago cluster status --socket /var/lib/plain/n3/admin.sock; do kill -0 $!; done; ps -o user:20= $!; kill $!; wait $!`);
-    expect(starting).toMatch(/^THIS NODE IS STARTING.*\narchipelago$/s);
+    expect(starting).toMatch(/^CRITICAL \[node-starting\].*\narchipelago$/s);
     await first.run(`archipelago node start --config /srv/archipelago-data/n1/node.toml >/dev/null 2>&1 &
       until archipelago volume ls; do kill -0 $!; done; kill $!; wait $!`);
     expect(

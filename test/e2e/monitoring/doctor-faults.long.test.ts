@@ -57,7 +57,7 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
       finding('error', 'node', 'Node n2 is unresponsive'),
       finding('error', 'node', 'Node n3 is down'),
       finding('error', 'quorum', '1 of 3 voters are up, and 2 are needed'),
-      finding('unchecked', 'gc', 'Garbage collection'),
+      finding('unchecked', 'gc', 'recent changes'),
     ]);
   });
 
@@ -153,8 +153,8 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     await cluster.up();
     expect((await cluster.cli(['gc', 'run'])).status).not.toBe(0);
     expect(await problems(cluster)).toEqual([
-      finding('warning', 'gc', 'removed data awaits it'),
       finding('warning', 'gc', 'The last garbage collection failed'),
+      finding('warning', 'gc', 'removed data awaits it'),
     ]);
     for (const [path, bytes] of saved) writeFileSync(path, bytes);
     await cluster.json('gc', 'run');

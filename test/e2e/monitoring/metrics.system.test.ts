@@ -50,6 +50,9 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
 
   it('include the series on which the Grafana dashboard is tested, with the same labels', async () => {
     await serveObjects(cluster(), 'docs');
+    // A healthy cluster has no series of findings.
+    const body = { name: 'doubtful', size: 512, labels: { 'archipelago/doubtful': 'test' } };
+    await cluster().admin('n1').request('createVolume', { body });
     const exported = new Set(
       await eventually('the account has series', async () => {
         const text = await scrape(cluster(), 'n1');

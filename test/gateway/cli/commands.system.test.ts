@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, ERROR_CODES } from '../../../src/base/index.ts';
+import { assessed } from '../../support/health-facts.ts';
 import { type Served, serve } from '../admin/serve.ts';
 import { cli, type RunOptions } from './run.ts';
 
@@ -14,6 +15,7 @@ beforeEach(async () => {
   node = await serve();
   await node.admin.request('createVolume', { body: { name: 'd', size: 10 * GIB, labels: { tier: 'fast' } } });
   await node.admin.request('snapshotVolume', { name: 'd', body: { name: 'd@1' } });
+  node.admin.cluster = assessed(node.admin.cluster);
   node.admin.calls.length = 0;
 });
 afterEach(() => node.stop());
@@ -290,10 +292,10 @@ describe('a command', () => {
   });
 
   it('reports a lost quorum and still prints the status', async () => {
-    node.admin.cluster = { ...node.admin.cluster, quorum: false, leader: null, level: 4 };
+    node.admin.cluster = assessed({ ...node.admin.cluster, quorum: false, leader: null, level: 4 });
     const { status, stdout } = await run('cluster status');
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^NO LEADER: failovers and all changes are blocked/);
+    expect(stdout).toMatch(/^CRITICAL \[no-leader\] The cluster has no leader\. No volume/);
     expect((await run('cluster status --json')).json).toMatchObject({ quorum: false, leader: null });
   });
 

@@ -1,11 +1,11 @@
 /** `cluster status` with 300 nodes. */
 import { expect, it } from 'vitest';
-import { healthLines } from '../../../src/gateway/cli/health.ts';
 import { briefClusterReport } from '../../../src/gateway/cli/large-cluster.ts';
 import { clusterReport } from '../../../src/gateway/cli/views.ts';
+import { assessed } from '../../support/health-facts.ts';
 import { largeClusterView } from '../../support/large-cluster.ts';
 
-const view = largeClusterView();
+const view = assessed(largeClusterView());
 
 it('lists the voters, some failed learners and the zones', () => {
   expect(briefClusterReport(view)).toMatchInlineSnapshot(`
@@ -50,12 +50,4 @@ it('lists the voters, some failed learners and the zones', () => {
 it('lists all of 64 nodes', () => {
   const small = { ...view, nodes: view.nodes.slice(0, 64) };
   expect(briefClusterReport(small)).toBe(clusterReport(small));
-});
-
-it('reports a problem of many nodes in one line', () => {
-  const nodes = view.nodes.map((node) => ({ ...node, up: true, clients: { attached: 1, limit: 1 } }));
-  expect(healthLines({ ...view, nodes }).slice(0, 2)).toEqual([
-    expect.stringContaining('100 NODES HAVE NO LEASE'),
-    expect.stringContaining('300 NODES ARE AT THEIR CLIENT LIMITS'),
-  ]);
 });

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import type { NodeView, VolumeView } from '../../../src/api/admin.ts';
 import { clusterReport, volumeSheet, volumeTable } from '../../../src/gateway/cli/views.ts';
+import { assessed } from '../../support/health-facts.ts';
 
 const MIB = 1 << 20;
 
@@ -20,16 +21,9 @@ it('fits the status of a cluster into 100 columns', () => {
     }),
   );
   const store = { kind: 'file', location: '/mnt', usedBytes: 80, availableBytes: 20 };
-  const report = clusterReport({
-    leader: 'n1',
-    term: 1,
-    quorum: true,
-    nodes,
-    level: 4,
-    latestLevel: 4,
-    volumes: 0,
-    store,
-  });
+  const report = clusterReport(
+    assessed({ leader: 'n1', term: 1, quorum: true, nodes, level: 4, latestLevel: 4, volumes: 0, store }),
+  );
   const row = report.split('\n').at(-1)!;
   expect(row).toMatch(/^storage-host-02 .* …eQAJU5SA$/);
   expect(row.length).toBeLessThanOrEqual(100);

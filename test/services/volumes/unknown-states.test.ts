@@ -6,6 +6,7 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import { clusterReport, disconnectLine, volumeSheet, volumeTable } from '../../../src/gateway/cli/views.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { ownedDisk } from '../../registry/harness.ts';
+import { assessed } from '../../support/health-facts.ts';
 
 /** Node `a` owns the volume `disk`, and runs a GC cycle. */
 function newCluster(responds: boolean) {
@@ -44,8 +45,8 @@ it('the GC status names the node whose cycle is unknown', async () => {
 });
 
 it('the cluster status does not show a store without a status as empty', async () => {
-  expect(clusterReport(await newCluster(false).request('clusterStatus'))).toContain('space are unknown');
-  expect(clusterReport(await newCluster(true).request('clusterStatus'))).toContain('1K used');
+  expect(clusterReport(assessed(await newCluster(false).request('clusterStatus')))).toContain('space are unknown');
+  expect(clusterReport(assessed(await newCluster(true).request('clusterStatus')))).toContain('1K used');
 });
 
 it('a client count is marked as a lower bound', async () => {

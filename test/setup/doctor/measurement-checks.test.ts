@@ -7,6 +7,7 @@ import {
   checkVoterFileLimit,
 } from '../../../src/setup/doctor/measurement-checks.ts';
 import { remediesFor } from '../../../src/setup/doctor/remedies.ts';
+import { clusterOf } from '../../support/health-facts.ts';
 
 function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnostics {
   return { name, clockOffsetMs: 0, roundTripMs: 0, logSyncsMs: [], openFileLimits: [], gcIntervalMs: 1, ...fields };
@@ -28,25 +29,15 @@ it.each([
   expect(checkLogDisk(node('n1', { logSyncsMs })).map(({ severity }) => severity)).toEqual(severities);
 });
 
-it('reports a node that has reached its client limit', () => {
-  const view = {
-    name: 'n1',
-    peerId: '',
-    role: 'voter',
-    up: true,
-    lease: true,
-    volumes: 0,
-    version: '',
-    pids: { control: 1, data: [] },
-  } as const;
+it('leaves a client limit that is reached to the health assessment', () => {
   const check = (attached: number) =>
     checkFileLimits(
-      { ...view, pids: { control: 1, data: [] }, clients: { attached, limit: 2000 } },
+      clusterOf([{ clients: { attached, limit: 9 } }]).nodes[0]!,
       undefined,
-      remediesFor('deb', null, ['n1']),
+      remediesFor('deb', null, []),
     );
-  expect(check(1999)).toEqual([]);
-  expect(check(2000)).toMatchObject([{ severity: 'error', remedy: expect.stringContaining('LimitNOFILE') }]);
+  expect(check(8)).toMatchObject([{ severity: 'warning' }]);
+  expect(check(9)).toEqual([]);
 });
 
 it('reports a possible voter that cannot connect to all members', () => {
