@@ -3,6 +3,7 @@
  * works only on request, and concurrent requests share the calls to other nodes.
  */
 import type { ClusterView, HealthView } from '../../api/admin.ts';
+import { votersOf } from '../../api/health.ts';
 import type { HealthFacts } from '../../api/health-facts.ts';
 import { CoalescedRuns, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -83,8 +84,9 @@ export class HealthMonitor {
   private async survey(): Promise<void> {
     const { node, clock } = this.options.cluster;
     const [cluster, { leader, hasTimedOut }] = await Promise.all([this.options.status(), this.queryLeader()]);
-    // A valid lease shows that the leader was only slow.
-    const isLagging = hasTimedOut && !cluster.nodes.some(({ name, lease }) => name === node && lease);
+    // With a valid lease and a majority that is up, the leader was only slow.
+    const hasLease = cluster.nodes.some(({ name, lease }) => name === node && lease);
+    const isLagging = hasTimedOut && (!hasLease || votersOf(cluster).spare < 0);
     this.latest = { survey: { cluster, leader, isLagging }, atMs: clock.nowMs() };
   }
 

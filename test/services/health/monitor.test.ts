@@ -95,6 +95,8 @@ describe('gathering', () => {
     expect(codesOf(await within(3500, health()))).toEqual(['check-failed']);
     world.view = clusterOf([{}, { lease: false }, {}]);
     expect(codesOf(await within(3500, health()))).toContain('no-leader');
+    world.view = clusterOf([{ up: false }, {}, { up: false }]);
+    expect(codesOf(await within(3500, health()))).toContain('no-quorum');
   });
 
   it('scrapes of a large cluster reuse the responses of the nodes, but not the registry', async () => {
