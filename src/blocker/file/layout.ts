@@ -51,6 +51,8 @@ export const OWNER = 'owner';
 /** The file in a log that holds `knownFailures`, unless that is 0. */
 export const FAILURES = 'failures';
 export const FENCE_COPIES = 'claims';
+/** The file in `claims` by which an owner in a shared directory detects a takeover. */
+export const PROBE_FILE = 'question';
 export const TEMPORARY = '.tmp';
 
 export function objectPath(directory: string, generation: number, index: number): string {
@@ -76,6 +78,9 @@ export function fencedPathOf(directory: string, name: string): string | null {
 export function displacedFrom(directory: string, name: string): string | null {
   return fencedPathOf(directory, name.slice(0, Math.max(0, name.lastIndexOf('.'))));
 }
+
+/** The name to which the file under a displaced object's original name is moved, to be removed there. */
+export const evictedPath = (displaced: string) => `${displaced}.evicted`;
 
 export function pagePath(directory: string, generation: number, sequence: number): string {
   return `${directory}/${PAGES}/${hex16(generation)}/${hex16(sequence)}`;

@@ -1,10 +1,10 @@
 /** Fences on NFS, interrupted at each step. `test/nfs` has the delayed requests of a real client. */
-import { globSync, linkSync, rmdirSync, statSync } from 'node:fs';
+import { globSync, linkSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../src/blocker/file/layout.ts';
 import { openFileStore } from '../../../src/blocker/file/store.ts';
-import { systemFiles } from '../../../src/blocker/file/system/file-system.ts';
+import { type FileSystem, systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import { onServer } from '../../../src/blocker/file/system/shared-files.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
@@ -12,16 +12,31 @@ import { systemError } from '../../support/system-errors.ts';
 import { freshDirectory, removeDirectory } from '../support.ts';
 
 const [GENERATION, OLD, NEW] = [generationOf(1), pattern(1, 4096), pattern(2, 4096)];
-const STEPS = ['rename', 'link', 'unlink'] as const;
+const STEPS = ['first link', 'rename', 'link', 'first unlink', 'unlink'] as const;
+
+function atQuota(): never {
+  throw systemError('EDQUOT');
+}
 
 async function setUp(isAllowed = true) {
   const directory = freshDirectory();
   onTestFinished(() => removeDirectory(directory));
-  const takeOver = async (epoch: number, link = systemFiles.linkSync) => {
+  const takeOver = async (epoch: number, overrides: Partial<FileSystem> = {}) => {
     const { promises } = systemFiles;
-    const calls = { rename: vi.fn(promises.rename), link: vi.fn(promises.link), unlink: vi.fn(promises.unlink) };
+    const calls = {
+      'first link': vi.fn(promises.link),
+      rename: vi.fn(promises.rename),
+      link: vi.fn(promises.link),
+      'first unlink': vi.fn(promises.unlink),
+      unlink: vi.fn(promises.unlink),
+    };
+    const steps = {
+      rename: calls.rename,
+      link: (from: string, to: string) => calls[to.includes('/claims/') ? 'first link' : 'link'](from, to),
+      unlink: (path: string) => calls[path.endsWith('.evicted') ? 'first unlink' : 'unlink'](path),
+    };
     const renameSync = vi.fn(systemFiles.renameSync);
-    const files = onServer({ ...systemFiles, renameSync, linkSync: link, promises: { ...promises, ...calls } });
+    const files = onServer({ ...systemFiles, renameSync, ...overrides, promises: { ...promises, ...steps } });
     const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
     const store = await openFileStore(
       { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
@@ -43,7 +58,7 @@ async function setUp(isAllowed = true) {
       /** Replaces the next call of a step. */
       at: (step: (typeof STEPS)[number], instead: (call: () => Promise<void>) => Promise<unknown>) =>
         calls[step].mockImplementationOnce(async (from: string, to?: string) => {
-          await instead(() => promises[step](from, to!));
+          await instead(() => calls[step](from, to!));
         }),
     };
   };
@@ -126,9 +141,11 @@ it('puts an object back only when no previous owner can displace it again', asyn
   first.at('link', () => Promise.reject(systemError('EIO')));
   await expectCode(first.fence(), 'io-error');
   const [, displaced] = first.calls.rename.mock.calls.find(([from]) => from === path)!;
-  const second = await takeOver(2, (from, to) => {
-    linkSync(from, to);
-    expect(() => systemFiles.renameSync(path, displaced)).toThrow('ENOENT');
+  const second = await takeOver(2, {
+    linkSync(from, to) {
+      linkSync(from, to);
+      expect(() => systemFiles.renameSync(path, displaced)).toThrow('ENOENT');
+    },
   });
   expectBytes(await second.read(), OLD);
 });
@@ -137,12 +154,70 @@ it.each([2, 3])('keeps the object through a takeover that fails, until that of e
   const { first, takeOver, staged } = await setUp();
   first.at('link', () => Promise.reject(systemError('EIO')));
   await expectCode(first.fence(), 'io-error');
-  const atQuota = () => {
-    throw systemError('EDQUOT');
-  };
-  await expectCode(takeOver(2, atQuota), 'no-space');
+  await expectCode(takeOver(2, { linkSync: atQuota }), 'no-space');
   expectBytes(await (await takeOver(epoch)).read(), OLD);
   expect(staged()).toEqual([]);
+});
+
+it('keeps an object in a log that a repeated takeover has damaged', async () => {
+  const { first, takeOver } = await setUp();
+  first.at('link', () => Promise.reject(systemError('EIO')));
+  await expectCode(first.fence(), 'io-error');
+  await expectCode(takeOver(2, { linkSync: atQuota }), 'no-space');
+  const truncateOnly = (path: string) => {
+    writeFileSync(path, '');
+    atQuota();
+  };
+  await expectCode(takeOver(2, { writeFileSync: truncateOnly }), 'no-space');
+  const [repeated] = await Promise.allSettled([takeOver(2)]);
+  expectBytes(await (await takeOver(3)).read(), OLD);
+  expect(repeated).toMatchObject({ reason: { code: 'unavailable' } });
+});
+
+it('keeps the object if its rename is sent again after another file has taken the name', async () => {
+  const { first, takeOver, path } = await setUp();
+  first.at('rename', async (call) => {
+    await call();
+    writeFileSync(path, '');
+    await call();
+  });
+  first.at('link', () => Promise.reject(systemError('EIO')));
+  await expectCode(first.fence(), 'io-error');
+  expectBytes(await (await takeOver(2)).read(), OLD);
+});
+
+describe('after a takeover that stops once it has adopted the object', () => {
+  const stopping = {
+    renameSync(from: string, to: string) {
+      systemFiles.renameSync(from, to);
+      if (to.includes('/claims/')) throw systemError('EIO');
+    },
+  };
+
+  it.each([true, false])('the previous owner fences nothing more (name taken: %s)', async (isTaken) => {
+    const { first, takeOver, path } = await setUp();
+    await first.read();
+    first.calls.link.mockRejectedValue(systemError('EIO'));
+    await expectCode(first.fence(), 'io-error');
+    await expectCode(takeOver(2, stopping), 'io-error');
+    if (isTaken) writeFileSync(path, '');
+    const [repeated] = await Promise.allSettled([first.fence()]);
+    expectBytes(await (await takeOver(3)).read(), OLD);
+    expect(repeated).toMatchObject({ reason: { code: 'stale-epoch' } });
+  });
+
+  it('the first link may be sent again', async () => {
+    const { first, takeOver, staged } = await setUp();
+    first.at('first link', async (call) => {
+      await call();
+      await expectCode(takeOver(2, stopping), 'io-error');
+      await call();
+      throw systemError('EIO');
+    });
+    await expectCode(first.fence(), 'stale-epoch');
+    expectBytes(await (await takeOver(3)).read(), OLD);
+    expect(staged()).toEqual([]);
+  });
 });
 
 it('survives that GC removes the directory while it is empty', async () => {

@@ -6,7 +6,7 @@
  */
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
-import { displacedFrom } from '../layout.ts';
+import { displacedFrom, evictedPath } from '../layout.ts';
 import type { LogParts } from '../parts.ts';
 import { unlinkIfPresent } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
@@ -18,10 +18,25 @@ const ATTEMPTS = 3;
 export function adoptDisplaced(files: FileSystem, from: string, to: string): void {
   try {
     files.renameSync(from, to);
+    // A link that was sent twice gives the file this name again, and a rename between two of its names keeps both.
+    unlinkIfPresent(files, from);
   } catch (error) {
     // Its fence has completed, or another takeover came first. Otherwise it stays, and keeps its directory.
     if (!isSystemError(error, 'ENOENT', 'ESTALE')) throw error;
   }
+}
+
+/** Guards the removal of an invalid log, which may have the only name of an object. A later epoch adopts that. */
+export function expectNoneDisplaced({ files, directory }: LogParts, claims: string): void {
+  try {
+    if (files.readdirSync(claims).every((name) => displacedFrom(directory, name) === null)) return;
+  } catch (error) {
+    if (isSystemError(error, 'ENOENT')) return;
+    throw error;
+  }
+  throw new ArchipelagoError('unavailable', `an interrupted takeover has left block objects in ${claims}`, {
+    hint: 'open the volume again: its next owner puts them back',
+  });
 }
 
 export function restoreAllDisplaced(parts: LogParts, claims: string): void {
@@ -37,7 +52,7 @@ export function restoreAllDisplaced(parts: LogParts, claims: string): void {
 
 /** Removes `displaced` only once `object` is that file. Returns false if another process has interfered. */
 export function restoreDisplaced({ files }: LogParts, displaced: string, object: string): boolean {
-  const [directory, evicted] = [dirname(object), `${displaced}.evicted`];
+  const [directory, evicted] = [dirname(object), evictedPath(displaced)];
   try {
     // GC removes a directory that it finds empty.
     files.mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -45,7 +60,7 @@ export function restoreDisplaced({ files }: LogParts, displaced: string, object:
       files.linkSync(displaced, object);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST')) throw error;
-      // The name has the fence's unused copy, or a file from a previous owner's late create or link.
+      // The name has the object, its unused copy, or a file from a previous owner's late create or link.
       unlinkIfPresent(files, evicted);
       files.renameSync(object, evicted);
       files.linkSync(displaced, object);

@@ -9,12 +9,11 @@
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { CoalescedRuns, type Epoch, isSystemError, type VolumeId } from '../../../base/index.ts';
-import { FENCE_COPIES } from '../layout.ts';
+import { FENCE_COPIES, PROBE_FILE } from '../layout.ts';
 import { closeFile, openFile } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { refuseStale } from './takeover.ts';
 
-const PROBE_FILE = 'question';
 const EXCLUSIVE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL;
 
 /** A run rejects with `stale-epoch`, or with a system error: ENOENT or ESTALE if the directory is gone. */

@@ -36,6 +36,7 @@ import {
   HEADER,
   MOUNT,
   OWNER,
+  PROBE_FILE,
   segmentName,
   TEMPORARY,
   UNSEALED,
@@ -49,7 +50,7 @@ import type { FileSystem } from '../system/file-system.ts';
 import { completeRename } from '../system/nfs-rename.ts';
 import { type OwnerProcess, parseOwner } from '../system/owner-process.ts';
 import { writeWholeSync } from '../system/transfer.ts';
-import { adoptDisplaced, restoreAllDisplaced } from './displaced.ts';
+import { adoptDisplaced, expectNoneDisplaced, restoreAllDisplaced } from './displaced.ts';
 import { encodeLostWrites, LOST, type LostWrites } from './lost-writes.ts';
 import { sealLogsSync } from './seal.ts';
 import type { UnsettledLog } from './settling.ts';
@@ -117,6 +118,8 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     const found = newest && predecessorOf(parts, newest);
     // If the source has our own epoch, we took over before and died before we could report it.
     const isCopy = source?.path !== logDirectory;
+    const claims = `${logDirectory}/${FENCE_COPIES}`;
+    if (isCopy && names.includes(hex16(epoch))) expectNoneDisplaced(parts, claims);
     if (isCopy) placeLog(parts, logDirectory, content, copies);
     else setUp(parts, logDirectory, readCopied(files, logDirectory));
     const namesNow = files.readdirSync(directory);
@@ -125,7 +128,6 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     const predecessor = between ?? found;
     // From here on, previous owners find our log. One that is about to install its own log finds ours too, and gives
     // up. Displaced objects move only to later logs, so the ascending order misses none.
-    const claims = `${logDirectory}/${FENCE_COPIES}`;
     for (const name of namesNow.sort()) {
       if ((epochOf(name) ?? epoch) < epoch)
         cancelFences(parts, `${directory}/${name}/${FENCE_COPIES}`, claims, clean && between === null);
@@ -224,6 +226,8 @@ function cancelFences(parts: LogParts, directory: string, ownClaims: string, dra
     try {
       const names = files.readdirSync(directory);
       if (drained && names.length === 0) return;
+      // The probe goes first: an owner that misses its displaced object must also find that it is superseded.
+      names.sort((a, b) => Number(b === PROBE_FILE) - Number(a === PROBE_FILE));
       for (const name of names) cancelFence(parts, directory, ownClaims, name);
       files.rmdirSync(directory);
       return;

@@ -16,7 +16,11 @@ export function fenceFile(file: ObjectFile): Promise<Copy> {
   const temporary = fenceCopyPath(logDirectory, file.generation, file.index);
   const copy = async (): Promise<Copy> => {
     if (!parts.fencesByLink()) return replaceByCopy(parts, file.path, temporary, () => mayBeReplaced(file));
-    await replaceByLink(parts, file.path, temporary, () => mayBeReplaced(file));
+    await replaceByLink(parts, file.path, temporary, async () => {
+      await mayBeReplaced(file);
+      const refusal = await file.owner.superseded();
+      if (refusal !== null) throw refusal;
+    });
     return openOnServer(file);
   };
   return parts.reserve?.fencing(copy) ?? copy();
