@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { AdoptionView, GcView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, pause, plural } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, plural, retryUntil } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
@@ -11,6 +11,12 @@ import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 
 const POLL_MS = 200;
+/** A cycle outlasts an election and the restart of a node, and so does the wait for it. */
+const STATUS_RETRY = {
+  timeoutMs: 30_000,
+  intervalMs: 500,
+  retryOn: ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout',
+};
 const DOUBTFUL_ADVICE =
   'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm --permanent`. ' +
   'For /files, run `objects check`.';
@@ -18,16 +24,24 @@ const DOUBTFUL_ADVICE =
 export function addGcCommands(program: Command, session: CliSession): void {
   const gc = addGroup(program, 'gc', 'Run and monitor garbage collection');
   addAdopt(gc, session);
-  addLeaf<{ now?: true }>(gc, session, {
+  addLeaf<{ now?: true; wait: boolean }>(gc, session, {
     usage: 'run',
     summary: 'Run garbage collection to reclaim space',
     details:
       'Reclaims the space of removed volumes, snapshots and objects, and waits until the cycle ends. Garbage ' +
       'collection also runs automatically, after removals and periodically. The data of deleted objects is kept ' +
-      'for two hours, so that running downloads can finish. Entries in the trash keep their space.',
-    options: [new Option('--now', 'also reclaim recently deleted objects; running downloads of them fail')],
-    examples: ['gc run', 'gc run --now --json'],
+      'for two hours, so that running downloads can finish. Entries in the trash keep their space. After the ' +
+      'object index has changed its owner, --now first waits about a minute, even with --no-wait.',
+    options: [
+      new Option('--now', 'also reclaim recently deleted objects; running downloads of them fail'),
+      new Option('--no-wait', 'only start the cycle; `gc status` shows its result'),
+    ],
+    examples: ['gc run', 'gc run --now --json', 'gc run --no-wait'],
     async run({ options, api, clock, asJson }) {
+      if (!options.wait) {
+        const started = await api('collect', { query: { now: options.now } });
+        return { json: started, text: `Requested garbage collection cycle ${started.cycle}.` };
+      }
       const done = await interruptible('waiting for garbage collection', (signal) =>
         waitForCycle(api, options.now, clock, asJson, signal),
       );
@@ -127,12 +141,11 @@ async function waitForCycle(
   quiet: boolean,
   signal: AbortSignal,
 ): Promise<NonNullable<GcView['last']>> {
-  const { cycle } = await api('collect', { query: { now } });
+  const { cycle } = await api('collect', { query: { now } }, { signal });
   const progress = progressOf('Collecting', clock, quiet ? 'none' : 'bar');
   try {
     for (;;) {
-      signal.throwIfAborted();
-      const { running, last } = await api('collectionStatus');
+      const { running, last } = await retryUntil({ clock, signal, ...STATUS_RETRY }, () => api('collectionStatus'));
       if (last !== null && last.cycle >= cycle) {
         if (last.error === null) return last;
         throw ArchipelagoError.fromBody(last.error);

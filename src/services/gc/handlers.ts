@@ -1,7 +1,7 @@
 /** The handlers for garbage collection. The cycles themselves are run by the leader's schedule. */
 import type { GcView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { retryUntil, supports } from '../../base/index.ts';
+import { type ArchipelagoError, retryUntil, supports } from '../../base/index.ts';
 import type { BackupParts } from '../../blocker/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
@@ -14,9 +14,15 @@ import { type AdoptionOptions, adopt } from '../../recovery/adoption.ts';
 import { planInChild } from '../../recovery/adoption-child.ts';
 import { type GcRecord, gcSuspendedError, rewordError } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
+import { refuseAbandoned } from '../volumes/volume-change.ts';
 
 /** How long `collect` waits for its cycle to start. */
 const START_TIMEOUT_MS = 10_000;
+/** A new owner of the object index keeps all tombstones for up to 70 s, until its predecessor's uploads have ended. */
+const NEW_OWNER_RETRY = {
+  timeoutMs: 90_000,
+  retryOn: ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout',
+};
 const PROGRESS_TIMEOUT_MS = 1000;
 
 export interface GcHandlerOptions {
@@ -37,14 +43,9 @@ export function gcHandlers(
 ) {
   const { registry, clock } = cluster;
   return {
-    async collect({ query }) {
+    async collect({ query }, { signal }) {
       if (registry.awaitsAdoption) throw rewordError(gcSuspendedError().toBody());
-      if (query.now && registry.table() !== null) {
-        // The blocks of a gateway that does not respond wait for a later cycle.
-        if (supports(registry.level, 'gcRelease'))
-          await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
-        await files('giveUpGraves', {});
-      }
+      if (query.now && registry.table() !== null) await releaseDeleted(cluster, files, signal);
       const cycle = await cluster.propose({ type: 'requestCollection' });
       // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.
       await retryUntil({ clock, timeoutMs: START_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
@@ -64,6 +65,18 @@ export function gcHandlers(
       return adopt(options, { dryRun, acceptsLoss: acceptLoss }, plan);
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+/** Makes the data of deleted objects collectable. The wait ends early without a quorum, or if the client has left. */
+async function releaseDeleted(cluster: ClusterAccess, files: IndexCaller, signal?: AbortSignal): Promise<void> {
+  const release = async () => {
+    refuseAbandoned(signal);
+    // The blocks of a gateway that does not respond wait for a later cycle.
+    if (supports(cluster.registry.level, 'gcRelease'))
+      await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
+    await files('giveUpGraves', {});
+  };
+  await cluster.followOwner(() => cluster.barrier(), release, NEW_OWNER_RETRY);
 }
 
 function withoutUndefined({ removals, ...cycle }: NonNullable<GcRecord['last']>): GcView['last'] {
