@@ -132,14 +132,28 @@ export const clusterOperations = {
   },
   drainNode: {
     route: 'POST /v1/node/drain',
-    summary: 'Hand all volumes of a node over to other nodes',
+    summary: 'Move the volumes, the object index and the leadership off a node, and keep them away',
     role: 'admin',
     kind: 'job',
     body: (z) =>
       z
-        .strictObject({ node: nodeName(z).nullable().default(null).describe('default: the responding node') })
+        .strictObject({
+          node: nodeName(z).nullable().default(null).describe('default: the responding node'),
+          maintenance: z.boolean().optional().describe('also through restarts; the node may be down'),
+        })
         .default({ node: null }),
     response: (z) => z.object({ node: z.string(), moved: z.number() }),
+  },
+  resumeNode: {
+    route: 'POST /v1/node/resume',
+    summary: 'End the drain or the maintenance of a node',
+    role: 'admin',
+    body: (z) =>
+      z
+        .strictObject({ node: nodeName(z).nullable().default(null).describe('default: the responding node') })
+        .default({ node: null }),
+    response: (z) => z.object({ node: z.string(), wasDrained: z.boolean() }),
+    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
   removeNode: {
     route: 'DELETE /v1/nodes/:node',

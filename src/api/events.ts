@@ -37,6 +37,8 @@ export const EVENT_TYPES = [
   'node.returned',
   'node.removed',
   'node.placed',
+  'node.drained',
+  'node.resumed',
   'cluster.leader',
   'cluster.voters',
   'cluster.upgraded',

@@ -120,6 +120,8 @@ export const FEATURES = {
   pendingUploads: 5,
   /** On NFS, a fence is safe even if another program of the host has the block open. */
   linkFences: 5,
+  /** The registry records drained nodes, and `node drain --maintenance` lasts through restarts. */
+  maintenance: 5,
   /** Mutes of health findings. */
   healthMutes: 5,
   /** For its metrics, a learner takes the health assessment of a voter. */

@@ -80,6 +80,7 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
       copied: () => request('copied', {}),
       // The index process has no NBD clients.
       registerClients: () => undefined,
+      placeElsewhere: () => undefined,
       ensureOwner: ({ id }) => options.ensureOwner(id),
     };
   }
@@ -122,6 +123,11 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
     this.isDrained = true;
     // If the process exits meanwhile, its successor starts as drained.
     await this.active?.request('avoidIndex', {}).catch(() => undefined);
+  }
+
+  endDrain(): void {
+    this.isDrained = false;
+    this.active?.notify('endDrain', {});
   }
 
   /** Lists the index while this node owns it, also on behalf of a process that has exited. */

@@ -56,6 +56,7 @@ export const INDEX_PROCESS = {
     liveness: data.liveness,
     ping: data.ping,
     avoidIndex: data.avoidIndex,
+    endDrain: data.endDrain,
     owned: data.owned,
     checkIndex: data.checkIndex,
     repairIndex: data.repairIndex,

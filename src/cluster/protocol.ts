@@ -147,7 +147,19 @@ export interface DataStatistics extends IoStatistics {
   readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
 }
 
-export type DrainState = 'serving' | 'draining' | 'drained';
+/**
+ * A node in `standby` was drained, and accepts volumes only as the last choice; version 0.4.0 never chooses it. A node
+ * that is `drained` is about to stop.
+ */
+export type DrainState = 'serving' | 'draining' | 'standby' | 'drained';
+
+/** Voids a drain request once its node has been resumed. Version 0.4.0 neither sends nor checks these fields. */
+export interface DrainBinding {
+  /** The count in the node's record when the drain began. */
+  readonly resumptions?: number;
+  /** True for each batch but the first. */
+  readonly continues?: boolean;
+}
 
 /** A node's lease renewal, sent to the leader. */
 export interface Heartbeat {
@@ -275,8 +287,9 @@ const PROCESS_METHODS = {
   /** A GC cycle has ended on some node. */
   collected: method<None>(ESSENTIAL),
   damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
-  /** The node is draining. From now on it acquires the object index only if no other node can. */
+  /** The node is draining. Until `endDrain`, it acquires the object index or a volume only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
+  endDrain: method<None>(ESSENTIAL),
   owned: method<None, OwnedVolume[]>(ESSENTIAL),
   attachments: method<None, Attachments | null>(QUERY),
   /** Takes one sample. */
@@ -347,10 +360,12 @@ export const NODE_METHODS = {
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
-  drain: method<TaskName & Addressed, { node: string; moved: number; left?: number }>({
+  drain: method<TaskName & Addressed & DrainBinding, { node: string; moved: number; left?: number }>({
     ...OPERATION,
     idempotent: true,
   }),
+  /** Ends a drain, and returns true if there was one. It is called only below its level, on nodes that have it. */
+  resume: method<Addressed, boolean>({ ...SMALL_QUERY, level: FEATURES.maintenance }),
   drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: FEATURES.jobs }),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
   measure: method<None, NodeMeasurements & { wallMs: number }>({
@@ -411,6 +426,8 @@ export const CONTROL_PROCESS = {
     copied: method<None>(ESSENTIAL),
     /** Responds once the leader's report of this node includes these clients. */
     registerClients: method<Attachments>(QUERY),
+    /** Asks a node that is not drained to acquire a volume. Client I/O waits meanwhile. */
+    placeElsewhere: method<ById>({ timeoutMs: 3000 }),
   },
 };
 

@@ -17,12 +17,12 @@ export interface AppliedCommand<Type extends Command['type'] = Command['type']> 
 
 /** The records that a command may replace, and whose previous values `changes` lacks. */
 interface PreviousRecords {
-  /** The node that the command registers. */
+  /** The node that the command registers or resumes. */
   readonly node: NodeRecord | null;
   readonly scrub: ScrubRecord;
 }
 
 export function previousRecords(state: State, command: Command): PreviousRecords {
-  const registers = command.type === 'startNode' || command.type === 'redeem';
-  return { node: registers ? (state.node(command.name) ?? null) : null, scrub: state.scrub() };
+  const hasNode = command.type === 'startNode' || command.type === 'redeem' || command.type === 'resumeNode';
+  return { node: hasNode ? (state.node(command.name) ?? null) : null, scrub: state.scrub() };
 }

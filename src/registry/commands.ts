@@ -9,6 +9,7 @@ import { adoptionCommands } from './adoption.ts';
 import { type Basis, type BoundType, hasBasis } from './basis.ts';
 import { clientNodeCommands } from './client-nodes.ts';
 import { damageCommands } from './damage.ts';
+import { drainCommands } from './drains.ts';
 import { exportSnapshotCommands } from './export-snapshots.ts';
 import { gcCommands } from './gc.ts';
 import { groupSnapshotCommands } from './group-snapshots.ts';
@@ -32,6 +33,7 @@ import { volumeCommands } from './volumes.ts';
 export const COMMANDS = {
   ...volumeCommands,
   ...membershipCommands,
+  ...drainCommands,
   ...gcCommands,
   ...removalCommands,
   ...trashCommands,

@@ -5,6 +5,7 @@ export { propose } from './client.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { type DamageEntry, type DamageReport, damageKey, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
+export { drainEndedError, resumptionsOf } from './drains.ts';
 export { withMember } from './entries.ts';
 export { EXPORT_LABEL } from './export-snapshots.ts';
 export { gcSuspendedError } from './gc.ts';

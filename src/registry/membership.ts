@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { FEATURES, type LivenessEpoch, plural, refuseProblem, supports, zoneProblem } from '../base/index.ts';
 import { command } from './command.ts';
+import { withoutPlainDrain } from './drains.ts';
 import { dropStickyHolds } from './holds.ts';
 import { FIRST_LEVEL, supportsLevel, versionOf } from './levels.ts';
 import { refusal } from './lookup.ts';
@@ -42,7 +43,7 @@ export const membershipCommands = {
     }
     const livenessEpoch = ((known?.livenessEpoch ?? 0) + 1) as LivenessEpoch;
     const started = { name, peerId, controlAddresses, dataAddresses, livenessEpoch, alive: true, version };
-    const node = state.putNode({ ...known, ...started });
+    const node = state.putNode(withoutPlainDrain({ ...known, ...started }));
     voidHoldings(state, name);
     return node;
   }),
@@ -130,6 +131,8 @@ export const membershipCommands = {
         livenessEpoch: NEVER_STARTED,
         alive: false,
         version,
+        ...(known?.drained && { drained: known.drained }),
+        ...(known?.resumptions !== undefined && { resumptions: known.resumptions }),
       };
       // A retry after a lost response: the invitation is already used, and the addresses may have changed.
       if (known?.peerId === peerId && known.livenessEpoch === NEVER_STARTED) return state.putNode(node);

@@ -220,6 +220,10 @@ export const nodeRecord = z.strictObject({
   zone: z.string().optional(),
   /** Set if the node must not vote. */
   voter: z.literal(false).optional(),
+  /** Set while the node is the last choice in every placement. */
+  drained: z.enum(['until-restart', 'maintenance']).optional(),
+  /** The number of `resumeNode` commands that took effect. */
+  resumptions: counter.optional(),
   /** The host name, which must be known while the node is down. */
   host: z.string().optional(),
 });

@@ -1,5 +1,5 @@
 /** The dependencies that volumes need from their process. One function in `src/node` provides them. */
-import type { Clock, Epoch, LivenessEpoch, Log, Turns } from '../base/index.ts';
+import type { Clock, Epoch, LivenessEpoch, Log, Turns, VolumeId } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { PageCache } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
@@ -78,6 +78,12 @@ export interface VolumeContext {
   readonly ioTimeoutMs: number;
   /** Without a meter, no I/O statistics are collected. */
   readonly meter?: IoMeter;
+  /** While the node is drained, its clients do not make it an owner unless no other node can be. */
+  readonly drain?: {
+    isActive(): boolean;
+    /** Asks another node to acquire the volume, for a limited time. */
+    placeElsewhere(id: VolumeId): Promise<void>;
+  };
   /** Set in the context of one request, by `bindContext`. */
   readonly refuseLate?: () => void;
 }

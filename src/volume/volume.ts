@@ -73,6 +73,8 @@ export class Volume {
   private lastError: ArchipelagoError | null = null;
   /** The ownership under which the log was last found damaged. */
   private refusedEpoch: Epoch | null = null;
+  /** The epoch at which this drained node last asked another one to acquire the volume. */
+  private offeredEpoch: Epoch | null = null;
   private readonly sealedOwnerships = new SealedOwnerships();
   /** A maintenance operation controls admission, so steps must not touch the served volume. */
   private suspended = false;
@@ -105,8 +107,12 @@ export class Volume {
     const { node } = this.context;
     if (this.changeRefusal(node) !== null) return false;
     this.writers.began(attachedEpoch, this.record.owner?.node !== node);
-    if (this.admission.target instanceof RemoteVolume) this.writers.notify(this.admission.target);
+    if (this.admission.target instanceof RemoteVolume) this.requestOwnership(this.admission.target);
     return true;
+  }
+
+  private requestOwnership(owner: RemoteVolume): void {
+    if (!this.context.drain?.isActive()) this.writers.notify(owner);
   }
 
   /** Records in the registry that lost writes were reported to a local client. */
@@ -205,7 +211,7 @@ export class Volume {
 
   /**
    * Handles the previous owner's final handover message, which precedes the registry entry. Returns null if it does
-   * not belong to the prepared attempt.
+   * not belong to the prepared attempt, or if the volume would follow its writer to a node that has been drained since.
    */
   receiveHandOver(
     message: AttemptMessage,
@@ -214,6 +220,10 @@ export class Volume {
   ): Preparation | null {
     const prepared = this.preparations.finish(message, names);
     if (prepared === null) return null;
+    if (!state.placed && this.context.drain?.isActive()) {
+      prepared.drop();
+      return null;
+    }
     this.handedOver?.prepared.drop();
     this.handedOver = { ...state, epoch: message.epoch, prepared };
     return prepared;
@@ -327,6 +337,13 @@ export class Volume {
 
   private async acquire(): Promise<void> {
     const { id, epoch } = this.record;
+    const { drain } = this.context;
+    if (drain?.isActive() && this.wanted === 0 && this.offeredEpoch !== epoch) {
+      this.offeredEpoch = epoch;
+      // If that fails, the next step acquires the volume here.
+      await drain.placeElsewhere(id).catch(() => undefined);
+      return this.steps.want();
+    }
     const livenessEpoch = this.context.livenessEpoch();
     // No handover under this epoch took place, so its state is stale. The state for a later epoch is kept, because this
     // node may be behind.
@@ -491,7 +508,7 @@ export class Volume {
 
   private admit(target: ServedVolume | RemoteVolume): void {
     this.admission.open(target);
-    if (target instanceof RemoteVolume) this.writers.notify(target);
+    if (target instanceof RemoteVolume) this.requestOwnership(target);
     else this.writers.servedHere();
     this.signal.notify();
   }

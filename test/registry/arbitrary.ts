@@ -71,6 +71,9 @@ export const anyCommand = fc.oneof(
     importer: fc.option(shape({ node: text, livenessEpoch: counter.map(life) })),
     createdAt: text,
   }),
+  shape({ type: fc.constant('noteDrain'), name: text, livenessEpoch: counter.map(life), resumptions: counter }),
+  shape({ type: fc.constant('beginMaintenance'), name: text, resumptions: counter }),
+  shape({ type: fc.constant('resumeNode'), name: text, resumptions: counter }),
   shape({ type: fc.constant('placeNode'), name: text, zone: fc.option(text), voter: fc.boolean() }),
   shape({ type: fc.constant('recordHost'), name: text, host: text }),
   shape({ type: fc.constant('finishImport'), id: volume }),
@@ -382,6 +385,9 @@ const TYPES: [Command['type'], number][] = [
   ['closeGenerations', 8],
   ['closeEarlierGenerations', 8],
   ['noteClients', 6],
+  ['noteDrain', 2],
+  ['beginMaintenance', 2],
+  ['resumeNode', 2],
   ['recordHost', 2],
   ['acquireForGc', 4],
   ['exportSnapshot', 6],
@@ -694,6 +700,11 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     }
     case 'closeEarlierGenerations':
       return { type, ...held, naming: generation(target?.openGenerations.at(-1) ?? 1) };
+    case 'noteDrain':
+      return { type, name: node, livenessEpoch, resumptions: Number(flag) };
+    case 'beginMaintenance':
+    case 'resumeNode':
+      return { type, name: node, resumptions: Number(flag) };
     case 'noteClients':
       return { type, node, livenessEpoch, attached: flag ? [volume] : [], detached: flag ? [] : [volume] };
     case 'noteLog':

@@ -219,6 +219,11 @@ export class MemberOperations {
         hint: 'see `archipelago cluster status`',
       });
     }
+    if (before.leader !== null && (await this.isDrained(to)) && !(await this.isDrained(before.leader))) {
+      throw new ArchipelagoError('conflict', `node ${to} is drained, and would give the leadership up again`, {
+        hint: `run \`archipelago node resume ${to}\` first`,
+      });
+    }
     let requestedAtMs = Number.NEGATIVE_INFINITY;
     const transfer = await this.poll(TRANSFER_TIMEOUT_MS, (remainingMs) => {
       const { leader, term } = raft.status();
@@ -232,6 +237,11 @@ export class MemberOperations {
     if (transfer) return transfer;
     const hint = 'see `archipelago cluster status`';
     throw new ArchipelagoError('timeout', `node ${to} has not become the leader`, { hint });
+  }
+
+  private async isDrained(name: string): Promise<boolean> {
+    // The transfer itself reports a node that does not respond.
+    return (await this.options.links.call(name, 'drainState', {}).catch(() => 'serving')) !== 'serving';
   }
 
   private poll<Result>(timeoutMs: number, attempt: (remainingMs: number) => Result): Promise<Result> {

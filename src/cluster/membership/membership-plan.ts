@@ -13,6 +13,8 @@ export interface MemberView {
   readonly zone: string | null;
   /** False if its configuration has `voter = false`. */
   readonly mayVote: boolean;
+  /** A drained member keeps its vote, but gains one only to fill a gap that no other learner can. */
+  readonly isDrained?: boolean;
   /** True if the leader can reach it. */
   readonly up: boolean;
   /** True if it has started and has nearly the whole log, so that it would not delay commits as a voter. */
@@ -51,15 +53,16 @@ function resize({ self, members, voters }: MembershipView): MemberView[] | null 
   const current = members.filter(({ name }) => voters.includes(name));
   const allowed = members.filter(({ mayVote }) => mayVote).length;
   const staying = current.filter(({ mayVote }) => mayVote || allowed >= voters.length);
+  const learners = members.filter(({ name, mayVote, up, ready }) => mayVote && up && ready && !voters.includes(name));
   const preferences = [
     staying.filter(({ name }) => name === self),
     staying.filter(({ name, up }) => name !== self && up),
     staying.filter(({ name, up }) => name !== self && !up),
-    members.filter(({ name, mayVote, up, ready }) => mayVote && up && ready && !voters.includes(name)),
+    undrained(learners),
   ];
   for (const count of VOTER_COUNTS) {
     if (count > allowed) continue;
-    const chosen = choose(count, preferences);
+    const chosen = choose(count, count > voters.length ? preferences : [...preferences, learners]);
     if (chosen.length < count) continue;
     if (hasMajorityUp(chosen)) return chosen;
     if (staying.length === voters.length) return null;
@@ -88,7 +91,7 @@ function swapOne(voters: readonly MemberView[], { self, members }: MembershipVie
   );
   const failed = voters.filter(({ name, health }) => health === 'failed' && name !== self);
   const replace = (old: MemberView, counted: readonly MemberView[]) => {
-    const successor = fromSmallestZone(learners, counted);
+    const successor = fromSmallestZone(undrained(learners), counted) ?? fromSmallestZone(learners, counted);
     return successor === null ? voters : [...without(voters, [old]), successor];
   };
   if (failed[0] !== undefined) return replace(failed[0], without(voters, failed));
@@ -99,7 +102,7 @@ function swapOne(voters: readonly MemberView[], { self, members }: MembershipVie
   const [crowded] = voters
     .filter(({ name }) => name !== self)
     .sort((a, b) => votesInZone(b, voters) - votesInZone(a, voters) || (a.name < b.name ? 1 : -1));
-  const successor = fromSmallestZone(learners, voters);
+  const successor = fromSmallestZone(undrained(learners), voters);
   if (crowded === undefined || successor === null) return voters;
   // A difference of one would only change sides, again and again.
   return votesInZone(crowded, voters) - votesInZone(successor, voters) >= 2 ? replace(crowded, voters) : voters;
@@ -121,6 +124,10 @@ function votesInZone({ zone }: MemberView, voters: readonly MemberView[]): numbe
 
 function without(members: readonly MemberView[], few: readonly MemberView[]): MemberView[] {
   return members.filter((member) => !few.includes(member));
+}
+
+function undrained(members: readonly MemberView[]): MemberView[] {
+  return members.filter(({ isDrained }) => !isDrained);
 }
 
 function hasMajorityUp(voters: readonly MemberView[]): boolean {

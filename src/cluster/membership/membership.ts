@@ -225,6 +225,7 @@ export class Membership {
         name,
         zone: record?.zone ?? null,
         mayVote: record?.voter ?? true,
+        isDrained: record?.drained !== undefined,
         up: name === self || links.isConnected(name),
         ready: caughtUp && started,
         health: this.health.of(name),

@@ -5,9 +5,9 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { currentContext, isRemote, refuseRemote } from '../../api/locate.ts';
-import { plural } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import type { Doctor } from './doctor.ts';
+import { addDrainCommands } from './drain.ts';
 import { parseTimeout } from './durations.ts';
 import { type CliOutput, outputFor } from './handler-output.ts';
 import {
@@ -22,7 +22,6 @@ import {
   type ServiceOptions,
 } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
-import { withJobProgress } from './jobs.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { addRecover, type Recover } from './recover.ts';
 import type { Restore } from './restore.ts';
@@ -147,20 +146,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   addEnable(node, session, handlers);
   addPrepareShutdown(node, session);
   addRecover(node, session, handlers.recover);
-  addLeaf(node, session, {
-    usage: 'drain <node>',
-    summary: "Hand all of a node's volumes over to other nodes",
-    details:
-      'The object index moves too. ' +
-      'Until the node restarts, it takes the index back only if all other nodes are drained or unreachable.',
-    examples: ['node drain n2'],
-    async run(call) {
-      const node = call.args[0]!;
-      const job = { kind: 'drain', target: node };
-      const view = await withJobProgress('Draining', call, job, call.api('drainNode', { body: { node } }));
-      return { json: view, text: `Moved ${plural(view.moved, 'volume')} off ${view.node}.` };
-    },
-  });
+  addDrainCommands(node, session);
   return cluster;
 }
 

@@ -22,7 +22,7 @@ export async function activateDataProcess(node: Components, channel: DataChannel
     node.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
     process.exit(1);
   });
-  if (node.services.draining.wasDrained) channel.notify('avoidIndex', {});
+  node.services.drainMark.use(channel);
   await node.admission.admit(channel);
   node.leaderNotice.use(channel);
   node.space.opened(started.store);

@@ -38,6 +38,7 @@ import { ControlCounts } from '../../services/metrics/counts.ts';
 import { StoreSpaceMonitor } from '../../services/metrics/store-space.ts';
 import { Diagnostics } from '../../services/nodes/diagnostics.ts';
 import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
+import { DrainedLeader } from '../../services/nodes/drained-leader.ts';
 import { StatusReporter } from '../../services/nodes/status.ts';
 import { ObjectGateway } from '../../services/object-gateway/gateway.ts';
 import type { Prober } from '../../services/probes/prober.ts';
@@ -69,6 +70,7 @@ export class Components {
   readonly callIndex: IndexCaller;
 
   readonly services: Services;
+  readonly drainedLeader: DrainedLeader;
   readonly clientNotes: ClientNotes;
   readonly space = new StoreSpaceMonitor(systemClock, () => this.child.request('storeStatus', {}));
   readonly reporter: StatusReporter;
@@ -124,6 +126,7 @@ export class Components {
         barrier,
         copied: () => this.services.registryBackup.settle(),
         registerClients: (all) => this.fanout.reports.register(all),
+        placeElsewhere: ({ id }) => this.services.substitutes.place(id),
       },
       started: (channel) => activateDataProcess(this, channel),
     });
@@ -149,10 +152,13 @@ export class Components {
       livenessEpoch: () => this.liveness.livenessEpoch,
       others: () => this.connectedNodes(),
       candidates: () => drainCandidates(config.name, this.registry.nodes(), this.links),
+      resign: () => this.drainedLeader.resign(),
     });
-    const { workers, registryBackup } = this.services;
+    this.drainedLeader = new DrainedLeader({ ...shared, raft, links, isDrained: () => drainMark.mode !== undefined });
+    const { workers, registryBackup, drainMark } = this.services;
     const probes = () => this.prober?.probes();
-    this.reporter = new StatusReporter({ probes, config, child, links, admission, registryBackup, space, isReady });
+    const sources = { probes, child, links, admission, registryBackup, space, drainMark, isReady };
+    this.reporter = new StatusReporter({ config, ...sources });
     this.diagnostics = new Diagnostics({ ...shared, links, workers, relay: fanout.relay, dataPid: () => child.pid });
     this.mountCheck = config.store.kind === 'file' && config.store.sharedDirectory ? this.createMountCheck() : null;
     const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);

@@ -53,6 +53,7 @@ export async function openRaft(node: Components): Promise<void> {
       if (node.membership) node.links.replan();
       node.membership?.kick();
       node.services.workers.leaderChanged(leader === config.name);
+      node.drainedLeader.leaderChanged(leader === config.name);
       node.leases?.leaderChanged();
       node.admission.termChanged();
       node.events.recorder.leaderChanged(leader);

@@ -60,6 +60,7 @@ function createMetrics(node: Components, health: HealthMonitor): NodeMetrics {
     links,
     counts,
     liveness: node.liveness,
+    drainMark: node.services.drainMark,
     isReady: node.isReady,
     health: () => health.forScrape(),
     store: () => node.reporter.store(),

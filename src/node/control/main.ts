@@ -83,6 +83,7 @@ async function abandonStart(node: Components): Promise<void> {
   node.events.recorder.stop();
   node.membership?.stop();
   await node.raft?.stop();
+  node.drainedLeader.stop();
   await node.links?.stop();
 }
 
@@ -123,6 +124,7 @@ async function stop(node: Components): Promise<void> {
   }
   await lastStep(workers.stop(), 'the registry backup in the store lacks the latest changes');
   node.membership.stop();
+  node.drainedLeader.stop();
   node.leases?.stop();
   // Raft must stop before the node status record marks this run as ended, because its vote counts until then.
   await node.raft.stop();

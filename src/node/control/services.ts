@@ -16,14 +16,16 @@ import type { RunJob } from '../../daemon/job/run.ts';
 import { JobTable } from '../../gateway/admin/job-table.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { backupStoreOf, RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
-import type { Registry } from '../../registry/index.ts';
+import { drainEndedError, type Registry } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import { BackupProcesses } from '../../services/backups/processes.ts';
 import { BackupSweeper } from '../../services/backups/sweeper.ts';
 import { ScopedGcWorker } from '../../services/gc/scoped-worker.ts';
 import { GcWorker } from '../../services/gc/worker.ts';
 import { jobMethods } from '../../services/jobs/handlers.ts';
+import { DrainMark } from '../../services/nodes/drain-mark.ts';
 import { Draining, type DrainingOptions } from '../../services/nodes/draining.ts';
+import { SubstituteOwners } from '../../services/nodes/substitute-owners.ts';
 import { ScheduleWorker } from '../../services/schedules/worker.ts';
 import { ScrubWorker } from '../../services/scrub/worker.ts';
 import { TrashExpiry } from '../../services/trash/expiry.ts';
@@ -51,6 +53,8 @@ export interface ServicesOptions extends Pick<DrainingOptions, 'others' | 'candi
   /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
   readonly runJob: RunJob;
+  /** Gives up the Raft leadership, if another voter can take it. */
+  readonly resign?: () => Promise<void>;
 }
 
 export type Services = ReturnType<typeof createServices>;
@@ -65,8 +69,7 @@ export function createServices(options: ServicesOptions) {
   const jobs = new JobTable(options);
   const backupProcesses = new BackupProcesses(config, clock, options.runJob);
   const exports = new ExportSnapshots(cluster);
-  const stateOf = (other: string) => cluster.atNode(other, 'drainState', {});
-  const draining = new Draining({ ...options, child: { request }, stateOf });
+  const { methods: drainMethods, ...drain } = createDrain(options, cluster);
 
   const context = { ...options, clusterId: config.clusterId, cluster, jobs, backupProcesses };
   const scopedGc = new ScopedGcWorker(context);
@@ -86,9 +89,7 @@ export function createServices(options: ServicesOptions) {
 
   const methods = {
     ...jobMethods(jobs),
-    drain: async (task) => ({ node, ...(await draining.drainOnRequest(task)) }),
-    drainTask: (query) => draining.tasks.status(query),
-    drainState: () => draining.state,
+    ...drainMethods,
     saveBackup: () => registryBackup.save(),
     checkBackupTarget: (target) => backupProcesses.problemOf(target),
     collectNow: () => gc.collectNow(),
@@ -97,5 +98,31 @@ export function createServices(options: ServicesOptions) {
   const own = { config, jobs, backupProcesses, exports };
   const createAdmin = (others: Omit<AdminOptions, keyof typeof own>) => adminHandlers(cluster, { ...own, ...others });
 
-  return { cluster, jobs, exports, draining, workers, gc, scopedGc, registryBackup, methods, createAdmin };
+  return { cluster, jobs, exports, ...drain, workers, gc, scopedGc, registryBackup, methods, createAdmin };
+}
+
+function createDrain(options: ServicesOptions, cluster: ClusterAccess) {
+  const { node, registry, request, resign } = options;
+  const drainMark = new DrainMark(options);
+  const draining = new Draining({
+    ...options,
+    child: { request },
+    stateOf: (other) => cluster.atNode(other, 'drainState', {}),
+    isDrained: () => drainMark.mode !== undefined,
+    ownedCount: () => registry.volumesOf(node).filter(({ owner }) => owner !== null).length,
+  });
+  const methods = {
+    async drain(batch) {
+      drainMark.set(batch);
+      // The response follows an acquisition of the object index that is in flight.
+      await Promise.all([request('avoidIndex', {}), batch.continues || resign?.()]);
+      const drained = await draining.drainBatch(batch);
+      if (drainMark.mode === undefined) throw drainEndedError(node);
+      return { node, ...drained };
+    },
+    resume: () => drainMark.clear(),
+    drainTask: (query) => draining.tasks.status(query),
+    drainState: () => draining.state,
+  } satisfies Partial<Handlers<NodeMethods>>;
+  return { drainMark, draining, substitutes: new SubstituteOwners(cluster, draining), methods };
 }

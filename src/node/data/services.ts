@@ -72,6 +72,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     lease: () => lease.current,
     mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
     ioTimeoutMs: config.ioTimeoutMs,
+    drain: { isActive: () => index.isDrained, placeElsewhere: (id) => request('placeElsewhere', { id }) },
   };
   const volumes = new Volumes(context);
   const index: IndexChild = new IndexChild({
@@ -182,6 +183,7 @@ export function serviceMethods(
       data().index.notify('collected', {});
     },
     avoidIndex: () => data().index.avoidIndex(),
+    endDrain: () => data().index.endDrain(),
     owned: async () => {
       const index = await data().index.owned();
       return [...data().volumes.owned(), ...index];

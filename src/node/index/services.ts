@@ -59,6 +59,7 @@ export function serveIndex(
     release: () => index().owner.release(),
     owned: () => index().owner.owned(),
     avoidIndex: () => index().owner.stopAcquiring(),
+    endDrain: () => index().owner.resumeAcquiring(),
     checkIndex: (request) =>
       tasks.run(request, (task) => index().repairs.check(request.record, task, request.roles).then(checked)),
     repairIndex: (request) => tasks.run(request, (task) => index().repairs.repair(request.record, task).then(checked)),

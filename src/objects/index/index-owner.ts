@@ -80,6 +80,10 @@ export class IndexOwner {
     await Promise.allSettled([this.opening]);
   }
 
+  resumeAcquiring(): void {
+    this.isDrained = false;
+  }
+
   /** Whether `handle` fails because the index has no owner and this node was drained. */
   get declines(): boolean {
     return this.isDrained && this.record?.owner === null;

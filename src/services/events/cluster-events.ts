@@ -67,6 +67,20 @@ const NODE_EVENTS = {
     nodes: [name],
     details: { zone, voter },
   }),
+  noteDrain: ({ command: { name } }) => ({
+    type: 'node.drained',
+    message: `${name} is drained until it restarts or is resumed`,
+    nodes: [name],
+    details: { maintenance: false },
+  }),
+  beginMaintenance: ({ command: { name } }) => ({
+    type: 'node.drained',
+    message: `${name} is in maintenance until it is resumed`,
+    nodes: [name],
+    details: { maintenance: true },
+  }),
+  resumeNode: ({ command: { name }, before }) =>
+    before.node?.drained ? { type: 'node.resumed', message: `${name} was resumed`, nodes: [name] } : null,
   noteClients: null,
   recordHost: null,
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>

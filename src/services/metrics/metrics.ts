@@ -13,7 +13,7 @@ import type { GatewayStatistics } from '../../cluster/objects-methods.ts';
 import type { DataStatistics, NodeStatus } from '../../cluster/protocol.ts';
 import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from '../../daemon/exposition.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import { type Registry, SMALL_CLUSTER_NODES } from '../../registry/index.ts';
+import { type NodeRecord, type Registry, SMALL_CLUSTER_NODES } from '../../registry/index.ts';
 import { FAILURES, IO_NAMES, type SeriesReport } from '../../volume/index.ts';
 import type { AccountList } from '../accounts/handlers.ts';
 import { scheduleMetrics } from '../schedules/metrics.ts';
@@ -59,6 +59,7 @@ export interface MetricSources {
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'isDormant' | 'connectedHubs' | 'call'>;
   readonly counts: ControlCounts;
   readonly liveness: Pick<NodeLiveness, 'expirations'>;
+  readonly drainMark: { readonly mode: NodeRecord['drained'] };
   /** True if this node has a lease and serves I/O. */
   readonly isReady: () => boolean;
   readonly health: () => Promise<HealthView>;
@@ -164,6 +165,12 @@ export class NodeMetrics {
         data === null ? 0 : 1,
       ),
       gauge('lease_valid', '1 while this node holds a valid lease and can open volumes.', isReady() ? 1 : 0),
+      gauge('node_drained', '1 while this node is drained or in maintenance.', this.sources.drainMark.mode ? 1 : 0),
+      gauge(
+        'nodes_in_maintenance',
+        'The members that are in maintenance, whether up or down.',
+        this.sources.registry.nodes().filter(({ drained }) => drained === 'maintenance').length,
+      ),
       counter('lease_lost_total', 'Leases of this node that expired while it was running.', life.expirations),
       counter(
         'takeovers_total',

@@ -33,7 +33,9 @@ export async function clusterStatus(
     const status = statuses.get(name) ?? null;
     const host = status?.host ?? registry.node(name)?.host;
     const endpoint = endpointOf(registry.node(name)?.controlAddresses ?? controlAddresses);
-    const { zone, voter } = registry.node(name) ?? {};
+    const { zone, voter, drained: recorded } = registry.node(name) ?? {};
+    // A plain drain ends with the node's process, and the registry has it only from level 5 on.
+    const drained = recorded === 'maintenance' ? recorded : status && (recorded ?? status.drained);
     return {
       name,
       peerId,
@@ -44,7 +46,7 @@ export async function clusterStatus(
       ...(endpoint && { address: tcpAddress(endpoint.host, endpoint.port) }),
       up: status !== null,
       ...(status?.slow && { slow: true }),
-      ...(status?.drained && { drained: status.drained }),
+      ...(drained && { drained }),
       lease: status?.lease ?? false,
       volumes: registry.volumeCountOf(name),
       version: status?.version ?? registry.node(name)?.version ?? '',

@@ -22,6 +22,10 @@ export interface DrainOptions {
   readonly child: Pick<DataChild, 'request'>;
   /** The nodes that can accept volumes. */
   readonly targets: readonly string[];
+  /** The drained nodes, which get a volume only if no target accepts it. */
+  readonly fallbacks?: readonly string[];
+  /** No handover starts once it returns false. */
+  readonly isWanted?: () => boolean;
   /** True if this node is stopping, and its clients are disconnected. */
   readonly last: boolean;
   /** Its signal lets the handovers in flight finish, and starts no more. */
@@ -34,18 +38,20 @@ export interface DrainOptions {
  * Hands over volumes that have clients, to minimize their I/O pause, and syncs and releases the others. With `last` and
  * without a target, it releases all volumes. Those that a stopping node still owns are recovered as after a crash.
  */
-export async function drain({ child, targets, last, task, clock, log }: DrainOptions): Promise<DrainResult> {
+export async function drain(options: DrainOptions): Promise<DrainResult> {
+  const { child, targets, fallbacks = [], isWanted = () => true, last, task, clock, log } = options;
   const owned = await child.request('owned', {});
   const deadlineMs = clock.nowMs() + DRAIN_TIMEOUT_MS;
   const queue = owned.map((volume, index) => ({ ...volume, index, refusals: 0 }));
   let moved = 0;
   const work = async (): Promise<void> => {
     for (let volume = queue.shift(); volume; volume = queue.shift()) {
-      if (task?.signal.aborted || clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
+      if (task?.signal.aborted || !isWanted() || clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
       if (task) task.progress = { done: moved, total: owned.length, unit: 'volumes' };
       const { id, epoch, clients } = volume;
       const ownership = { id, ...(epoch !== undefined && { epoch }) };
-      const target = targets[(volume.index + volume.refusals) % Math.max(1, targets.length)];
+      const choices = volume.refusals < targets.length ? targets : fallbacks;
+      const target = choices[(volume.index + volume.refusals) % Math.max(1, choices.length)];
       if (clients > 0 && target === undefined && !last) continue;
       const moving =
         clients > 0 && target !== undefined
@@ -58,7 +64,7 @@ export async function drain({ child, targets, last, task, clock, log }: DrainOpt
         const code = error instanceof ArchipelagoError ? error.code : null;
         // Another node has acquired the volume meanwhile, or the target has refused it.
         if (code === 'stale-epoch' && !(await child.request('owned', {})).some((each) => each.id === id)) moved++;
-        else if (code === 'unavailable' && ++volume.refusals < targets.length) queue.push(volume);
+        else if (code === 'unavailable' && ++volume.refusals < targets.length + fallbacks.length) queue.push(volume);
         else log.warn({ volume: id, error: String(error) }, 'could not hand over or release a volume');
       }
     }
@@ -90,6 +96,6 @@ function incompleteDrain(node: string, moved: number, left: number): Archipelago
   return new ArchipelagoError('unavailable', `node ${node} still has ${volumes}; ${moved} were moved`, {
     hint:
       'check with `archipelago cluster status` that other nodes are up; ' +
-      "this node's log shows why the handovers failed",
+      `the log of ${node} shows why the handovers failed; \`archipelago node resume ${node}\` ends the drain`,
   });
 }

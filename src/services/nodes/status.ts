@@ -13,6 +13,7 @@ import { NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import { VERSION } from '../../daemon/version.ts';
 import type { RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
 import type { StoreSpaceMonitor } from '../metrics/store-space.ts';
+import type { DrainMark } from './drain-mark.ts';
 
 /** How long a request for the NBD clients waits for the data process. */
 export const CLIENTS_WITHIN_MS = 300;
@@ -24,6 +25,7 @@ export interface StatusReporterOptions {
   readonly admission: Pick<RaftAdmission, 'isStoreUnresponsive'>;
   readonly registryBackup: Pick<RegistryBackupWriter, 'behindMs'>;
   readonly space: Pick<StoreSpaceMonitor, 'status'>;
+  readonly drainMark: Pick<DrainMark, 'mode'>;
   /** Returns undefined early in the node's start. */
   readonly probes: () => NodeProbes | undefined;
   readonly isReady: () => boolean;
@@ -39,12 +41,14 @@ export class StatusReporter {
   processes() {
     const { pid } = this.options.child;
     const probes = this.options.probes();
+    const drained = this.options.drainMark.mode;
     return {
       lease: this.options.isReady(),
       version: VERSION,
       control: process.pid,
       data: pid === null ? [] : [pid],
       host: hostname(),
+      ...(drained && { drained }),
       ...(probes && { probes }),
     };
   }

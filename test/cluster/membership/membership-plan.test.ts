@@ -7,13 +7,14 @@ import { describe, expect, it } from 'vitest';
 import { type MembershipView, nextMembers } from '../../../src/cluster/membership/membership-plan.ts';
 
 const names = (text: string) => text.split(' ').filter((name) => name !== '');
-const bare = (name: string) => name.replace(/[*!?]/g, '');
+const bare = (name: string) => name.replace(/[*!?~]/g, '');
 
 function view(members: string, voters: string, learners = ''): MembershipView {
   const listed = names(members).map((name) => ({
     name: bare(name),
     zone: null,
     mayVote: true,
+    isDrained: name.includes('~'),
     health: 'undecided' as const,
     up: !name.includes('!'),
     ready: !name.includes('?') && !name.includes('!'),
@@ -138,5 +139,23 @@ describe('any view', () => {
       }),
       { numRuns: 2000 },
     );
+  });
+});
+
+describe('a drained member, such as `n4~`,', () => {
+  it.each([
+    ['keeps its vote', 'n1* n2 n3~ n4', 'n4', 'nothing'],
+    ['does not raise the number of voters', 'n1* n2 n3 n4~ n5', 'n4 n5', 'nothing'],
+    ['is the last choice after a removal', 'n1* n2 n4~ n5', 'n4 n5', 'n1 n2 n5 + n4'],
+    ['fills a gap that no other can', 'n1* n2 n4~', 'n4', 'n1 n2 n4'],
+  ])('%s', (_, members, learners, expected) => expect(next(members, 'n1 n2 n3', learners)).toBe(expected));
+
+  it.each([
+    ['n5', 'n5'],
+    ['n5!', 'n4'],
+  ])('is the last choice to replace a failed voter, with the other learner %s', (other, successor) => {
+    const before = view(`n1* n2 n3! n4~ ${other}`, 'n1 n2 n3', 'n4 n5');
+    const members = before.members.map((member) => ({ ...member, health: member.up ? 'stable' : 'failed' }) as const);
+    expect(nextMembers({ ...before, members })?.voters).toEqual(['n1', 'n2', successor]);
   });
 });

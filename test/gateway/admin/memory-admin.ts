@@ -266,6 +266,9 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     async drainNode({ body: { node } }) {
       return { node: node ?? nodes[0]!, moved: 2 };
     },
+    async resumeNode({ body: { node } }) {
+      return { node: node ?? nodes[0]!, wasDrained: true };
+    },
     async invite({ body: { expiresMs } }) {
       return { id: 'i1', token: 'abc', expiresAt: new Date(expiresMs ?? 3_600_000).toISOString() };
     },

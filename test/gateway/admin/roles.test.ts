@@ -118,6 +118,7 @@ const EXPECTED = {
     'GET /v1/invitations',
     'DELETE /v1/invitations/:id',
     'POST /v1/node/drain',
+    'POST /v1/node/resume',
     'DELETE /v1/nodes/:node',
     'POST /v1/objects/check',
     'POST /v1/objects/repair',

@@ -232,7 +232,12 @@ it('a cancelled drain finishes the handovers in flight, starts no more, and lets
   const request = async (method: string) =>
     method === 'owned' ? owned : new Promise<void>((done) => handovers.push(done));
   const options = { others: () => ['n2'], stateOf: async () => 'serving' as const, clock, log: silentLog };
-  const draining = new Draining({ ...options, child: { request: request as never } });
+  const draining = new Draining({
+    ...options,
+    isDrained: () => true,
+    ownedCount: () => 0,
+    child: { request: request as never },
+  });
   const start = async (task: object) => ({ node: 'n1', ...(await draining.drainBatch(task)) });
   const id = add((job) =>
     drainCompletely(() => runTask(job, { clock, start, status: async (query) => draining.tasks.status(query) }), job),
@@ -247,5 +252,5 @@ it('a cancelled drain finishes the handovers in flight, starts no more, and lets
   for (const finish of handovers) finish();
   expect(await cancelled).toMatchObject({ state: 'cancelled', progress: { done: 9, total: 20 } });
   await pass(1000);
-  expect([handovers.length, draining.state]).toEqual([9, 'serving']);
+  expect([handovers.length, draining.state]).toEqual([9, 'standby']);
 });

@@ -31,6 +31,7 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
     registry,
     accounts: { list: async () => [] },
     seenByGc: () => 0,
+    drainMark: { mode: undefined },
     raft: {
       status: () => ({
         id: 'a',

@@ -11,7 +11,11 @@ function cluster(volumes: Readonly<Record<string, number>>) {
   const clock: Clock = {
     nowMs: () => nowMs,
     wallMs: () => nowMs,
-    setTimer: () => ({ cancel: () => undefined }),
+    setTimer(delayMs, fire) {
+      // Only polls are that short.
+      if (delayMs < 100) setImmediate(fire);
+      return { cancel: () => undefined };
+    },
   };
   const owned = new Map(
     Object.entries(volumes).map(([name, count]) => [
@@ -20,6 +24,7 @@ function cluster(volumes: Readonly<Record<string, number>>) {
     ]),
   );
   const nodes = new Map<string, Draining>();
+  const drained = new Set<string>();
   for (const name of owned.keys()) {
     const mine = owned.get(name) as string[];
     const request = async (method: string, message: { id: string; to: string }): Promise<unknown> => {
@@ -35,10 +40,23 @@ function cluster(volumes: Readonly<Record<string, number>>) {
       await nextTurn();
       return (nodes.get(other) as Draining).state;
     };
-    nodes.set(name, new Draining({ child: { request: request as never }, others, stateOf, clock, log: silentLog }));
+    nodes.set(
+      name,
+      new Draining({
+        child: { request: request as never },
+        others,
+        stateOf,
+        isDrained: () => drained.has(name),
+        ownedCount: () => mine.length,
+        clock,
+        log: silentLog,
+      }),
+    );
   }
-  const drainAll = (name: string) =>
-    drainCompletely(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainBatch()) }));
+  const drainAll = (name: string) => {
+    drained.add(name);
+    return drainCompletely(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainBatch()) }));
+  };
   return { owned, nodes, drainAll };
 }
 
@@ -50,8 +68,16 @@ test('draining nodes hand all volumes to nodes that are not draining', async () 
     ['b', 0],
     ['c', 80],
   ]);
-  expect(nodes.get('a')?.state).toBe('serving');
+  expect(nodes.get('a')?.state).toBe('standby');
   expect(await drainAll('c')).toEqual({ node: 'c', moved: 80 });
+});
+
+test('a node passes on the volumes of a drain that had chosen it before its own drain', async () => {
+  const { owned, drainAll } = cluster({ a: 40, b: 0, c: 0 });
+  const first = drainAll('a');
+  await nextTurn();
+  await Promise.all([first, drainAll('b')]);
+  expect([...owned.values()].map(({ length }) => length)).toEqual([0, 0, 40]);
 });
 
 test('two draining nodes without another target terminate', async () => {

@@ -48,7 +48,7 @@ const MAINTENANCE = {
 
 test('every method of a node is classified', () => {
   // test/cluster/node-handlers.test.ts delivers these late.
-  const changeMembers = 'drain removeNode';
+  const changeMembers = 'drain resume removeNode';
   // These carry a term, a liveness epoch or a unique id, and apply to nothing else.
   const addressed = 'heartbeat report cancelJob task drainTask changeShared';
   // These bring forward work that is safe at any time.

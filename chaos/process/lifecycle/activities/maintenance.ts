@@ -26,8 +26,10 @@ export const maintenanceActivities: Activities = {
     weight: 1,
     async run(operator, volume) {
       const body = { node: operator.exposedNode() };
-      // Another operator may have locked a volume there.
-      await underIo(operator, volume, () => send(operator, volume, 'drainNode', { body }, { refusals: ['in-use'] }));
+      // Another operator may have locked a volume there, or resume the node.
+      const refusals = ['in-use', 'conflict'] as const;
+      await underIo(operator, volume, () => send(operator, volume, 'drainNode', { body }, { refusals }));
+      await send(operator, volume, 'resumeNode', { body });
     },
   },
   collectGarbage: {

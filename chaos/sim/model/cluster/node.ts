@@ -3,7 +3,7 @@
 import type { AdoptionView } from '../../../../src/api/admin.ts';
 import type { Input } from '../../../../src/api/handlers.ts';
 import { startJob } from '../../../../src/api/job.ts';
-import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type Log, silentLog, type VolumeId } from '../../../../src/base/index.ts';
 import type { ClusterLinks } from '../../../../src/cluster/cluster-links.ts';
 import { NodeLiveness } from '../../../../src/cluster/leases/liveness.ts';
 import { nodeHandlers } from '../../../../src/cluster/node-handlers.ts';
@@ -65,7 +65,13 @@ export class Node {
       child: () => log,
     };
     const shared = { node: name, registry, clock, log };
-    const control = { propose, barrier, copied: () => this.services.registryBackup.settle(), registerClients() {} };
+    const control = {
+      propose,
+      barrier,
+      copied: () => this.services.registryBackup.settle(),
+      registerClients() {},
+      placeElsewhere: ({ id }: { id: VolumeId }) => this.services.substitutes.place(id),
+    };
     this.data = new DataProcess({ config, openStore, inbox: this.dataInbox, clock, registry, control });
     this.gateway = new Gateway({
       config,
@@ -113,6 +119,7 @@ export class Node {
       dataAddresses: [],
       version: VERSION,
     } satisfies Command;
+    this.services.drainMark.use(this.data.channel);
     await life.begin(this.data.channel, start);
     await this.renewLease();
   }

@@ -2,13 +2,11 @@
  * What happens to a healthy cluster: garbage collection, drains, restarts, elections, upgrades, backups, and the
  * passing of time.
  */
-import { type ArchipelagoError, pause } from '../../../../src/base/index.ts';
+import { pause, supports } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { Host } from '../../host.ts';
 import { checkObject, OBJECT_NAMES } from '../checks.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
-
-const NEW_OWNER_MS = 90_000;
 
 export async function collect(run: Run, now = run.random.chance(0.6)): Promise<void> {
   const { cluster, registry } = run;
@@ -16,13 +14,7 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
   const { clock } = new Host('operator', cluster.time.scheduler, 1, () => undefined);
   const collecting = async () => {
     const { admin } = run.anyNode();
-    const { cycle } = await admin.request('collect', { query: { now } }).catch(async (error: ArchipelagoError) => {
-      if (error.code !== 'unavailable') throw error;
-      // A new owner of the object index refuses `--now` until the uploads that began under its predecessor have had
-      // time to end.
-      await pause(clock, NEW_OWNER_MS);
-      return admin.request('collect', { query: { now } });
-    });
+    const { cycle } = await admin.request('collect', { query: { now } });
     while ((registry.collection().last?.cycle ?? 0) < cycle) await pause(clock, 50);
     return registry.collection().last!;
   };
@@ -48,19 +40,23 @@ async function collectRemovals(run: Run): Promise<void> {
 
 async function drain(run: Run): Promise<void> {
   const node = run.anyNode();
-  run.note('drain', node.name);
-  if (
-    (await run.attempt(
-      run.anyNode().admin.request('drainNode', { body: { node: node.name } }),
-      run.mayFail('read'),
-    )) === FAILED
-  )
-    return;
+  const maintenance = supports(run.registry.level, 'maintenance') && run.random.chance(0.3);
+  run.note('drain', `${node.name}${maintenance ? ' --maintenance' : ''}`);
+  const draining = run.anyNode().admin.request('drainNode', { body: { node: node.name, maintenance } });
+  if ((await run.attempt(draining, run.mayFail('read'))) === FAILED) return;
   await checkObject(run, run.pick(OBJECT_NAMES)!, node);
-  const hasAlternative = [...run.cluster.nodes.values()].some(({ services }) => !services.draining.wasDrained);
+  const hasAlternative = [...run.cluster.nodes.values()].some(({ services }) => !services.drainMark.mode);
   if (hasAlternative && !run.mayFail('read') && run.registry.table()?.owner?.node === node.name) {
     run.violate('available', `the drained node ${node.name} owns the object index`);
   }
+}
+
+async function resume(run: Run): Promise<void> {
+  const node = run.pick([...run.cluster.nodes.values()].filter(({ services }) => services.drainMark.mode));
+  if (node === undefined) return;
+  run.note('resume', node.name);
+  await run.succeed(run.anyNode().admin.request('resumeNode', { body: { node: node.name } }));
+  if (node.services.drainMark.mode) run.violate('available', `the resumed node ${node.name} is still drained`);
 }
 
 export async function restart(run: Run, name = run.anyNode().name): Promise<void> {
@@ -99,6 +95,7 @@ export const SCOPED_CYCLE: Operation = { name: 'scoped cycle', weight: 0, perfor
 export const MAINTENANCE: readonly Operation[] = [
   { name: 'gc run', weight: 6, perform: collect },
   { name: 'drain', weight: 2, perform: drain },
+  { name: 'resume', weight: 1, perform: resume },
   { name: 'kill and restart', weight: 2, perform: restart },
   { name: 'elect', weight: 2, perform: elect },
   { name: 'raise level', weight: 0.5, perform: raiseLevel },
