@@ -189,12 +189,16 @@ function alertTest(alert: string, series: Series, at: string, isThere: boolean, 
   };
 }
 
-async function runTests(tests: readonly object[], interval: string): Promise<void> {
+/** Leaves the other alerts out, whose evaluation would take most of the time. */
+async function runTests(alerts: readonly string[], tests: readonly object[], interval: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'alerts-'));
   try {
+    const [head, ...rules] = TEXT.split(/^(?= +- alert: )/m);
+    const ruleFile = join(directory, 'rules.yml');
+    writeFileSync(ruleFile, head + alerts.map((alert) => rules[ALERTS.indexOf(alert)]).join(''));
     // JSON is valid YAML.
     const file = join(directory, 'test.json');
-    writeFileSync(file, JSON.stringify({ rule_files: [FILE], evaluation_interval: interval, tests }));
+    writeFileSync(file, JSON.stringify({ rule_files: [ruleFile], evaluation_interval: interval, tests }));
     await run('promtool', ['test', 'rules', file]);
   } finally {
     rmSync(directory, { recursive: true });
@@ -209,7 +213,7 @@ requireTools(['promtool'])('alerts', () => {
   it.each(Object.entries(CASES))('%s', async (alert, { fires, quiet, at = '30m', notYetAt, every = '1m' }) => {
     const tests = [alertTest(alert, fires, at, true, every), alertTest(alert, quiet, at, false, every)];
     if (notYetAt !== undefined) tests.push(alertTest(alert, fires, notYetAt, false, every));
-    await runTests(tests, every);
+    await runTests([alert], tests, every);
   });
 
   it('include exactly one for a job whose token was never valid, whatever its name', () => {
@@ -219,7 +223,7 @@ requireTools(['promtool'])('alerts', () => {
         alertTest(alert, { [`up{job="${job}"}`]: '0x9' }, '6m', alert === firing, '1m'),
       ),
     );
-    return runTests(tests, '1m');
+    return runTests(Object.values(expected), tests, '1m');
   });
 });
 

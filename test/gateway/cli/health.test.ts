@@ -68,7 +68,7 @@ it('a dead cluster is critical, but a refusal stays an error', async () => {
   ]);
   node.admin.failure = new ArchipelagoError('forbidden', 'refused');
   await expect(run('health', ONE_DOWN)).rejects.toMatchObject({ code: 'forbidden' });
-  node.admin.failure = null;
+  node.admin.failure = undefined;
 });
 
 it('counts volumes without their snapshots', async () => {
@@ -82,5 +82,11 @@ it('lists the nodes', async () => {
     { drained: 'until-restart', lease: false },
     { ...DOWN, drained: 'maintenance', version: '' },
   ]);
-  expect((await run('ls', view)).text).toMatchInlineSnapshot();
+  expect((await run('ls', view)).text).toMatchInlineSnapshot(`
+    "NODE  HOST   ADDRESS        ROLE    STATE                VOLUMES  GATEWAY  VERSION
+    n1    alpha  10.0.0.1:7001  leader  up                         0  serving  0.5.0
+    n2    -      -              voter   up,no-lease,drained        0  serving  0.5.0
+    n3    -      -              voter   down,maintenance           0  -        -
+    "
+  `);
 });

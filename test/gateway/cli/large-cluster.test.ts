@@ -9,11 +9,16 @@ const view = assessed(largeClusterView());
 
 it('lists the voters, some failed learners and the zones', () => {
   expect(briefClusterReport(view)).toMatchInlineSnapshot(`
-    "100 NODES ARE DOWN. Restart each failed node, or replace it if it is permanently lost:
-      archipelago cluster invite              join the replacement node first
-      archipelago cluster remove NODE
-    ZONE rack1 HOLDS THE MAJORITY: it has 4 of 7 votes, so the cluster stops if that zone fails.
-      Run nodes that may vote in at least three zones. The votes then spread automatically.
+    "WARNING [node-down] Nodes host201, host202, host203, host204, host205 and 95 more are down or unreachable.
+      Remedy: Check the network, and start host201, host202, host203, host204, host205 and 95 more:
+              \`systemctl start archipelago@NODE\` on its host, or \`archipelago node start --config FILE\`.
+              If a node is permanently lost, join a replacement with \`archipelago cluster invite\`, then
+              run \`archipelago cluster remove NODE\`.
+    WARNING [zone-majority] Zone rack1 holds the majority: it has 4 of 7 votes. The cluster stops if that zone fails.
+      Remedy: Run nodes that may vote in at least three zones, and set \`zone\` in each node.toml. The
+              votes then spread automatically.
+    NOTE [check-unsupported] Older versions do not report these: object index; the processes and certificates of nodes host1, host2, host3, host4, host5 and 195 more.
+      Remedy: Upgrade all nodes, and run \`archipelago cluster upgrade --finish\`.
 
     leader:  host1, term 1
     volumes: 2700
@@ -38,7 +43,7 @@ it('lists the voters, some failed learners and the zones', () => {
     host209  learner  rack3  NO   NO           0          -  0.4.0    -     peer209
     host210  learner  rack3  NO   NO           0          -  0.4.0    -     peer210
     host211  learner  rack3  NO   NO           0          -  0.4.0    -     peer211
-    283 more learners, 89 of them with a problem: archipelago cluster status --all
+    283 more learners: archipelago cluster status --all
 
     ZONE   NODES   UP  VOTERS  VOLUMES  CLIENTS
     rack1    100  100       4      900      900

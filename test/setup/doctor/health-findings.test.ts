@@ -20,7 +20,7 @@ it.each<[string, Partial<ClusterView>]>([
   ['warning versions, note versions', clusterOf([{}, {}, { version: '0.4.0' }])],
   ['warning space', { store: { ...store, usedBytes: 99, availableBytes: 1 } }],
   ['error space', { store: { ...store, availableBytes: 0 } }],
-  ['error store', { store: { ...store, silent: true } }],
+  ['error store', clusterOf([{ probes: { ...PROBES, store: { ...PROBES.store, state: 'unresponsive' } } }])],
 ])('keeps the released severities and checks: %s', (expected, changes) => {
   expect(present(changes).map(({ severity, check }) => `${severity} ${check}`)).toEqual(expected.split(', '));
 });
