@@ -50,7 +50,9 @@ export function fakeClusterAccess(options: FakeClusterOptions): ClusterAccess {
 export function localAdmin(handlers: Partial<AdminHandlers>, signal = CONTEXT.signal): LocalAdmin {
   const request = async (id: string, { query = {}, body, ...params }: { query?: object; body?: unknown } = {}) => {
     const route = ROUTES.find((each) => each.id === id)!;
-    const texts = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, `${value}`]]));
+    const texts = Object.entries(query).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, Array.isArray(value) ? value : `${value}`]],
+    );
     const input = parseInput(route, { params, query: Object.fromEntries(texts), body });
     const result = handlers[route.id]!(input as never, { ...CONTEXT, signal });
     return route.kind === 'job' ? (result as Job<unknown>).result : result;

@@ -50,11 +50,12 @@ const usersOfDemo = (...names: string[]) => names.map((user) => ({ account: 'dem
 describe('a repeated option', () => {
   it('combines labels, also before a limit and on a node that refuses repeated filters', async () => {
     expect(await json('volume list --label env=test --label team=web')).toMatchObject([{ name: 'c' }]);
-    const older = ({ query }: { query: { label?: string; limit?: number } }) => {
+    const older = async ({ query }: { query: { label?: string; limit?: number } }) => {
       if (Array.isArray(query.label)) throw new ArchipelagoError('invalid-argument', 'expected string');
-      return admin.request('listVolumes', { query: { label: query.label, limit: query.limit } });
+      const views = await admin.request('listVolumes', { query: { label: query.label, limit: query.limit } });
+      return views.map((view) => ({ ...view, exclusiveBytes: null }));
     };
-    overrides = { listVolumes: older, volumeUsage: (input) => startJob('usage', null, async () => older(input)) };
+    overrides = { listVolumes: older, volumeUsage: (input) => startJob('usage', null, () => older(input)) };
     for (const command of ['ls', 'du'])
       expect(await json(`volume ${command} --label env=test --label team=web --limit 1`)).toMatchObject([
         { name: 'c' },

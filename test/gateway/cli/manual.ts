@@ -12,8 +12,8 @@ import { makeProgram } from '../../../src/gateway/cli/program.ts';
 
 const INTRODUCTION = `# Commands
 
-\`archipelago COMMAND --help\` prints the same text in a terminal. Every \`ls\` is also called \`list\`, and every \`rm\`
-also \`remove\`. [Conventions](cli-conventions.md) covers sizes, durations, repeated options and tables.
+\`archipelago COMMAND --help\` prints the same text in a terminal. Every \`ls\` is also called \`list\`, and every
+\`rm\` also \`remove\`. [Conventions](cli-conventions.md) covers sizes, durations, repeated options and tables.
 Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.
 
 \`$ARCHIPELAGO_RUN_DIR\` replaces \`/run/archipelago\` and \`/srv/archipelago-data\` as the last place
