@@ -46,7 +46,10 @@ requireTools(['chromium'])('the dashboard', () => {
     await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill(name);
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name, exact: true }).waitFor();
-    return cluster().info(name);
+  }
+
+  async function clonesOf(image: string): Promise<string[]> {
+    return (await cluster().admin('n1').request('listVolumes', { query: { image } })).map(({ name }) => name);
   }
 
   daemonTest('pages through a bucket, finds a prefix, and clones an object with an odd name', async () => {
@@ -77,7 +80,8 @@ requireTools(['chromium'])('the dashboard', () => {
     expect(await page.locator('img').count()).toBe(0);
     await expectPresentable(page, 390, 'dark');
     await button(page, /^Clone </).click();
-    expect(await cloneAs(page, 'odd')).toMatchObject({ image: `/demo/${ODD_PATH}` });
+    await cloneAs(page, 'odd');
+    expect(await clonesOf(`/demo/${ODD_PATH}`)).toEqual(['odd']);
   });
 
   daemonTest('picks an image in the clone dialog, or takes a typed path', async () => {
@@ -89,7 +93,7 @@ requireTools(['chromium'])('the dashboard', () => {
     await expectAccessible(page);
     await button(page, 'debian/').click();
     await button(page, 'Select debian/13.raw').click();
-    expect(await cloneAs(page, 'picked')).toMatchObject({ image: '/demo/images/debian/13.raw' });
+    await cloneAs(page, 'picked');
 
     await visit(page, '#/accounts/demo?bucket=images');
     await button(page, 'Clone alpine.raw').click();
@@ -97,7 +101,7 @@ requireTools(['chromium'])('the dashboard', () => {
     await page.getByLabel('Object', { exact: true }).fill('/demo/images/debian/13.raw');
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: 'typed' }).waitFor();
-    expect(await cluster().info('typed')).toMatchObject({ image: '/demo/images/debian/13.raw' });
+    expect(await clonesOf('/demo/images/debian/13.raw')).toEqual(['picked', 'typed']);
   });
 
   daemonTest('shows the request rate of a gateway, and that it hangs', async () => {
