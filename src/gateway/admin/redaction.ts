@@ -13,7 +13,10 @@ const VERBATIM_FIELDS = new Set([
   ...['cron', 'cursor', 'next', 'label', 'labels', 'search'],
 ]);
 /** Fields in which an absolute path may be a file of the host. In all others, it counts as an object. */
-const TEXT_FIELDS = new Set(['error', 'hint', 'message', 'note', 'problem', 'problems', 'target', 'warnings']);
+const TEXT_FIELDS = new Set([
+  ...['error', 'hint', 'message', 'note', 'problem', 'problems', 'warnings'],
+  ...['file', 'target'],
+]);
 /** Fields whose whole text is a tenant's name. */
 const NAME_FIELDS = new Set(['bucket', 'buckets', 'container', 'containers', 'object', 'objects', 'prefix']);
 /** The first components of routes and of multiaddrs. */
