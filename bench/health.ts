@@ -2,7 +2,7 @@
  * The cost of one health assessment in a large cluster, including the reading of the registry.
  *
  * It runs in one process, with the statuses of 100 nodes and 256 schedules. The calls to other nodes are not included.
- * It needs no cluster.
+ * The results are the mean CPU time of the main thread. The very first run also parses the cron expressions.
  */
 import { findProblems } from '../src/api/health-assessment.ts';
 import { decodeResult, encodeCommand } from '../src/registry/codec.ts';
@@ -11,7 +11,7 @@ import { assessWithMutes, muteOf } from '../src/services/health/mutes.ts';
 import { registryFacts } from '../src/services/health/registry-facts.ts';
 import { clusterOf, HEALTHY } from '../test/support/health-facts.ts';
 import type { BenchResult } from './main.ts';
-import { figure, note, percentile } from './support/figures.ts';
+import { figure, note } from './support/figures.ts';
 
 const NODES = 100;
 const SCHEDULES = 256;
@@ -38,14 +38,14 @@ const factsOf = (registry: Registry) => ({
 });
 
 function measure(name: string, registry: Registry): BenchResult {
-  let status = '';
-  const times = Array.from({ length: RUNS }, () => {
-    const startedMs = performance.now();
-    ({ status } = assessWithMutes(factsOf(registry), registry.mutes()));
-    return performance.now() - startedMs;
-  });
-  note(`${name}: ${status}; first run ${times[0]!.toFixed(1)} ms, p90 ${percentile(times, 90).toFixed(1)} ms`);
-  return figure(`${name}, median`, percentile(times, 50), null, 'ms', { of: 'ours', limit: 10 });
+  const meanCpuMs = (runs: number) => {
+    const before = process.threadCpuUsage();
+    for (let done = 0; done < runs; done++) assessWithMutes(factsOf(registry), registry.mutes());
+    const { user, system } = process.threadCpuUsage(before);
+    return (user + system) / 1000 / runs;
+  };
+  note(`${name}: the first run took ${meanCpuMs(1).toFixed(1)} ms`);
+  return figure(name, meanCpuMs(RUNS), null, 'ms', { of: 'ours', limit: 10 });
 }
 
 function apply<Type extends Command['type']>(

@@ -38,7 +38,7 @@ function checkDamage({ scrub }: HealthFacts): HealthProblem | false {
     affected,
     count,
     keys: () => [
-      ...damaged.map(({ name, version = '' }) => `${name}/${version}`),
+      ...new Set(damaged.map(({ name, version = '' }) => `${name}/${version}`)),
       ...damagedBlocks.map(({ generation, index }) => `${generation}/${index}`),
     ],
   };

@@ -11,7 +11,7 @@ import type { HealthMute } from '../../registry/index.ts';
 const MAX_CHECKSUMS = 1024;
 
 function checksumsOf({ keys }: Required<HealthProblem>): number[] {
-  const all = [...new Set(keys().map((key) => crc32(key)))];
+  const all = keys().map((key) => crc32(key));
   return all.length <= MAX_CHECKSUMS ? all : [all.reduce((sum, checksum) => sum + checksum)];
 }
 
