@@ -31,7 +31,7 @@ interface Step {
   readonly samples: readonly PackedSample[];
 }
 
-/** The totals, then each bucket and its count. One flat array needs a quarter of the memory of the pairs. */
+/** The totals, then each bucket and its count. One flat array needs far less memory than the pairs. */
 type PackedSample = readonly number[];
 
 export class LoadHistory {

@@ -162,6 +162,7 @@ describe('an operator', () => {
     ["change a snapshot's account", 'labelVolume', { name: SNAPSHOT, body: { [ACCOUNT_LABEL]: 'other' } }],
     ['remove the account', 'labelVolume', { name: DISK, body: { [ACCOUNT_LABEL]: null } }],
     ['empty the account', 'labelVolume', { name: DISK, body: { [ACCOUNT_LABEL]: '' } }],
+    ['record a backup', 'labelVolume', { name: SNAPSHOT, body: { 'archipelago/backup-base.1': 'a' } }],
     ['accept a doubtful volume', 'labelVolume', { name: DISK, body: { [DOUBT_LABEL]: null } }],
   ])('cannot %s, but an admin can', async (_, operation, input) => {
     const { operator, admin, registry } = tenantCluster();
