@@ -26,7 +26,7 @@ requireTools(['chromium', 'qemu-io'])('the dashboard', () => {
     const page = await openDashboard(browser(), cluster(), { args: ['--node', 'n1'] });
     const table = async () => {
       await page.getByRole('button', { name: 'Table of Throughput' }).click();
-      const text = await page.getByRole('dialog').innerText();
+      const text = await page.getByRole('dialog').textContent();
       await page.keyboard.press('Escape');
       return text;
     };
