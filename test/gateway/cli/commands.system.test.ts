@@ -195,6 +195,14 @@ describe('a command', () => {
       { collects: false },
       "adopted; formerly 'web'",
     ],
+    ['node resume n2', 'resumeNode', { body: { node: 'n2' } }, { node: 'n2', wasDrained: true }, 'Resumed n2.'],
+    [
+      'gc run --now --no-wait',
+      'collect',
+      { query: { now: true } },
+      { cycle: 1 },
+      'Requested garbage collection cycle 1.',
+    ],
     ['node drain n2', 'drainNode', { body: { node: 'n2' } }, { node: 'n2', moved: 2 }, 'Moved 2 volumes off n2.'],
   ])('%s', async (line, method, input, json, text) => {
     const words = line.split(' -- ');

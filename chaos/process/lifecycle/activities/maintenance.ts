@@ -29,7 +29,7 @@ export const maintenanceActivities: Activities = {
       // Another operator may have locked a volume there, or resume the node.
       const refusals = ['in-use', 'conflict'] as const;
       await underIo(operator, volume, () => send(operator, volume, 'drainNode', { body }, { refusals }));
-      await send(operator, volume, 'resumeNode', { body });
+      await command(operator, volume, 'resumeNode', { body });
     },
   },
   collectGarbage: {
