@@ -63,6 +63,7 @@ function checkRecovery({ summary, volumes }: HealthFacts): RuleResults {
   if (typeof summary === 'string') return [];
   const { doubtful: count, gcSuspended } = summary;
   const doubtful = volumes?.doubtful ?? [];
+  const names = doubtful.length === 0 ? '' : `: ${listOf(doubtful, ({ name }) => name, count)}`;
   return [
     gcSuspended && {
       code: 'recovery-unfinished',
@@ -74,11 +75,12 @@ function checkRecovery({ summary, volumes }: HealthFacts): RuleResults {
     count > 0 && {
       code: 'volumes-doubtful',
       message:
-        `${count} doubtful ${count === 1 ? 'volume is' : 'volumes are'} not served` +
-        `${doubtful.length === 0 ? '' : `: ${listOf(doubtful)}`}. The data may be damaged or stale after a recovery.`,
+        `${count} doubtful ${count === 1 ? 'volume is' : 'volumes are'} not served${names}. ` +
+        'The data may be damaged or stale after a recovery.',
       hint: 'Run `archipelago volume check NAME` for each, then remove it or run `archipelago volume accept NAME`.',
       affected: affectedOf('volume', doubtful),
       count,
+      keys: () => volumes?.doubtfulIds.map(String) ?? [],
     },
   ];
 }

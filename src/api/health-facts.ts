@@ -19,7 +19,9 @@ export interface HealthFacts {
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {
+    /** Only the first ones, because a recovery can make all volumes doubtful. */
     readonly doubtful: readonly { readonly name: string }[];
+    readonly doubtfulIds: readonly number[];
     readonly lostWrites: readonly { readonly name: string; readonly noticedAt: string }[];
   };
   readonly scrub: Fact<Pick<ScrubView, 'running' | 'last' | 'damagedBlocks'>>;

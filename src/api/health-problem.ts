@@ -42,10 +42,14 @@ export function problemOf<Item extends Named>(
   return items.length > 0 && { code, affected: affectedOf(kind, items), ...describe(items, items[0]!) };
 }
 
-/** Returns "a", "a and b", or "a, b, c, d, e and 7 more". */
-export function listOf<Item extends Named>(items: readonly Item[], textOf = (item: Item) => item.name): string {
+/** Returns "a", "a and b", or "a, b, c, d, e and 7 more". `items` may be the first of `count`. */
+export function listOf<Item extends Named>(
+  items: readonly Item[],
+  textOf = (item: Item) => item.name,
+  count = items.length,
+): string {
   const texts = items.slice(0, MAX_LISTED).map(textOf);
-  const last = items.length > MAX_LISTED ? `${items.length - MAX_LISTED} more` : texts.pop();
+  const last = count > texts.length ? `${count - texts.length} more` : texts.pop();
   return texts.length === 0 ? (last ?? '') : `${texts.join(', ')} and ${last}`;
 }
 

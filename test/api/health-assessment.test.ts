@@ -103,7 +103,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'suspended',
     { ...summary({ gcSuspended: true }), ...worker({ failing: true, awaitsAdoption: true }) },
   ],
-  ['warning volumes-doubtful', '2 doubtful volumes', summary({ doubtful: 2 })],
+  [
+    'warning volumes-doubtful',
+    '3 doubtful volumes are not served: db and 2 more',
+    { ...summary({ doubtful: 3 }), volumes: { doubtful: [{ name: 'db' }], doubtfulIds: [], lostWrites: [] } },
+  ],
   [
     'warning schedule-failing',
     'nightly (1 of 3 volumes). Cause: the disk',

@@ -1,8 +1,11 @@
 /** The health facts in this node's registry. They come from indexes, so healthy volumes cost nothing. */
+import { MAX_AFFECTED } from '../../api/health.ts';
 import type { HealthFacts } from '../../api/health-facts.ts';
+import type { VolumeId } from '../../base/index.ts';
 import { DOUBT_LABEL, doubtOf, type Registry } from '../../registry/index.ts';
 import { scheduleViews } from '../schedules/handlers.ts';
 import { scrubResults } from '../scrub/handlers.ts';
+import { isListed } from '../volumes/filters.ts';
 
 export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'leader'>;
 
@@ -23,25 +26,26 @@ export function registryFacts(registry: Registry, nowMs: number): RegistryFacts 
 function volumeFacts(registry: Registry): Pick<RegistryFacts, 'summary' | 'volumes'> {
   const { indexes } = registry;
   const byReason = indexes.byLabel(DOUBT_LABEL);
-  const doubtful = [];
-  for (const reason of byReason.keys())
-    for (const id of byReason.ids(reason)) {
-      const record = registry.byId(id);
-      if (record?.importer === null) doubtful.push(record);
-    }
+  const doubtfulIds: VolumeId[] = [];
+  for (const reason of byReason.keys()) for (const id of byReason.ids(reason)) doubtfulIds.push(id);
   // The order of the reasons differs between nodes.
-  doubtful.sort((a, b) => a.id - b.id);
+  doubtfulIds.sort((a, b) => a - b);
+  const doubtful = registry.byIds(doubtfulIds.slice(0, MAX_AFFECTED)).filter(isListed);
   const lostWrites = [];
   let latest = '';
   for (const id of indexes.byTrait.ids('lostWrites')) {
     const record = registry.byId(id);
-    if (record?.lostWrites === undefined || record.importer !== null) continue;
+    if (record?.lostWrites === undefined || !isListed(record)) continue;
     const { noticedAt } = record.lostWrites;
     lostWrites.push({ name: record.name, noticedAt });
     if (noticedAt > latest) latest = noticedAt;
   }
   return {
-    summary: { doubtful: doubtful.length, lostWritesAt: latest || null, gcSuspended: registry.awaitsAdoption },
-    volumes: { doubtful, lostWrites },
+    summary: {
+      doubtful: indexes.totals().doubtful,
+      lostWritesAt: latest || null,
+      gcSuspended: registry.awaitsAdoption,
+    },
+    volumes: { doubtful, doubtfulIds, lostWrites },
   };
 }
