@@ -25,6 +25,9 @@ const ADDRESS_ROOTS = ['v1', 'ip4', 'ip6', 'dns', 'dns4', 'dns6'];
 /** `ACCOUNT/` or `/ACCOUNT/` at the start of a word, with a preceding noun that marks it as a tenant's path. */
 const PATH_START = /(?<![\w./-])(object[: ]['"]?(?=\/)|(?:container|bucket) ['"]?)?(\/?)([a-z\d][\w.-]{0,63})\//gi;
 
+/** Both halves of an abbreviated error are long, unlike the text around an ellipsis in a hint. */
+const ABBREVIATED = /^(.{90,}?…).{90,}/s;
+
 /** The names by which a text's object paths differ from its other paths. */
 export interface PathRoots {
   /** The entries of this host's root directory. */
@@ -73,8 +76,10 @@ class Redaction {
   }
 
   /** A name may contain any character, so the end of a path is unknown: the rest of the text goes with it. */
-  private applyToText(text: string, field: string): string {
+  private applyToText(whole: string, field: string): string {
     if (NAME_FIELDS.has(field)) return REDACTED;
+    // The omitted middle of an abbreviated message may have held the start of a path.
+    const text = TEXT_FIELDS.has(field) ? whole.replace(ABBREVIATED, `$1${REDACTED}`) : whole;
     if (!text.includes('/')) return text;
     this.accounts ??= new Set(this.roots.accounts());
     for (const { 0: start, 1: noun, 2: slash, 3: root = '', index } of text.matchAll(PATH_START)) {

@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { MessageSource } from '../../../src/api/events.ts';
 import { startJob } from '../../../src/api/job.ts';
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, abbreviate } from '../../../src/base/index.ts';
 import { createRedact } from '../../../src/gateway/admin/redaction.ts';
 import { ROUTES } from '../../../src/gateway/admin/routes.ts';
 import { ask, PATH_ROOTS, serve } from './serve.ts';
@@ -25,6 +25,11 @@ it.each([
 ])('cuts the field %s after %j', (field, start) => {
   const value = [Object.freeze({ count: 1, [field]: start + NAME })];
   expect(redact(value)).toEqual([{ count: 1, [field]: `${start}[redacted]` }]);
+});
+
+it('cuts an abbreviated message that has lost the start of its path', () => {
+  const message = abbreviate(`${'x'.repeat(100)} /demo/${'MARK'.repeat(50)}`, 200);
+  expect(redact({ message })).toEqual({ message: `${'x'.repeat(99)}…[redacted]` });
 });
 
 it('keeps what the integrations and operators need', () => {
