@@ -234,7 +234,7 @@ function UsageTable({ rows, by }: { rows: Row[]; by: string }) {
     by === ''
       ? { header: 'Kind', hide: 'narrow', cell: (row) => 'kind' in row && KINDS[row.kind] }
       : {
-          header: 'Volumes',
+          header: 'Volumes and snapshots',
           kind: 'number',
           hide: 'narrow',
           cell: (row) => 'volumes' in row && formatCount(row.volumes),

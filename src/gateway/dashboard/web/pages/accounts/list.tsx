@@ -121,7 +121,11 @@ function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
     can('purgeAccount') && { text: 'Purge', danger: true, onClick: () => purgeAccount(view, changed) },
   ];
   const volumes = ({ account, volumes }: AccountView) =>
-    volumes === 0 ? '0' : <a href={`#/volumes?${new URLSearchParams({ account })}`}>{formatCount(volumes)}</a>;
+    volumes === 0 ? (
+      '0'
+    ) : (
+      <a href={`#/volumes?${new URLSearchParams({ account, kind: 'all' })}`}>{formatCount(volumes)}</a>
+    );
   return [
     {
       header: 'Account',
@@ -132,7 +136,7 @@ function accountColumns(changed: Changed): (Column<AccountView> | false)[] {
       ),
     },
     { header: 'Users', kind: 'number', cell: ({ users }) => formatCount(users), sortBy: (view) => view.users },
-    { header: 'Volumes', kind: 'number', cell: volumes, sortBy: (view) => view.volumes },
+    { header: 'Volumes and snapshots', kind: 'number', cell: volumes, sortBy: (view) => view.volumes },
     {
       header: 'Buckets',
       kind: 'number',

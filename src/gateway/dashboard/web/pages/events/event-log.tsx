@@ -33,7 +33,7 @@ const TONES: Partial<Record<EventView['type'], Tone>> = {
 };
 
 const KINDS = [
-  ['', 'All events', () => true],
+  ['', 'All kinds', () => true],
   ['problems', 'Problems', (type) => type in TONES],
   ['volumes', 'Volumes', (type) => type.startsWith('volume.')],
   ['cluster', 'Nodes and cluster', (type) => /^(node|cluster)\./.test(type)],
