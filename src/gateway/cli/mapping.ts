@@ -178,5 +178,5 @@ function deviceTable(devices: readonly MappedDevice[]): string {
     mounts.join(', ') || '-',
     kept ? 'yes' : 'NO',
   ]);
-  return table(['VOLUME', 'DEVICE', 'DRIVER', 'ACCESS', 'MOUNTED', 'KEPT'], rows);
+  return table(['VOLUME', 'DEVICE', 'DRIVER', 'ACCESS', 'MOUNTED', 'KEPT'], rows, [], ['ACCESS', 'DRIVER']);
 }

@@ -67,7 +67,7 @@ function nodeTable(nodes: readonly NodeView[], leader: string | null): string {
     VERSION: ({ version }) => version,
   };
   const rows = nodes.map((node) => Object.values(columns).map((cell) => cell(node) || '-'));
-  return table(Object.keys(columns), rows, ['VOLUMES']);
+  return table(Object.keys(columns), rows, ['VOLUMES'], ['VOLUMES', 'GATEWAY', 'ADDRESS', 'VERSION', 'ZONE']);
 }
 
 /** The result has no spaces, so that `awk` can split a row. */

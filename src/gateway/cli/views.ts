@@ -194,7 +194,11 @@ export function clusterReport(view: AssessedCluster, listed = view.nodes): strin
   ]);
   const zone = hasZones ? ['ZONE'] : [];
   const header = ['NODE', 'ROLE', ...zone, 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'];
-  return [healthReport(view), head, table(header, rows, ['VOLUMES', 'CLIENTS'])].join('\n\n');
+  return [
+    healthReport(view),
+    head,
+    table(header, rows, ['VOLUMES', 'CLIENTS'], ['VERSION', 'CLIENTS', 'PIDS', 'PEER ID']),
+  ].join('\n\n');
 }
 
 export function upgradeReport({ nodes, level, latestLevel }: ClusterView): string {

@@ -176,6 +176,8 @@ describe('completion', () => {
         'cluster',
         'node',
         'backup',
+        'status',
+        'health',
         'dashboard',
         'doctor',
         'events',
