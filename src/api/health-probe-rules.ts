@@ -17,6 +17,8 @@ import type { NodeProbes } from './probes.ts';
 /** Below this fraction of free space, the object gateway may already refuse uploads. */
 const CRITICAL_SPACE_FRACTION = 0.05;
 const CERTIFICATE_WARNING_MS = 14 * 86_400_000;
+/** A revocation list is often valid for only a few days. */
+const CRL_WARNING_MS = 6 * 3_600_000;
 
 /** The faulty states of all probes. */
 const FAULTS: Readonly<Record<string, string>> = {
@@ -173,8 +175,9 @@ function checkCertificates({ nodes }: ClusterView, nowMs: number): RuleResults {
     affected: [...new Set(some.map(({ name }) => name))].map((name) => ({ kind: 'node' as const, name })),
     keys: () => some.map(label),
   });
+  const warningMs = ({ kind }: Certificate) => (kind === 'crl' ? CRL_WARNING_MS : CERTIFICATE_WARNING_MS);
   const expired = all.filter((each) => leftMs(each) <= 0);
-  const expiring = all.filter((each) => leftMs(each) > 0 && leftMs(each) < CERTIFICATE_WARNING_MS);
+  const expiring = all.filter((each) => leftMs(each) > 0 && leftMs(each) < warningMs(each));
   const unusable = all.filter(({ error }) => error !== undefined);
   return [
     problemOf('certificate-expired', 'node', expired, () => ({

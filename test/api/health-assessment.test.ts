@@ -160,6 +160,7 @@ it.each<[string, Partial<HealthFacts>]>([
   ['free space that only other nodes have measured', store({ location: '', availableBytes: null })],
   ['writes that were lost over a day ago', summary({ lostWritesAt: day(-1.1) })],
   ['a certificate with 15 days left', certificate(day(15))],
+  ['a revocation list with a day left', certificate(day(1), { kind: 'crl' })],
   ['a frequent schedule that is seconds late', schedule({ overdue: true, lastSuccessAt: day(-0.0001) })],
   ['a cancelled GC cycle', { gc: { last: { error: { ...ERROR, code: 'cancelled' } }, pending: true } }],
   ['one error of a worker', worker({ consecutiveErrors: 1 })],

@@ -104,7 +104,8 @@ daemonTest('a cluster reports its hosts, its object index and the nodes that are
   await expect.poll(() => cluster.info('disk'), POLLING).toMatchObject({ attached: [{ host: hostname() }] });
   await client.close();
   await cluster.admin('n1').call('POST', '/v1/volumes/disk/snapshot', { name: 'monday' });
-  expect(await statusAt(cluster)).toMatchObject({ volumes: 2, snapshots: 1 });
+  // `up` has created a volume too.
+  expect(await statusAt(cluster)).toMatchObject({ volumes: 3, snapshots: 1 });
 
   const leader = (await cluster.leaderOf(cluster.names))!;
   const other = cluster.names.find((name) => name !== leader)!;
