@@ -1,5 +1,6 @@
 /** The order of the volume list, and the schedules and backups of volumes, in Chromium. */
 import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { forEachBounded } from '../../../src/base/index.ts';
 import { earlierVersion } from '../../support/released.ts';
@@ -13,7 +14,8 @@ import { LAUNCHER } from '../support/processes.ts';
 import { button, card, expectRows, field, link, sees } from '../support/volume-pages.ts';
 
 const MIB = 1 << 20;
-const CLAIM = 'monitoring/prometheus-kube-prometheus-stack-prometheus-db-prometheus-kube-prometheus-stack-0';
+const SCREENSHOT = join(import.meta.dirname, '../../../docs/images/volumes.png');
+const CLAIM = 'monitoring/prometheus-kube-prometheus-stack-prometheus-data-prometheus-kube-prometheus-stack-0';
 
 requireTools(['chromium'])('the volume pages', () => {
   const cluster = shareCluster({ nodes: 1 });
@@ -49,8 +51,8 @@ requireTools(['chromium'])('the volume pages', () => {
 
   daemonTest('show schedules and the last backup, and find the unprotected volumes', async () => {
     const [target, labels] = [temporaryDirectory(), { tier: 'gold' }];
-    const { id } = await create('db-gold', labels);
-    await create('db-bare');
+    const { id } = await create('db-gold', labels, 2 ** 37);
+    await create('db-bare', { 'kubernetes/claim': 'shop/postgres-0' }, 2 ** 33);
     await admin().request('protectVolume', { name: 'db-bare' });
     await admin().request('snapshotVolume', { name: 'db-gold', body: { name: 'db-gold@1' } });
     await admin().request('createSchedule', { body: { name: 'yearly', labels, cron: '@yearly', keep: 1, target } });
@@ -71,6 +73,8 @@ requireTools(['chromium'])('the volume pages', () => {
     await visit(page, '#/volumes?search=db-');
     await expectRows(page, ['db-bare', 'db-gold']);
     await sees(page, '1 matching snapshot is not listed');
+    await sees(page.getByRole('table'), '0 B');
+    if (process.env['UPDATE_DOCS']) await page.locator('main .card').screenshot({ path: SCREENSHOT });
     await link(page, '1 snapshot of db-gold').click();
     await expectRows(page, ['db-gold@1']);
     await button(page, 'Backup bases').click();
@@ -94,6 +98,8 @@ requireTools(['chromium'])('the volume pages', () => {
     await sees(protection, 'No record');
     await expectPresentable(page, 375, 'dark');
     await expectPresentable(page, 1440, 'light');
+    await button(page, 'Back up').click();
+    await sees(page.getByRole('dialog'), 'to the proposed target failed');
   });
 });
 

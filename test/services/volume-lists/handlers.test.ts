@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { LoadView, VolumeRow } from '../../../src/api/admin.ts';
-import type { AdminHandlers, Input } from '../../../src/api/handlers.ts';
+import type { Input } from '../../../src/api/handlers.ts';
 import type { Clock } from '../../../src/base/index.ts';
 import { visitInSlices } from '../../../src/cluster/slices.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
@@ -43,7 +43,7 @@ function newCluster() {
     methods: () => ({ stats: () => live.stats, storedBlocks: () => [] }),
   });
   const handlers = volumeListHandlers(access, async () => ({ volumes: live.rates }) as LoadView);
-  const { request } = localAdmin(handlers as unknown as AdminHandlers);
+  const { request } = localAdmin(handlers);
   const rows = async (query: Query) =>
     (await request('listVolumes', { query: { ...query, fields: 'name,children,coverage' } })) as VolumeRow[];
   const snapshot = ({ id }: VolumeRecord, name: string, hours: number, labels = {}) => {

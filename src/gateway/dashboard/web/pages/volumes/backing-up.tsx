@@ -1,7 +1,7 @@
 /** The dialog that backs up one volume or snapshot. */
 import type { ScheduleView, VolumeView } from '../../../../../api/admin.ts';
 import { api, startJob } from '../../api.ts';
-import { FormDialog, type FormValues, StrongName, showDialog } from '../../ui.ts';
+import { FormDialog, type FormValues, Notice, StrongName, showDialog } from '../../ui.ts';
 import { JobDetails } from '../jobs/details.tsx';
 import { TargetField } from './fields.tsx';
 import { addressOf } from './target.ts';
@@ -12,6 +12,7 @@ export async function backUp(volume: VolumeView): Promise<void> {
   const covers = ({ labels }: ScheduleView) =>
     Object.entries(labels).every(([key, value]) => volume.labels[key] === value);
   const targets = [...new Set([...schedules.filter(covers), ...schedules].flatMap(({ target }) => target ?? []))];
+  const failing = schedules.find(({ target, lastRun }) => target === targets[0] && lastRun?.ok === false);
   const submit = async ({ target = '' }: FormValues) => {
     const job = await startJob('createBackup', { body: { volume: await addressOf(volume), target: target.trim() } });
     showDialog(<JobDetails job={job} />);
@@ -21,6 +22,12 @@ export async function backUp(volume: VolumeView): Promise<void> {
       <p>
         The backup of <StrongName text={volume.name} /> is crash-consistent. I/O continues. No schedule prunes it.
       </p>
+      {failing && (
+        <Notice tone="warning">
+          The last run of <StrongName text={failing.name} /> to the proposed target failed. If a mount is missing, this
+          backup would create a new target on the node's own disk.
+        </Notice>
+      )}
       <TargetField targets={targets} />
     </FormDialog>,
   );

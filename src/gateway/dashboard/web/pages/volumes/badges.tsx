@@ -6,7 +6,7 @@ const MARKED: Partial<Record<VolumeState, readonly [Tone, string]>> = {
   doubtful: ['danger', 'Doubtful'],
   'lost-writes': ['warning', 'Lost writes'],
   locked: ['info', 'Locked'],
-  protected: ['good', 'Protected'],
+  protected: ['neutral', 'Protected from removal'],
 };
 
 export function stateBadges(states: readonly VolumeState[]) {

@@ -52,9 +52,10 @@ export function currentFilters(): Filters {
 
 export const isFiltered = (filters: Filters) => NAMES.some((name) => name in filters);
 
-/** Each kind has its own columns, and only volumes have a coverage. */
+/** Drops the order, because each kind has its own columns, and the filters that would leave nothing of that kind. */
 export function showKind(kind: string): void {
-  if (kind !== currentKind()) setFilters({ kind, sort: null, order: null, without: null });
+  const dropped = kind === 'volume' ? { origin: null } : { owner: null, without: null };
+  if (kind !== currentKind()) setFilters({ kind, sort: null, order: null, ...dropped });
 }
 
 function setFilters(changes: Record<string, string | null>): void {
