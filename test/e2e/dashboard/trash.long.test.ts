@@ -24,7 +24,7 @@ requireTools(['chromium'])('the dashboard', () => {
 
     await visit(page, `#/volumes/${id}`);
     await chooseFromMenu(page, 'Protect');
-    await sees(page, /^Protected$/);
+    await sees(page, /^Protected from removal$/);
     await chooseFromMenu(page, 'Remove');
     await sees(page, /'disk' is protected/);
     await chooseFromMenu(page, 'Unprotect');
