@@ -31,7 +31,7 @@ import type { StatusRecords } from './other-nodes.ts';
 import type { UnconfirmedGrant } from './recovered-grants.ts';
 
 /** The surviving node's identity. It need not have been a member. */
-export type SurvivorIdentity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;
+export type SurvivorIdentity = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses' | 'dataAddresses' | 'version'>;
 export type OtherNode = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
 
 export interface SurvivingNode {

@@ -60,7 +60,7 @@ export interface ServicesOptions extends Pick<DrainingOptions, 'others' | 'candi
 export type Services = ReturnType<typeof createServices>;
 
 export function createServices(options: ServicesOptions) {
-  const { node, config, clock, raft, links, request } = options;
+  const { config, clock, raft, links, request } = options;
   const cluster = new ClusterAccess({
     ...options,
     raft: { propose: (...call) => raft().propose(...call), readBarrier: (...call) => raft().readBarrier(...call) },

@@ -72,7 +72,7 @@ export class Draining {
     }
   }
 
-  /** Passes on the volumes that have arrived meanwhile: another drain may have chosen this node before its own began. */
+  /** Passes on the volumes that have arrived meanwhile: another drain may have chosen this node just before. */
   private async drainArrivals(task: DrainOptions['task']): Promise<DrainResult> {
     const { child, clock, ownedCount } = this.options;
     await this.whenOthersDrained(task?.signal);

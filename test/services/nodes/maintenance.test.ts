@@ -1,5 +1,6 @@
 /** Drained nodes and maintenance, on simulated nodes with the production services. */
 import { describe, expect, test } from 'vitest';
+import { recoverNode } from '../../../chaos/sim/model/cluster/recovery.ts';
 import { IO_WRITE, VolumeIo } from '../../../src/volume/index.ts';
 import { DISK, newSlowCluster } from '../slow-cluster.ts';
 
@@ -150,4 +151,15 @@ test('a resumed node owns the object index again, and `gc run --now` waits for i
   await drain('n3');
   await expect(time.until(n1.admin.request('collect', { query: { now: true } }))).resolves.toHaveProperty('cycle');
   expect(registry.table()?.owner?.node).toBe('n1');
+});
+
+test('a node in maintenance and with a zone can be recovered, and then serves alone', async () => {
+  const { cluster, commit, drain, restart, modeOf, writeAt, owner } = await setUp();
+  commit({ type: 'placeNode', name: 'n1', zone: 'east', voter: true });
+  await drain('n1', true);
+  for (const node of cluster.names) cluster.kill(node);
+  await recoverNode(cluster, 'n1', cluster.log.last);
+  await restart('n1');
+  await writeAt('n1');
+  expect([modeOf('n1'), owner()]).toEqual(['maintenance', 'n1']);
 });
