@@ -115,7 +115,8 @@ async function recoverFrom(
   if (!acceptsLoss) return { ...found, incarnation: null };
   await storeBase(store.backups, localBases, (await store.incarnation()) + 1, newest);
   if (newest !== own) await log.replace(newest, record);
-  const { livenessEpoch: _, alive: __, ...self } = { ...record, version };
+  const { peerId, controlAddresses, dataAddresses } = record;
+  const self = { name: record.name, peerId, controlAddresses, dataAddresses, version };
   const { registry, survivor } = log;
   return {
     ...found,

@@ -129,3 +129,12 @@ it('revokes the tokens in its own log if the store has no backup, because it may
   await withLog((storage) => Survivor.open(storage, registry));
   expect([tokens, registry.tokens()]).toEqual([{ kept: [], revoked: ['anna'] }, []]);
 });
+
+it('recovers a node whose record has more than its identity, such as a zone', async () => {
+  const { config, withLog } = await stoppedNode();
+  const harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'placeNode', name: 'a', zone: 'east', voter: true });
+  await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
+  expect(await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) })).toMatchObject({ incarnation: 1 });
+});
