@@ -5,6 +5,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { clusterReport, disconnectLine, volumeSheet, volumeTable } from '../../../src/gateway/cli/views.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
+import { clusterStatus } from '../../../src/services/nodes/cluster-status.ts';
 import { ownedDisk } from '../../registry/harness.ts';
 import { assessed } from '../../support/health-facts.ts';
 
@@ -35,8 +36,9 @@ function newCluster(responds: boolean) {
     config: { store, nbd: { socket: '/nbd' } },
     raft: { status: () => ({ leader: 'a', term: 1, voters: ['a'] }) },
     links: { member: (name: string) => ({ name, peerId: name }) },
-  };
-  return localAdmin(adminHandlers(access, options as unknown as AdminOptions));
+  } as unknown as AdminOptions & Parameters<typeof clusterStatus>[1];
+  const status = async () => assessed(await clusterStatus(access, options));
+  return { ...localAdmin(adminHandlers(access, options)), status };
 }
 
 it('the GC status names the node whose cycle is unknown', async () => {
@@ -45,8 +47,8 @@ it('the GC status names the node whose cycle is unknown', async () => {
 });
 
 it('the cluster status does not show a store without a status as empty', async () => {
-  expect(clusterReport(assessed(await newCluster(false).request('clusterStatus')))).toContain('space are unknown');
-  expect(clusterReport(assessed(await newCluster(true).request('clusterStatus')))).toContain('1K used');
+  expect(clusterReport(await newCluster(false).status())).toContain('space are unknown');
+  expect(clusterReport(await newCluster(true).status())).toContain('1K used');
 });
 
 it('a client count is marked as a lower bound', async () => {
