@@ -4,8 +4,8 @@ import { startJob } from '../../../src/api/job.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { makeProgram, runCli } from '../../../src/gateway/cli/program.ts';
-import { type Served, serve } from '../admin/serve.ts';
 import { memoryAdmin } from '../admin/memory-admin.ts';
+import { type Served, serve } from '../admin/serve.ts';
 
 const admin = memoryAdmin();
 /** Replaces handlers for one test. */

@@ -67,7 +67,9 @@ describe('the help', () => {
   )('of %s has examples of that command', (path, command) => {
     const examples = helpOf(command).split('Examples:\n')[1]!.trim().split('\n');
     expect(examples.length).toBeGreaterThan(0);
-    for (const example of examples) expect(example).toMatch(new RegExp(`archipelago ${path}( |$)`));
+    // `show` is the default command of its group.
+    const words = path.replace(/^health show$/, 'health');
+    for (const example of examples) expect(example).toMatch(new RegExp(`archipelago ${words}( |$)`));
   });
 
   it.each([['--help'], ['-h'], ['volume', '--help'], ['volume', 'create', '-h'], ['--version']])(
