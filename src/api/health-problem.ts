@@ -55,7 +55,8 @@ export function listOf<Item extends Named>(
 
 /** Returns "node a" or "nodes a and b". */
 export function namesOf<Item extends Named>(noun: string, items: readonly Item[], textOf?: (item: Item) => string) {
-  return `${noun}${items.length === 1 ? '' : 's'} ${listOf(items, textOf)}`;
+  const names = listOf(items, textOf);
+  return items.length === 1 ? `${noun} ${names}` : `${noun}s ${names}`;
 }
 
 /** Returns "Node a is" or "Nodes a and b are". */

@@ -31,7 +31,7 @@ function volumeFacts(registry: Registry): Pick<RegistryFacts, 'summary' | 'volum
   // The order of the reasons differs between nodes.
   doubtfulIds.sort((a, b) => a - b);
   const doubtful = registry.byIds(doubtfulIds.slice(0, MAX_AFFECTED)).filter(isListed);
-  const lostWrites = [];
+  const lostWrites: { name: string; noticedAt: string }[] = [];
   let latest = '';
   for (const id of indexes.byTrait.ids('lostWrites')) {
     const record = registry.byId(id);
