@@ -5,6 +5,7 @@ import { ArchipelagoError, type Clock } from '../../src/base/index.ts';
 import { ClusterAccess } from '../../src/cluster/cluster-access.ts';
 import { type AdminOptions, adminHandlers } from '../../src/node/control/handlers.ts';
 import { propose, Registry } from '../../src/registry/index.ts';
+import { clusterStatus } from '../../src/services/nodes/cluster-status.ts';
 
 type Responder = () => unknown;
 
@@ -83,7 +84,8 @@ async function atN1(
   };
   const links = { call: call as never, memberNames: () => [...members], member, isConnected: () => true };
   const access = new ClusterAccess({ node: 'n1', clock, raft, registry, links, livenessEpoch: () => null });
-  const options = { config: { store: { kind: 'file' } }, raft, links } as unknown as AdminOptions;
+  const health = { status: () => clusterStatus(access, options as never) };
+  const options = { config: { store: { kind: 'file' } }, raft, links, health } as unknown as AdminOptions;
   const admin = localAdmin(adminHandlers(access, options));
   return { admin, calls, clock };
 }

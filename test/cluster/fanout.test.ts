@@ -10,6 +10,7 @@ import { MAX_DIALS } from '../../src/cluster/fanout/relay.ts';
 import { type AdminOptions, adminHandlers } from '../../src/node/control/handlers.ts';
 import { versionOf } from '../../src/registry/levels.ts';
 import { RegisteredClients } from '../../src/services/nbd-clients/registered-clients.ts';
+import { clusterStatus } from '../../src/services/nodes/cluster-status.ts';
 import { Diagnostics } from '../../src/services/nodes/diagnostics.ts';
 import type { Device, DeviceDirectory } from '../../src/volume/index.ts';
 import { creation, RegistryHarness } from '../registry/harness.ts';
@@ -105,7 +106,10 @@ async function newCluster(level = 4) {
     called: () => [...new Set(calls.splice(0).map(({ to }) => to))].sort(),
     dialled: () => calls.filter(({ from, to }) => from !== to && !VOTERS.includes(from) && !VOTERS.includes(to)),
     remove: () => request('removeVolume', { name: 'base' }),
-    down: async () => (await request('clusterStatus')).nodes.filter(({ up }) => !up).map(({ name }) => name),
+    down: async () =>
+      (await clusterStatus(access, { config, raft, links } as never)).nodes
+        .filter(({ up }) => !up)
+        .map(({ name }) => name),
   };
 }
 
