@@ -17,8 +17,8 @@ export function crlExpiry(pem: string): Date | null {
 }
 
 /** A DER element is a tag, a length and the content. A first length byte above 127 counts the bytes of the length. */
-function elementsOf(bytes: Buffer): { tag: number; content: Buffer }[] {
-  const elements = [];
+function elementsOf(bytes: Buffer) {
+  const elements: { tag: number; content: Buffer }[] = [];
   for (let offset = 0; offset + 1 < bytes.length; ) {
     const first = bytes[offset + 1]!;
     const start = offset + 2 + Math.max(0, first - 128);

@@ -1,7 +1,7 @@
 /** Starts the components that make this node a member of its cluster: links, Raft, membership and the lease. */
 
-import { hostname } from 'node:os';
 import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
 import { Prng } from '../../base/index.ts';
 import { ClusterLinks } from '../../cluster/cluster-links.ts';
 import { NodeLeases } from '../../cluster/leases/leases.ts';
