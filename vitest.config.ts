@@ -63,7 +63,7 @@ export default defineConfig({
     env: { PATH },
     // These timeouts only detect hangs. The machine may be busy.
     testTimeout: 8 * 60_000,
-    hookTimeout: 2 * 60_000,
+    hookTimeout: 8 * 60_000,
     projects: [
       ...tier('fast', FAST, { isolate: false }),
       ...tier('system', SYSTEM),
