@@ -35,7 +35,7 @@ function newCluster(responds: boolean) {
   const options = {
     config: { store, nbd: { socket: '/nbd' } },
     raft: { status: () => ({ leader: 'a', term: 1, voters: ['a'] }) },
-    links: { member: (name: string) => ({ name, peerId: name }) },
+    links: { member: (name: string) => ({ name, peerId: name }), isConnected: () => false },
   } as unknown as AdminOptions & Parameters<typeof clusterStatus>[1];
   const status = async () => assessed(await clusterStatus(access, options));
   return { ...localAdmin(adminHandlers(access, options)), status };

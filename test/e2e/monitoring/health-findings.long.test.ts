@@ -1,0 +1,140 @@
+/** Causes each health finding on a real cluster, sees it in the API, the metrics and the CLI, and sees it clear. */
+import { join } from 'node:path';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { type FileService, serveObjects } from '../../../chaos/process/file-service.ts';
+import { AdminClient } from '../../../src/api/client.ts';
+import type { HealthView } from '../../../src/api/health.ts';
+import { HEALTH_CODES } from '../../../src/api/health-codes.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { cli } from '../../gateway/cli/run.ts';
+import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.ts';
+import { requireTools } from '../../support/tools.ts';
+import { CEPH_TOOLS } from '../support/ceph.ts';
+import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts';
+import { finding, problems } from '../support/doctor.ts';
+import { objectFaults, WORKER_FAULTS } from '../support/health/data-faults.ts';
+import { type Fault, ownDisk, PATIENCE } from '../support/health/fault.ts';
+import {
+  LONELY_JOIN,
+  MEMBER_FAULTS,
+  PARTIAL_UPGRADE,
+  previousLauncher,
+  UNFINISHED_UPGRADE,
+} from '../support/health/member-faults.ts';
+import { NODE_FAULTS } from '../support/health/node-faults.ts';
+import { failedWriteBack, MISSING_MANAGER, STORE_FAULTS } from '../support/health/store-faults.ts';
+import { LAUNCHER } from '../support/processes.ts';
+
+const STATUSES = ['ok', 'warning', 'critical'];
+const SINGLE = { store: 'file', nodes: 1, prepare: ownDisk('store') } as const;
+
+const summarize = ({ status, findings }: HealthView) => ({
+  status,
+  findings: Object.fromEntries(findings.map(({ code, severity }) => [code, severity])),
+});
+
+function summarizeMetrics(text: string) {
+  const series = text.matchAll(/^archipelago_health_finding\{code="(.+)",severity="(.+)"\} 1$/gm);
+  return {
+    status: STATUSES[Number(/^archipelago_health_status (\d)$/m.exec(text)?.[1])],
+    findings: Object.fromEntries(Array.from(series, ([, code, severity]) => [code, severity])),
+  };
+}
+
+/** Waits until the API's assessment passes `check`, and the metrics and the CLI agree with it. */
+function expectEverywhere(socket: string, check: (health: HealthView) => void): Promise<void> {
+  const client = new AdminClient(socket, systemClock, { timeoutMs: 20_000 });
+  return vi.waitFor(async () => {
+    const health = await client.request('health');
+    check(health);
+    expect(summarizeMetrics(await client.metrics())).toEqual(summarize(health));
+    const { status, stdout } = await cli(['health'], { socket });
+    const lines = health.findings.map(
+      ({ severity, code, message }) => `${severity.toUpperCase()} [${code}] ${message}`,
+    );
+    expect(stdout.match(/^[A-Z]+ \[.*/gm) ?? []).toEqual(lines);
+    expect([status, stdout.startsWith('Healthy')]).toEqual(health.status === 'ok' ? [0, true] : [1, false]);
+  }, PATIENCE);
+}
+
+const caused = new Set<string>();
+
+function testFaults(faults: readonly Fault[], clusterOf: () => Cluster | Promise<Cluster>): void {
+  for (const { name, findings, affects, via = 'n1', cause } of faults) {
+    const codes = Object.keys(findings);
+    for (const code of codes) caused.add(code);
+    it(`${name}: ${codes.join(', ')}`, async () => {
+      const cluster = await clusterOf();
+      const socket = join(cluster.directory, via, 'admin.sock');
+      const repair = await cause(cluster);
+      try {
+        await expectEverywhere(socket, (health) => {
+          expect(summarize(health).findings, JSON.stringify(health)).toMatchObject(findings);
+          const { affected } = health.findings.find(({ code }) => code === codes[0])!;
+          if (affects !== undefined) expect(affected.map((each) => each.name)).toContain(affects);
+        });
+      } finally {
+        await repair();
+      }
+      await expectEverywhere(socket, (health) => expect(health).toMatchObject({ status: 'ok', findings: [] }));
+    });
+  }
+}
+
+requireTools(['root', 'fsfreeze', 'chattr', ...DISK_TOOLS])('health findings', () => {
+  describe('of members', () => testFaults(MEMBER_FAULTS, shareCluster({ store: 'file', prepare: ownDisk('.') })));
+
+  describe('of a node', () => testFaults([...STORE_FAULTS, ...NODE_FAULTS], shareCluster(SINGLE)));
+
+  describe('of data', () => {
+    const cluster = shareCluster(SINGLE);
+    let service: FileService;
+    beforeAll(async () => {
+      service = await serveObjects(cluster(), 'box');
+    });
+    testFaults([...objectFaults(() => service), ...WORKER_FAULTS, LONELY_JOIN], cluster);
+  });
+
+  describe('of a disk', () => {
+    let disk: OvercommittedDisk;
+    const cluster = shareCluster({
+      ...SINGLE,
+      prepare(directory, atEnd) {
+        disk = new OvercommittedDisk(join(directory, '../backing'), join(directory, 'store'));
+        atEnd(() => disk.unmount());
+      },
+    });
+    testFaults([failedWriteBack(() => disk)], cluster);
+  });
+
+  describe('of version 0.4.0', () => {
+    const start = async (nodes: number) => startCluster({ ...SINGLE, nodes, launcher: await previousLauncher() });
+    testFaults([PARTIAL_UPGRADE], () => start(3));
+    testFaults([UNFINISHED_UPGRADE], () => start(1));
+
+    it('are assessed by the CLI, where a missing check is only a note', async () => {
+      const cluster = await start(1);
+      cluster.launcher = LAUNCHER;
+      const health = async () => summarize(JSON.parse((await cluster.cli(['health'])).stdout));
+      const note = { 'check-unsupported': 'note' };
+      await expect.poll(health, PATIENCE).toEqual({ status: 'ok', findings: note });
+      const service = await serveObjects(cluster, 'box');
+      await objectFaults(() => service)[0]!.cause(cluster);
+      await expect
+        .poll(health, PATIENCE)
+        .toEqual({ status: 'critical', findings: { 'data-damaged': 'critical', ...note } });
+      expect(await problems(cluster)).toEqual([
+        finding('error', 'data', '1 damaged item'),
+        finding('warning', 'versions', 'Node n1 runs version 0.4.0'),
+      ]);
+      const { error } = await cluster.cli(['health', 'mute', 'data-damaged', '--for', '1h']);
+      expect(error).toMatchObject({ code: 'conflict', message: expect.stringContaining('older version') });
+    });
+  });
+});
+
+requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
+  testFaults([MISSING_MANAGER], () => startCluster({ store: 'rados', nodes: 1 })),
+);
+
+it('the table has a fault for every code', () => expect([...caused].sort()).toEqual(Object.keys(HEALTH_CODES).sort()));

@@ -1,0 +1,159 @@
+/** Faults of objects, schedules, garbage collection and recovery on a single node. */
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { expect } from 'vitest';
+import { ACCOUNT, type FileService, requestObject } from '../../../../chaos/process/file-service.ts';
+import { filesBelow } from '../../../../chaos/process/store-files.ts';
+import { NbdClient } from '../../../../src/nbd/client.ts';
+import type { Cluster } from '../cluster.ts';
+import { finishedRun, runSchedule } from '../schedules.ts';
+import { damageFiles, flipBit, scrub } from '../scrub.ts';
+import { configOf, type Fault, pauseProcess, reconfigure, restart, storeOf } from './fault.ts';
+
+/** The cluster must have the container `box`, and no volume with data. */
+export const objectFaults = (service: () => FileService): readonly Fault[] => [
+  {
+    name: 'a damaged object',
+    findings: { 'data-damaged': 'critical' },
+    affects: ACCOUNT,
+    async cause(cluster) {
+      const body = Buffer.alloc(1 << 20, 'content');
+      const upload = () => requestObject(service(), 0, 'box/file', { method: 'PUT', body, timeoutMs: 60_000 });
+      expect(await upload()).toMatchObject({ status: 201 });
+      await damageFiles(cluster)(body.subarray(0, 64), flipBit);
+      await scrub(cluster);
+      return () => upload().then(() => scrub(cluster));
+    },
+  },
+  {
+    name: 'a paused gateway',
+    findings: { 'gateway-failing': 'critical' },
+    affects: 'n1',
+    cause: async (cluster) => pauseProcess(cluster.filesPid('n1')!),
+  },
+  {
+    name: 'an object index without its pages',
+    findings: { 'object-index-failing': 'critical' },
+    async cause(cluster) {
+      await cluster.json('gc', 'run', '--now');
+      for (const path of filesBelow(storeOf(cluster, 'pages'))) rmSync(path);
+      expect((await cluster.cli(['objects', 'check'])).status).toBe(1);
+      return () => cluster.json('objects', 'repair', '--i-accept-loss');
+    },
+  },
+];
+
+/** `addVolume` creates a volume that the schedule covers. */
+async function createSchedule(cluster: Cluster, name: string, target: string | null = null) {
+  const { request } = cluster.admin('n1');
+  const labels = { schedule: name };
+  await request('createSchedule', { body: { name, labels, cron: '@yearly', keep: 1, target } });
+  return {
+    addVolume: () => request('createVolume', { body: { name, size: 512, labels } }),
+    run: () => runSchedule(request, name),
+    update: (body: { cron?: string; keep?: number }) => request('updateSchedule', { name, body }),
+  };
+}
+
+/** Creates a snapshot with data. `damage` overwrites the pages of its map. */
+async function prepareDamage(cluster: Cluster, name: string) {
+  const older = filesBelow(storeOf(cluster, 'pages'));
+  await cluster.createVolume(name, '8M');
+  const guest = await NbdClient.connect(cluster.uri(name, 'n1'));
+  await guest.write(0, Buffer.alloc(4096, 1));
+  await guest.close();
+  await cluster.json('volume', 'snapshot', name, `${name}@1`);
+  const pages = filesBelow(storeOf(cluster, 'pages')).filter((path) => !older.includes(path));
+  const saved = pages.map((path) => ({ path, bytes: readFileSync(path) }));
+  return {
+    damage: () => saved.map(({ path, bytes }) => writeFileSync(path, Buffer.alloc(bytes.length, 7))),
+    undo: () => saved.map(({ path, bytes }) => writeFileSync(path, bytes)),
+  };
+}
+
+const recover = (cluster: Cluster) =>
+  cluster.json('node', 'recover', '--config', configOf(cluster, 'n1'), '--i-accept-loss');
+
+export const WORKER_FAULTS: readonly Fault[] = [
+  {
+    name: 'a damaged map',
+    findings: { 'gc-failing': 'warning' },
+    async cause(cluster) {
+      const { damage, undo } = await prepareDamage(cluster, 'mapped');
+      await restart(cluster, 'n1', damage);
+      expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({ code: 'corrupt' });
+      return () => {
+        undo();
+        return cluster.json('gc', 'run');
+      };
+    },
+  },
+  {
+    name: 'an adoption of a damaged volume',
+    findings: { 'volumes-doubtful': 'warning' },
+    affects: 'adopted@1',
+    async cause(cluster) {
+      const { damage, undo } = await prepareDamage(cluster, 'adopted');
+      await restart(cluster, 'n1', () => recover(cluster).then(damage));
+      const { doubtful = [] } = await cluster.admin('n1').request('adopt', { body: { acceptLoss: true } });
+      return async () => {
+        undo();
+        for (const { name } of doubtful) await cluster.json('volume', 'accept', name);
+        await cluster.json('gc', 'run');
+      };
+    },
+  },
+  {
+    name: 'a recovery without an adoption',
+    findings: { 'schedule-not-pruning': 'note', 'recovery-unfinished': 'warning', 'scrub-stalled': 'warning' },
+    affects: 'recovered',
+    async cause(cluster) {
+      const schedule = await createSchedule(cluster, 'recovered');
+      await restart(cluster, 'n1', () => recover(cluster));
+      await cluster.admin('n1').request('startScrub');
+      return async () => {
+        await cluster.json('gc', 'adopt');
+        await schedule.update({ keep: 1 });
+        await scrub(cluster);
+      };
+    },
+  },
+  {
+    name: 'a schedule whose label no volume has',
+    findings: { 'schedule-empty': 'warning' },
+    affects: 'unused',
+    async cause(cluster) {
+      const { run, addVolume } = await createSchedule(cluster, 'unused');
+      await run();
+      return () => addVolume().then(run);
+    },
+  },
+  {
+    name: 'a backup target that has disappeared',
+    findings: { 'schedule-failing': 'warning', 'schedule-overdue': 'critical' },
+    affects: 'backups',
+    async cause(cluster) {
+      const target = `${cluster.directory}.target`;
+      const schedule = await createSchedule(cluster, 'backups', target);
+      await schedule.addVolume();
+      expect(await schedule.run()).toMatchObject({ ok: true });
+      renameSync(target, `${target}.away`);
+      await schedule.update({ cron: '*/15 * * * * *' });
+      return async () => {
+        await schedule.update({ cron: '@yearly' });
+        await finishedRun(cluster.admin('n1').request, 'backups');
+        renameSync(`${target}.away`, target);
+        await schedule.run();
+      };
+    },
+  },
+  {
+    name: 'a removal while garbage collection is off',
+    findings: { 'gc-disabled': 'warning' },
+    async cause(cluster) {
+      const repair = await reconfigure(cluster, 'n1', { gc: { intervalMs: 0 } });
+      await cluster.createVolume('removed', '1M', 'n1');
+      await cluster.json('volume', 'rm', 'removed', '--permanent');
+      return repair;
+    },
+  },
+];

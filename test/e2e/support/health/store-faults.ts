@@ -1,0 +1,81 @@
+/** Faults of the store of a single node. */
+import { rmSync, statfsSync } from 'node:fs';
+import { expect } from 'vitest';
+import { startManager } from '../../../../chaos/ceph/cluster.ts';
+import { NbdClient } from '../../../../src/nbd/client.ts';
+import type { OvercommittedDisk } from '../../../support/overcommitted-disk.ts';
+import { fillUp } from '../../../support/small-disk.ts';
+import { sharedCeph } from '../ceph.ts';
+import type { Cluster } from '../cluster.ts';
+import { run } from '../processes.ts';
+import { type Fault, freeze, storeOf } from './fault.ts';
+
+async function leaveFree(cluster: Cluster, fraction: number) {
+  const filler = storeOf(cluster, 'filler');
+  const { bavail, blocks, bsize } = statfsSync(storeOf(cluster));
+  await run('fallocate', ['-l', String(Math.floor(bavail - Math.max(fraction, 0.01) * blocks) * bsize), filler]);
+  if (fraction === 0) fillUp(filler);
+  return () => rmSync(filler);
+}
+
+/** For a store that is a file system. A new volume gives the registry backup something to write. */
+export const STORE_FAULTS: readonly Fault[] = [
+  {
+    name: '10% of free space',
+    findings: { 'store-nearly-full': 'warning' },
+    cause: (cluster) => leaveFree(cluster, 0.1),
+  },
+  {
+    name: '3% of free space',
+    findings: { 'store-nearly-full': 'critical' },
+    cause: (cluster) => leaveFree(cluster, 0.03),
+  },
+  { name: 'no free space', findings: { 'store-full': 'critical' }, cause: (cluster) => leaveFree(cluster, 0) },
+  {
+    name: 'a store that refuses writes',
+    findings: { 'worker-failing': 'warning', 'store-failing': 'critical' },
+    affects: 'registry-backup',
+    async cause(cluster) {
+      const paths = [storeOf(cluster, 'notes', 'n1'), storeOf(cluster, 'registry')];
+      await run('chattr', ['+i', ...paths]);
+      await cluster.admin('n1').request('createVolume', { body: { name: 'refused', size: 512 } });
+      return () => run('chattr', ['-i', ...paths]);
+    },
+  },
+  {
+    name: 'a frozen store',
+    findings: { 'worker-stalled': 'warning', 'store-unresponsive': 'critical', 'registry-backup-stale': 'warning' },
+    affects: 'registry-backup',
+    async cause(cluster) {
+      const thaw = await freeze(storeOf(cluster));
+      const created = cluster.admin('n1').request('createVolume', { body: { name: 'frozen', size: 512 } });
+      return () => Promise.all([thaw(), created]);
+    },
+  },
+];
+
+export const failedWriteBack = (disk: () => OvercommittedDisk): Fault => ({
+  name: 'a failed write-back',
+  findings: { 'writes-lost': 'critical' },
+  affects: 'lossy',
+  async cause(cluster) {
+    await cluster.createVolume('lossy', '8M');
+    const writer = await NbdClient.connect(cluster.uri('lossy', 'n1'));
+    await writer.write(4 << 20, Buffer.alloc(512, 1));
+    await writer.flush();
+    disk().fill();
+    await writer.write(0, Buffer.alloc(1 << 20, 2));
+    expect(disk().syncByOtherProgram()).toBe(false);
+    disk().makeRoom();
+    await expect(writer.flush()).rejects.toThrow();
+    await writer.close();
+    return () => cluster.json('volume', 'rm', 'lossy', '--permanent');
+  },
+});
+
+export const MISSING_MANAGER: Fault = {
+  name: 'Ceph without a manager',
+  findings: { 'store-space-unknown': 'note' },
+  // The Ceph cluster of the tests starts without one.
+  cause: async () => async () => startManager(await sharedCeph()),
+};
