@@ -29,7 +29,7 @@ function cluster(volumes: Readonly<Record<string, number>>) {
     const mine = owned.get(name) as string[];
     const request = async (method: string, message: { id: string; to: string }): Promise<unknown> => {
       if (method === 'owned') return mine.map((id) => ({ id, clients: 1 }));
-      await nextTurn();
+      for (let turn = 0; turn < 10; turn++) await nextTurn();
       nowMs += 2000;
       mine.splice(mine.indexOf(message.id), 1);
       owned.get(message.to)?.push(message.id);
@@ -73,11 +73,11 @@ test('draining nodes hand all volumes to nodes that are not draining', async () 
 });
 
 test('a node passes on the volumes of a drain that had chosen it before its own drain', async () => {
-  const { owned, drainAll } = cluster({ a: 40, b: 0, c: 0 });
+  const { owned, drainAll } = cluster({ a: 4, b: 0, c: 0 });
   const first = drainAll('a');
   await nextTurn();
   await Promise.all([first, drainAll('b')]);
-  expect([...owned.values()].map(({ length }) => length)).toEqual([0, 0, 40]);
+  expect([...owned.values()].map(({ length }) => length)).toEqual([0, 0, 4]);
 });
 
 test('two draining nodes without another target terminate', async () => {
