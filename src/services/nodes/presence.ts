@@ -1,6 +1,7 @@
 /**
  * Collects the statuses of the members, and decides which are up. A node that misses one call is down only if its lease
- * has expired, or if it also misses a longer call and has no contact with the leader.
+ * has expired, or if it also misses a longer call and has no contact with the leader. A voter that this node has no
+ * link to is down in any case, because the two could not replace a failed leader.
  */
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
@@ -54,7 +55,8 @@ export async function gatherPresence(
   if (late.length > 0) await call(late, SECOND_CALL_MS);
 
   const { leader } = raft.status();
-  if (leader !== null && present.has(leader)) await addReports(undecided(), { slow: true });
+  const mayBeSlow = (node: string) => node === self || !voters.includes(node) || links.isConnected(node);
+  if (leader !== null && present.has(leader)) await addReports(undecided().filter(mayBeSlow), { slow: true });
   else if (leader !== null && late.includes(leader) && links.isConnected(leader)) {
     // Only a running leader can have renewed this node's lease during both calls.
     const own = await cluster.tryNode(self, 'status', {});

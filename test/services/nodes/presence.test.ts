@@ -17,7 +17,7 @@ interface Scenario {
 it.each<[string, Scenario, string, number]>([
   ['one slow reply', { node: 'n3', latencyMs: 1500 }, 'up', 2],
   ['no reply, but heartbeats', { node: 'n3', latencyMs: NEVER, hasContact: true }, 'slow', 2],
-  ['a link to the leader only', { node: 'n3', latencyMs: null, hasContact: true }, 'slow', 1],
+  ['a link to the leader only', { node: 'n3', latencyMs: null, hasContact: true }, 'down', 1],
   ['a leader that only renews leases', { node: 'n2', latencyMs: NEVER, hasContact: true }, 'slow', 2],
   ['the responding node', { node: 'n1', latencyMs: NEVER, isExpired: true }, 'slow', 2],
   ['a killed node', { node: 'n3', latencyMs: null }, 'down', 1],
