@@ -89,6 +89,7 @@ groups:
         expr: |
           max by (job) (archipelago_cluster_voters_up) == floor(max by (job) (archipelago_cluster_voters) / 2) + 1
           and max by (job) (archipelago_cluster_voters) > 1
+          unless on (job) archipelago_health_finding_muted{code="node-down"}
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -97,7 +98,9 @@ groups:
           runbook: docs/guides/operating.md#replacing-a-failed-node
 
       - alert: ArchipelagoNodeDown
-        expr: max by (job, peer) (archipelago_link_up{process="control"}) == 0
+        expr: |
+          max by (job, peer) (archipelago_link_up{process="control"}) == 0
+          unless on (job) archipelago_health_finding_muted{code="node-down"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -171,7 +174,9 @@ groups:
           runbook: docs/guides/troubleshooting.md#node-without-a-lease
 
       - alert: ArchipelagoDataProcessSilent
-        expr: archipelago_data_process_up == 0
+        expr: |
+          archipelago_data_process_up == 0
+          unless on (job) archipelago_health_finding_muted{code="data-process-failing"}
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -199,6 +204,7 @@ groups:
         expr: |
           max by (job) (archipelago_store_available_bytes)
           / (max by (job) (archipelago_store_available_bytes) + max by (job) (archipelago_store_used_bytes)) < 0.15
+          unless on (job) archipelago_health_finding_muted{code=~"store-nearly-full|store-full"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -210,6 +216,7 @@ groups:
         expr: |
           max by (job) (archipelago_store_available_bytes)
           / (max by (job) (archipelago_store_available_bytes) + max by (job) (archipelago_store_used_bytes)) < 0.05
+          unless on (job) archipelago_health_finding_muted{code=~"store-nearly-full|store-full"}
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -228,7 +235,9 @@ groups:
           runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreSilent
-        expr: archipelago_store_silent == 1
+        expr: |
+          archipelago_store_silent == 1
+          unless on (job) archipelago_health_finding_muted{code=~"store-unresponsive|store-failing"}
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -238,7 +247,9 @@ groups:
           runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
       - alert: ArchipelagoOldCopy
-        expr: max by (job) (archipelago_store_copy_behind_seconds) > 60
+        expr: |
+          max by (job) (archipelago_store_copy_behind_seconds) > 60
+          unless on (job) archipelago_health_finding_muted{code="registry-backup-stale"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -248,7 +259,9 @@ groups:
           runbook: docs/guides/disaster-recovery.md#backup
 
       - alert: ArchipelagoLostWrites
-        expr: time() - max by (job, volume) (archipelago_lost_writes_timestamp_seconds) < 86400
+        expr: |
+          time() - max by (job, volume) (archipelago_lost_writes_timestamp_seconds) < 86400
+          unless on (job) archipelago_health_finding_muted{code="writes-lost"}
         labels: { severity: critical }
         annotations:
           summary: Volume {{ $labels.volume }} may have lost writes
@@ -256,7 +269,9 @@ groups:
           runbook: docs/guides/disaster-recovery.md#lost-writes
 
       - alert: ArchipelagoCollectionFails
-        expr: max by (job) (archipelago_collection_last_failed) == 1
+        expr: |
+          max by (job) (archipelago_collection_last_failed) == 1
+          unless on (job) archipelago_health_finding_muted{code="gc-failing"}
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -265,7 +280,9 @@ groups:
           runbook: docs/guides/disaster-recovery.md#damaged-map
 
       - alert: ArchipelagoDamagedData
-        expr: max by (job) (archipelago_scrub_damaged) > 0
+        expr: |
+          max by (job) (archipelago_scrub_damaged) > 0
+          unless on (job) archipelago_health_finding_muted{code="data-damaged"}
         labels: { severity: critical }
         annotations:
           summary: A scrub has found damaged data in {{ $labels.job }}
@@ -281,7 +298,9 @@ groups:
           runbook: docs/guides/troubleshooting.md#repair
 
       - alert: ArchipelagoScrubStalled
-        expr: max by (job) (archipelago_scrub_stalled) == 1
+        expr: |
+          max by (job) (archipelago_scrub_stalled) == 1
+          unless on (job) archipelago_health_finding_muted{code="scrub-stalled"}
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -290,7 +309,9 @@ groups:
           runbook: docs/guides/troubleshooting.md#scrub
 
       - alert: ArchipelagoScheduleOverdue
-        expr: time() > max by (job, schedule) (archipelago_schedule_overdue_timestamp_seconds)
+        expr: |
+          time() > max by (job, schedule) (archipelago_schedule_overdue_timestamp_seconds)
+          unless on (job) archipelago_health_finding_muted{code="schedule-overdue"}
         for: 10m
         labels: { severity: critical }
         annotations:
@@ -301,7 +322,10 @@ groups:
       - alert: ArchipelagoScheduleFails
         expr: >-
           max by (job, schedule) (archipelago_schedule_last_run_failed) == 1
+          unless on (job) archipelago_health_finding_muted{code="schedule-failing"}
           or max by (job, schedule) (archipelago_schedule_last_run_volumes) == 0
+          unless max by (job, schedule) (archipelago_schedule_last_run_failed) == 1
+          unless on (job) archipelago_health_finding_muted{code="schedule-empty"}
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -310,7 +334,9 @@ groups:
           runbook: docs/reference/data-protection.md#schedule-states
 
       - alert: ArchipelagoTwoVersions
-        expr: count by (job) (count by (job, version) (archipelago_build_info)) > 1
+        expr: |
+          count by (job) (count by (job, version) (archipelago_build_info)) > 1
+          unless on (job) archipelago_health_finding_muted{code="versions-mixed"}
         for: 1d
         labels: { severity: warning }
         annotations:

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { run } from '../../chaos/process/programs.ts';
+import type { HealthCode } from '../../src/api/health-codes.ts';
 import { requireTools } from '../support/tools.ts';
 
 const FILE = resolve('docs/alerts.yml');
@@ -174,6 +175,25 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
+/** The alerts that repeat a health finding, and the code whose mute silences them in their `fires` state. */
+const MUTED_BY: Readonly<Record<string, HealthCode>> = {
+  ArchipelagoOneFailureLeft: 'node-down',
+  ArchipelagoNodeDown: 'node-down',
+  ArchipelagoDataProcessSilent: 'data-process-failing',
+  ArchipelagoStoreNearlyFull: 'store-nearly-full',
+  ArchipelagoStoreFull: 'store-nearly-full',
+  ArchipelagoStoreSilent: 'store-unresponsive',
+  ArchipelagoOldCopy: 'registry-backup-stale',
+  ArchipelagoLostWrites: 'writes-lost',
+  ArchipelagoCollectionFails: 'gc-failing',
+  ArchipelagoDamagedData: 'data-damaged',
+  ArchipelagoScrubStalled: 'scrub-stalled',
+  ArchipelagoScheduleOverdue: 'schedule-overdue',
+  ArchipelagoTwoVersions: 'versions-mixed',
+  ArchipelagoScheduleFails: 'schedule-empty',
+};
+const muted = (code: HealthCode): Series => ({ [`health_finding_muted{code="${code}"}`]: '1x310' });
+
 /** Returns a promtool test that checks whether the alert is firing at the given time. */
 function alertTest(alert: string, series: Series, at: string, isThere: boolean, interval: string) {
   const firing = `ALERTS{alertname="${alert}",alertstate="firing"}`;
@@ -213,7 +233,18 @@ requireTools(['promtool'])('alerts', () => {
   it.each(Object.entries(CASES))('%s', async (alert, { fires, quiet, at = '30m', notYetAt, every = '1m' }) => {
     const tests = [alertTest(alert, fires, at, true, every), alertTest(alert, quiet, at, false, every)];
     if (notYetAt !== undefined) tests.push(alertTest(alert, fires, notYetAt, false, every));
+    const code = MUTED_BY[alert];
+    if (code !== undefined) tests.push(alertTest(alert, { ...fires, ...muted(code) }, at, false, every));
     await runTests([alert], tests, every);
+  });
+
+  it('distinguish the mute of a failing schedule from that of an empty one', () => {
+    const alert = 'ArchipelagoScheduleFails';
+    const failing = { schedule_last_run_failed: '1x20', schedule_last_run_volumes: '0x20' };
+    const tests = (['schedule-failing', 'schedule-empty'] as const).map((code) =>
+      alertTest(alert, { ...failing, ...muted(code) }, '15m', code === 'schedule-empty', '1m'),
+    );
+    return runTests([alert], tests, '1m');
   });
 
   it('include exactly one for a job whose token was never valid, whatever its name', () => {
