@@ -82,9 +82,11 @@ function checkRecordedWork(facts: HealthFacts): RuleResults {
 }
 
 function checkLeader(facts: HealthFacts): RuleResults {
-  const { cluster, leader, gc } = facts;
+  const { cluster, leader, gc, summary } = facts;
   const { gcIntervalMs = null, workers = [] } = typeof leader === 'string' ? {} : leader;
-  const isPending = typeof gc !== 'string' && gc.pending;
+  // Until a recovery is finished, GC cannot run at all.
+  const isSuspended = typeof summary !== 'string' && summary.gcSuspended;
+  const isPending = typeof gc !== 'string' && gc.pending && !isSuspended;
   const reported = [gcErrorOf(facts) && 'gc', scrubErrorOf(facts) && 'scrub'];
   const failing = workers
     .filter(({ name, failing, awaitsAdoption }) => failing && !awaitsAdoption && !reported.includes(name))

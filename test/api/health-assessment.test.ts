@@ -122,6 +122,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     { gc: { last: { error: ERROR }, pending: false }, ...worker({ name: 'gc', failing: true }) },
   ],
   ['note gc-disabled', 'n1.', { leader: { gcIntervalMs: 0, workers: [] } }],
+  [
+    'warning recovery-unfinished, note gc-disabled',
+    'suspended',
+    { ...summary({ gcSuspended: true }), leader: { gcIntervalMs: 0, workers: [] }, gc: { last: null, pending: true } },
+  ],
   ['warning gc-disabled', 'awaits', { leader: { gcIntervalMs: 0, workers: [] }, gc: { last: null, pending: true } }],
   ['warning scrub-stalled', 'io-error', scrub({ error: TENANT_ERROR })],
   ['warning registry-backup-stale', 'behind', store({ copyBehindMs: 60_001 })],
