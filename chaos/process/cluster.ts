@@ -38,6 +38,8 @@ const LOG_TAIL_LINES = 25;
 const LOG_LINE_CHARACTERS = 300;
 /** A node that does not respond within this time is treated as paused. */
 const RESPONSE_TIMEOUT_MS = 500;
+/** The status waits about 3 s for a node that has just paused, and may follow another that is in flight. */
+const STATUS_TIMEOUT_MS = 10_000;
 /** Allows for a busy machine. */
 const READY_TIMEOUT_MS = 60_000;
 
@@ -208,10 +210,8 @@ export class Cluster {
   }
 
   /** Returns the leader according to one node. */
-  async leader(via: string): Promise<string | null> {
-    const { leader } = await this.admin(via).call<ClusterStatus>('GET', '/v1/cluster', undefined, {
-      timeoutMs: 4 * RESPONSE_TIMEOUT_MS,
-    });
+  async leader(via: string, timeoutMs = STATUS_TIMEOUT_MS): Promise<string | null> {
+    const { leader } = await this.admin(via).call<ClusterStatus>('GET', '/v1/cluster', undefined, { timeoutMs });
     return leader;
   }
 
@@ -219,7 +219,7 @@ export class Cluster {
   async leaderOf(names: readonly string[]): Promise<string | null> {
     for (const via of names) {
       // A paused or dead node does not respond, so try the next.
-      const leader = await this.leader(via).catch(() => null);
+      const leader = await this.leader(via, 4 * RESPONSE_TIMEOUT_MS).catch(() => null);
       if (leader !== null) return leader;
     }
     return null;

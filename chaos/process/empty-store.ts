@@ -17,7 +17,7 @@ export async function emptyStore(cluster: Cluster): Promise<void> {
     // Repeat the removal each time, because an old request may still be applied late.
     await cluster.cli(['account', 'rm', ACCOUNT, '--purge']);
     await removeVolumes(cluster);
-    // The request is refused while GC would have to wait.
+    // A cycle may fail while the cluster recovers from its last fault.
     await cluster.cli(['gc', 'run', '--now']);
     for await (const blocks of store.list('object', () => true)) if (blocks.length > 0) return false;
     return true;

@@ -27,6 +27,14 @@ const INFO = {
   hold: { mode: 'null', holder: 'null', nodes: [], sticky: [], openings: {}, fenced: [] },
   lostWritesAt: 'null',
 };
+const FINDING = {
+  code: 'string',
+  severity: 'string',
+  message: 'string',
+  hint: 'string',
+  affected: expect.any(Array),
+  count: 'number',
+};
 const OWNED = { ...VOLUME, owner: { node: 'string', epoch: 'string' } };
 
 /** Returns the type of every key. For an array, it describes the first element. */
@@ -142,17 +150,24 @@ suite('with --json', () => {
             name: 'string',
             peerId: 'string',
             role: 'string',
+            host: 'string',
+            address: 'string',
             up: 'boolean',
             lease: 'boolean',
             volumes: 'number',
             version: 'string',
             pids: { control: 'number', data: ['number'] },
             clients: { attached: 'number', limit: 'number' },
+            probes: expect.objectContaining({ dataProcess: { state: 'string' } }),
           },
         ],
         level: 'number',
         latestLevel: 'number',
         volumes: 'number',
+        snapshots: 'number',
+        objectIndex: { state: 'string', node: 'null' },
+        // The drain above has left a note.
+        health: { status: 'string', checkedAt: 'time', findings: [FINDING] },
         store: {
           kind: 'string',
           location: 'string',

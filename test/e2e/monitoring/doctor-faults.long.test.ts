@@ -115,7 +115,7 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     expect(await problems(cluster)).toEqual([
       isOld('n1'),
       isOld('n3'),
-      finding('warning', 'versions', /mixed versions: 0\.3\.0 on n1, n3; [\d.]+ on n2/),
+      finding('warning', 'versions', /mixed versions: 0\.3\.0 on n1 and n3; [\d.]+ on n2/),
       lowLimit,
       finding('unchecked', 'node', 'The clock and the log disk of n1, n3'),
     ]);
