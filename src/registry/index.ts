@@ -18,7 +18,7 @@ export type { IoLimits } from './io-limits.ts';
 export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
-export { LATEST_LEVEL } from './levels.ts';
+export { LATEST_LEVEL, supportsLevel } from './levels.ts';
 export { type ExpectedLog, expectedLog, hadLog, ownersOfLog, UNKNOWN_LOG_END } from './logs.ts';
 export { refuseProtected } from './lookup.ts';
 export { SMALL_CLUSTER_NODES } from './membership.ts';

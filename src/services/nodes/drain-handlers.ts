@@ -6,8 +6,7 @@ import { ArchipelagoError, FEATURES, requireFeature, retryUntil, supports } from
 import { type ClusterAccess, OWNER_TIMEOUT_MS, RETRY_MS, unknownNode } from '../../cluster/cluster-access.ts';
 import { addressedTo } from '../../cluster/node-handlers.ts';
 import { runTask } from '../../daemon/tasks.ts';
-import { type NodeRecord, resumptionsOf } from '../../registry/index.ts';
-import { supportsLevel } from '../../registry/levels.ts';
+import { type NodeRecord, resumptionsOf, supportsLevel } from '../../registry/index.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { drainCompletely } from './drain.ts';
 
