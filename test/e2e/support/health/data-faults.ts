@@ -3,6 +3,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { ACCOUNT, type FileService, requestObject } from '../../../../chaos/process/file-service.ts';
 import { filesBelow } from '../../../../chaos/process/store-files.ts';
+import { volumePath } from '../../../../src/blocker/file/layout.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import type { Cluster } from '../cluster.ts';
 import { finishedRun, runSchedule } from '../schedules.ts';
@@ -54,20 +55,12 @@ async function createSchedule(cluster: Cluster, name: string, target: string | n
   };
 }
 
-/** Creates a snapshot with data. `damage` overwrites the pages of its map. */
-async function prepareDamage(cluster: Cluster, name: string) {
-  const older = filesBelow(storeOf(cluster, 'pages'));
-  await cluster.createVolume(name, '8M');
+async function createWrittenVolume(cluster: Cluster, name: string) {
+  const volume = await cluster.createVolume(name, '8M');
   const guest = await NbdClient.connect(cluster.uri(name, 'n1'));
   await guest.write(0, Buffer.alloc(4096, 1));
   await guest.close();
-  await cluster.json('volume', 'snapshot', name, `${name}@1`);
-  const pages = filesBelow(storeOf(cluster, 'pages')).filter((path) => !older.includes(path));
-  const saved = pages.map((path) => ({ path, bytes: readFileSync(path) }));
-  return {
-    damage: () => saved.map(({ path, bytes }) => writeFileSync(path, Buffer.alloc(bytes.length, 7))),
-    undo: () => saved.map(({ path, bytes }) => writeFileSync(path, bytes)),
-  };
+  return volume;
 }
 
 const recover = (cluster: Cluster) =>
@@ -78,43 +71,49 @@ export const WORKER_FAULTS: readonly Fault[] = [
     name: 'a damaged map',
     findings: { 'gc-failing': 'warning' },
     async cause(cluster) {
-      const { damage, undo } = await prepareDamage(cluster, 'mapped');
-      await restart(cluster, 'n1', damage);
+      const older = filesBelow(storeOf(cluster, 'pages'));
+      await createWrittenVolume(cluster, 'mapped');
+      await cluster.json('volume', 'snapshot', 'mapped', 'mapped@1');
+      const pages = filesBelow(storeOf(cluster, 'pages')).filter((path) => !older.includes(path));
+      const saved = new Map(pages.map((path) => [path, readFileSync(path)]));
+      await restart(cluster, 'n1', () => {
+        for (const [path, bytes] of saved) writeFileSync(path, Buffer.alloc(bytes.length, 7));
+      });
       expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({ code: 'corrupt' });
       return () => {
-        undo();
+        for (const [path, bytes] of saved) writeFileSync(path, bytes);
         return cluster.json('gc', 'run');
       };
     },
   },
   {
-    name: 'an adoption of a damaged volume',
-    findings: { 'volumes-doubtful': 'warning' },
-    affects: 'adopted@1',
+    name: 'a recovery without the log of a volume',
+    findings: { 'volumes-doubtful': 'warning', 'recovery-unfinished': 'warning', 'scrub-stalled': 'warning' },
+    affects: 'unlogged',
     async cause(cluster) {
-      const { damage, undo } = await prepareDamage(cluster, 'adopted');
-      await restart(cluster, 'n1', () => recover(cluster).then(damage));
-      const { doubtful = [] } = await cluster.admin('n1').request('adopt', { body: { acceptLoss: true } });
+      const { id } = await createWrittenVolume(cluster, 'unlogged');
+      await restart(cluster, 'n1', () => {
+        rmSync(volumePath(storeOf(cluster), Number(id)), { recursive: true });
+        return recover(cluster);
+      });
+      await cluster.admin('n1').request('startScrub');
       return async () => {
-        undo();
-        for (const { name } of doubtful) await cluster.json('volume', 'accept', name);
+        await cluster.json('gc', 'adopt');
+        await cluster.json('volume', 'rm', 'unlogged', '--permanent');
         await cluster.json('gc', 'run');
+        await scrub(cluster);
       };
     },
   },
   {
-    name: 'a recovery without an adoption',
-    findings: { 'schedule-not-pruning': 'note', 'recovery-unfinished': 'warning', 'scrub-stalled': 'warning' },
+    name: 'a recovery with a schedule',
+    findings: { 'schedule-not-pruning': 'note' },
     affects: 'recovered',
     async cause(cluster) {
       const schedule = await createSchedule(cluster, 'recovered');
       await restart(cluster, 'n1', () => recover(cluster));
-      await cluster.admin('n1').request('startScrub');
-      return async () => {
-        await cluster.json('gc', 'adopt');
-        await schedule.update({ keep: 1 });
-        await scrub(cluster);
-      };
+      await cluster.json('gc', 'adopt');
+      return () => schedule.update({ keep: 1 });
     },
   },
   {
