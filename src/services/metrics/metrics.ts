@@ -123,8 +123,8 @@ export class NodeMetrics {
       ...gateway,
       ...ofAccounts(remote.accounts),
       ...this.gcMetrics(),
-      ...scheduleMetrics([...this.sources.registry.schedules.values()]),
       ...trashMetrics(this.sources.registry),
+      ...scheduleMetrics([...this.sources.registry.schedules.values()]),
       ...scrubMetrics(this.sources.registry),
     ];
   }
