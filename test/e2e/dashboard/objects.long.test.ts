@@ -1,7 +1,7 @@
 /** Buckets, objects and gateways in the dashboard, in Chromium. */
 import type { Page } from 'playwright-core';
 import { beforeAll, expect } from 'vitest';
-import { forEachBounded } from '../../../src/base/index.ts';
+import { forEachBounded, isSystemError } from '../../../src/base/index.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -110,10 +110,11 @@ requireTools(['chromium'])('the dashboard', () => {
       page.getByRole('table', { name: 'Object gateways' }).locator(`[data-label="${label}"]`);
     await expect.poll(() => put('logs/ping').then(() => cell('Requests/s').innerText()), PATIENCE).toMatch(/[1-9]/);
     const finding = page.getByRole('list', { name: 'Findings' }).getByText('gateway-failing');
-    await whilePaused(cluster().gatewayPids('n1'), async () => {
-      await cell('State').getByText('Unresponsive').waitFor(PATIENCE);
-      await finding.waitFor();
-    });
+    const pids = cluster().gatewayPids('n1');
+    for (const pid of pids) signal(pid, 'SIGSTOP');
+    await cell('State').getByText('Unresponsive').waitFor(PATIENCE);
+    await finding.waitFor();
+    for (const pid of pids) signal(pid, 'SIGCONT');
     await cell('State').getByText('Serving').waitFor(PATIENCE);
     await finding.waitFor({ state: 'detached' });
   });
@@ -121,20 +122,22 @@ requireTools(['chromium'])('the dashboard', () => {
   daemonTest('shows an error, and no empty list, while the object index does not respond', async () => {
     const page = await open('#/accounts/demo');
     await button(page, 'images').waitFor();
-    await whilePaused([cluster().indexPid('n1')!], async () => {
-      await button(page, 'images').click();
-      await page.locator('.object-browser').getByRole('alert').getByText('object index').waitFor();
-      expect(await page.getByText('No objects').count()).toBe(0);
-    });
+    const error = page.locator('.object-browser').getByRole('alert').getByText('object index');
+    const pauseIndex = async () => signal(cluster().indexPid('n1'), 'SIGSTOP');
+    await pauseIndex();
+    await button(page, 'images').click();
+    await expect.poll(() => pauseIndex().then(() => error.count()), PATIENCE).toBe(1);
+    expect(await page.getByText('No objects').count()).toBe(0);
+    signal(cluster().indexPid('n1'), 'SIGCONT');
     await expectNames(page, ['alpine.raw', 'debian/']);
   });
 });
 
-async function whilePaused(pids: readonly number[], check: () => Promise<void>): Promise<void> {
-  for (const pid of pids) process.kill(pid, 'SIGSTOP');
+function signal(pid: number | null, name: NodeJS.Signals): void {
   try {
-    await check();
-  } finally {
-    for (const pid of pids) process.kill(pid, 'SIGCONT');
+    if (pid !== null) process.kill(pid, name);
+  } catch (error) {
+    // The node replaces a process that hangs.
+    if (!isSystemError(error, 'ESRCH')) throw error;
   }
 }

@@ -1,5 +1,7 @@
 /** The listings of buckets and objects in the admin API. */
 import { expect, it } from 'vitest';
+import { objectKey } from '../../../src/objects/core/keys.ts';
+import { SortedTable } from '../../objects/sorted-table.ts';
 import { newAccountCluster } from './account-cluster.ts';
 
 const account = 'demo';
@@ -53,6 +55,23 @@ it('lists each name once, whatever the size of the pages', async () => {
   const buckets = (after: string) => admin.request('listBuckets', { account, query: { prefix: 'b', limit: 1, after } });
   expect(await buckets('')).toEqual({ buckets: [{ name: 'box', objects: 11, bytes: 55 }], next: 'box' });
   expect(await buckets('box')).toEqual({ buckets: [{ name: 'box2', objects: 0, bytes: 0 }], next: null });
+});
+
+it('reads only the rows of a page in a bucket of 100,000 objects', async () => {
+  const { admin, table, pages } = await setUp(upload('model'));
+  const keyOf = (name: string) => objectKey({ account, container: bucket, name });
+  const model = (await table.get(keyOf('model')))!;
+  const large = new SortedTable(
+    Array.from({ length: 100_000 }, (_, place) => ({ ...model, key: keyOf(`logs/${100_000 + place}`) })),
+  );
+  table.scanValues = (query) => large.scanValues(query);
+  expect(await pages({ limit: 100, delimiter: '/' })).toEqual([['logs/']]);
+  const query = { bucket, prefix: 'logs/', delimiter: '/', after: 'logs/190000', limit: 400 };
+  expect(await admin.request('listObjects', { account, query })).toMatchObject({
+    entries: { length: 400 },
+    next: 'logs/190400',
+  });
+  expect(large.scanned).toBeLessThan(410);
 });
 
 it('skips an expired object, and reports no size for a dynamic large object', async () => {
