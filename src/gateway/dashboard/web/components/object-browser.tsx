@@ -9,7 +9,7 @@ import { useResource } from '../resource.ts';
 import { Button } from './button.tsx';
 import { Search } from './form.tsx';
 import { Icon } from './icon.tsx';
-import { Empty, Loaded } from './states.tsx';
+import { Empty, Loaded, Loading } from './states.tsx';
 import { type Column, Table } from './table.tsx';
 import { Name, Time } from './text.tsx';
 
@@ -76,7 +76,7 @@ function Listing(props: BrowserProps) {
       {text}
     </Button>
   );
-  const table = { empty, rowKey: ({ name }: { name: string }) => name };
+  const table = { empty: page.isPrevious ? <Loading /> : empty, rowKey: ({ name }: { name: string }) => name };
   return (
     <>
       <div class="toolbar">
