@@ -210,6 +210,7 @@ requireTools(['chromium'])('the dashboard', () => {
 
     await page.goBack();
     await Promise.all([cluster().start('n2'), cluster().start('n3')]);
+    await cluster().ready();
     await shows(health(page), /^Healthy/);
   });
 });
