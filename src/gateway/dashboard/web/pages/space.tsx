@@ -150,7 +150,7 @@ function StoreCard({ store }: { store: StoreUsageView }) {
           />
           <p class="muted small">
             This cluster uses {formatPercent(ownBytes / capacityBytes)} of {formatBytes(capacityBytes)}
-            {reserve}. {others} and anything else in the same file system or pools take {formatBytes(otherBytes)}, and{' '}
+            {reserve}. {others} and all else in the same file system or pools take {formatBytes(otherBytes)}.{' '}
             {formatBytes(availableBytes)} is free.
           </p>
         </>
