@@ -49,6 +49,7 @@ async function drain(run: Run): Promise<void> {
   if (hasAlternative && !run.mayFail('read') && run.registry.table()?.owner?.node === node.name) {
     run.violate('available', `the drained node ${node.name} owns the object index`);
   }
+  if (run.random.chance(0.4)) await resume(run);
 }
 
 async function resume(run: Run): Promise<void> {
@@ -95,7 +96,6 @@ export const SCOPED_CYCLE: Operation = { name: 'scoped cycle', weight: 0, perfor
 export const MAINTENANCE: readonly Operation[] = [
   { name: 'gc run', weight: 6, perform: collect },
   { name: 'drain', weight: 2, perform: drain },
-  { name: 'resume', weight: 1, perform: resume },
   { name: 'kill and restart', weight: 2, perform: restart },
   { name: 'elect', weight: 2, perform: elect },
   { name: 'raise level', weight: 0.5, perform: raiseLevel },
