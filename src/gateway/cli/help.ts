@@ -33,6 +33,13 @@ export const HELP_CONFIGURATION: HelpConfiguration = {
   },
   // Commander would order the groups by the declarations of their commands.
   groupItems: (_, visible, groupOf) => Map.groupBy(visible, groupOf),
+  // Scripts find all subcommands between the line `Commands:` and the next empty line.
+  formatItemList(heading, items, helper) {
+    const headings = Object.keys(Object.values(GROUPS).find((groups) => heading in groups) ?? {});
+    if (headings.length === 0 || process.stdout.isTTY) return new Help().formatItemList(heading, items, helper);
+    const start = heading === headings[0] ? ['Commands:'] : [];
+    return [...start, heading, ...items, ...(heading === headings.at(-1) ? [''] : [])];
+  },
 };
 
 export function assignHelpGroups(parent: Command): void {

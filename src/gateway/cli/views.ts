@@ -151,7 +151,6 @@ export function resizeLine(volume: VolumeView): string {
 
 export function migrationLine({ name, from, to, epoch, pauseMs }: Output<'migrateVolume'>): string {
   if (from === to) return `${to} is the owner of '${visible(name)}', epoch ${epoch}; no handover was needed.`;
-  if (from === to) return `'${visible(name)}' is owned by ${to}, epoch ${epoch}.`;
   return `'${visible(name)}' moved from ${from} to ${to}, epoch ${epoch}; I/O was paused for ${pauseMs.toFixed(1)} ms.`;
 }
 

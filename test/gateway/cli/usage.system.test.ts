@@ -60,6 +60,14 @@ describe('the help', () => {
     ).toMatchSnapshot();
   });
 
+  it('has all subcommands in one section in a pipe, as in earlier releases', () => {
+    for (const group of commandsOf(program).filter(({ commands }) => commands.length > 0)) {
+      const section = /^Commands:\n(.+\n)+/m.exec(helpOf(group))?.[0];
+      const names = group.commands.map((each) => each.name()).filter((name) => !name.startsWith('_'));
+      expect(section?.match(/(?<=^ {2})[a-z\d-]+/gm)?.sort(), pathOf(group)).toEqual(names.sort());
+    }
+  });
+
   it.each(
     commandsOf(program)
       .filter((command) => command.commands.length === 0)
