@@ -21,6 +21,8 @@ const NUMBER = String.raw`(\d+(?:\.\d+)?|\.\d+)`;
 const SIZE = new RegExp(String.raw`^${NUMBER}\s*(?:([KMGTPE])(iB?|B)?|B|bytes?)?$`, 'i');
 /** The form of `volume info`: 1.3G (1395864576 bytes). */
 const SIZE_WITH_BYTES = /^([\d.]+[KMGTP]) \((\d+) bytes\)$/;
+/** The form of the dashboard. With any other unit, the comma could be a decimal one. */
+const GROUPED_BYTES = /^[1-9]\d{0,2}(,\d{3})+ bytes$/;
 
 const MAX_DAYS = 1_000_000_000n;
 const DAY_MICROSECONDS = 86_400_000_000n;
@@ -107,8 +109,9 @@ function readSize(text: string, stepBytes: bigint): { bytes: number; lastDigitBy
   return { bytes, lastDigitBytes: decimals === 0 ? 0 : Number(unit) / 10 ** decimals };
 }
 
-/** Returns the bytes of `SIZE_WITH_BYTES`, unless an edit has made its two parts disagree. */
+/** Returns the bytes of `GROUPED_BYTES`, or of `SIZE_WITH_BYTES` unless an edit has made its two parts disagree. */
 function exactPart(text: string): string {
+  if (GROUPED_BYTES.test(text)) return text.replaceAll(',', '');
   const [, rounded, exact] = SIZE_WITH_BYTES.exec(text) ?? [];
   if (rounded === undefined || exact === undefined) return text;
   const { bytes, lastDigitBytes } = readSize(rounded, 1n);

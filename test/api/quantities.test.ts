@@ -102,3 +102,8 @@ it('the released syntax keeps its values', () => {
     for (const text of [`7${unit}`, `007${unit.toLowerCase()}`]) expect(parseVolumeSize(text)).toBe(7 * 1024 ** power);
   expect([...'smhd'].map((unit) => parseDuration(`010${unit}`) / 10_000)).toEqual([1, 60, 3600, 86_400]);
 });
+
+it("accepts the dashboard's exact size, but no comma before another unit", () => {
+  expect(parseSize('214,748,364,800 bytes')).toBe(200 * 2 ** 30);
+  for (const text of ['1,500 GiB', '1,5 bytes']) expect(() => parseSize(text)).toThrow('is not a size');
+});
