@@ -29,7 +29,7 @@ export class Dispatcher {
     const input = parseInput(route, route.kind === 'events' ? withLastEventId(request) : request);
     const redact = this.redactFor(principal);
     // The matches of a filter would confirm a guessed path.
-    if (redact(input.query) !== input.query) requireRole(principal, 'admin', 'filtering by an object path');
+    if (redact(input.query) !== input.query) requireRole(principal, 'operator', 'filtering by an object path');
     const connection = new AbortController();
     if (reply.raw.destroyed) connection.abort();
     else reply.raw.once('close', () => connection.abort());
@@ -42,7 +42,7 @@ export class Dispatcher {
   }
 
   private redactFor({ role }: Principal): Redact {
-    return hasRole(role, 'admin') ? (value) => value : this.redact;
+    return hasRole(role, 'operator') ? (value) => value : this.redact;
   }
 
   private async run(route: Route, input: object, context: RequestContext, reply: FastifyReply): Promise<unknown> {

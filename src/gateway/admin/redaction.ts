@@ -1,5 +1,5 @@
 /**
- * Removes the names of tenants' buckets and objects from what the lower roles receive. It examines every string, and
+ * Removes the names of tenants' buckets and objects from what readers receive. It examines every string, and
  * recognizes a path by its form, so it also covers new operations, stored texts and the responses of older nodes.
  */
 import type { JobView } from '../../api/jobs.ts';
@@ -94,5 +94,5 @@ class Redaction {
 /** The error of an admin's job may quote a segment's name or an image's content, which have no recognizable form. */
 function withoutAdminError(value: Partial<JobView>): object {
   if (value.role !== 'admin' || !value.error) return value;
-  return { ...value, error: { code: value.error.code, message: "the cause needs the role 'admin'", hint: null } };
+  return { ...value, error: { code: value.error.code, message: "the cause needs the role 'operator'", hint: null } };
 }

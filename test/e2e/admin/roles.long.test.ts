@@ -50,7 +50,7 @@ describe('the roles', () => {
     for (const role of ROLES) tokens.set(role, await createToken(cluster(), role, role));
   }, 180_000);
 
-  daemonTest('show the name of a cloned and damaged object only to admins, on every route', async () => {
+  daemonTest('hide the name of a cloned and damaged object from readers, on every route', async () => {
     const { lastId } = await needs('reader', 'GET /v1/events/recent');
     const service = await serveObjects(cluster(), 'MARK box');
     const body = randomBytes(MIB);
@@ -59,7 +59,9 @@ describe('the roles', () => {
     await call('admin', 'POST /v1/files/clone', { name: 'failed', file: `${PATH}2` });
     await damageFiles(cluster())(body, flipBit);
     expect((await scrub(cluster())).names).toEqual([PATH, 'vm']);
-    await needs('admin', `GET /v1/volumes?image=${encodeURIComponent(PATH)}`);
+    await needs('operator', `GET /v1/volumes?image=${encodeURIComponent(PATH)}`);
+    await needs('admin', 'GET /v1/accounts/demo/buckets');
+    await needs('admin', 'GET /v1/accounts/demo/objects?bucket=MARK%20box');
     expect(await needs('reader', 'GET /v1/volumes?search=MARK')).toEqual([]);
 
     const jobs: { id: string }[] = (await needs('reader', 'GET /v1/jobs')).jobs;
@@ -73,12 +75,11 @@ describe('the roles', () => {
       for (const url of urls) if (pattern.test((await call(role, `GET ${url}`)).text)) found.push(url);
       return found;
     };
-    expect(await find('admin', /MARK/)).toEqual(
+    expect(await find('operator', /MARK/)).toEqual(
       expect.arrayContaining(['/v1/events', '/v1/events/recent', '/v1/jobs', '/v1/scrub', '/v1/volumes/vm/family']),
     );
     // Nothing but the object's path may be redacted.
-    for (const role of ['reader', 'operator'] as const)
-      expect(await find(role, /MARK|(?<!\/demo\/)\[redacted\]/), role).toEqual([]);
+    expect(await find('reader', /MARK|(?<!\/demo\/)\[redacted\]/)).toEqual([]);
     const { last } = await needs('reader', 'GET /v1/scrub');
     expect(last.damaged).toMatchObject([{ kind: 'object', name: '/demo/[redacted]' }, { name: 'vm' }]);
   });

@@ -48,12 +48,12 @@ it('keeps what the integrations and operators need', () => {
 it("withholds the cause of an admin's job only", () => {
   const error = { code: 'conflict', message: 'MARK is missing', hint: 'MARK' };
   expect(redact(['admin', 'operator'].map((role) => ({ role, error }))).map((job) => job.error)).toEqual([
-    { code: 'conflict', message: "the cause needs the role 'admin'", hint: null },
+    { code: 'conflict', message: "the cause needs the role 'operator'", hint: null },
     error,
   ]);
 });
 
-it('filters the result and the error of every route below admin, and refuses a path as a filter', async () => {
+it('filters the result and the error of every route of a reader, and refuses a path as a filter', async () => {
   const path = `/demo/${NAME}`;
   let produce = (): unknown => ({ path });
   const byKind = {
@@ -72,7 +72,6 @@ it('filters the result and the error of every route below admin, and refuses a p
   const tokens = {
     reader: await served.createToken('reader', 'reader'),
     operator: await served.createToken('operator', 'operator'),
-    admin: await served.createToken('admin', 'admin'),
   };
   const call = (role: keyof typeof tokens, method: string, url: string, prefer = '') =>
     ask(served.server.url!, method, url, undefined, { authorization: `Bearer ${tokens[role]}`, prefer });
@@ -82,8 +81,8 @@ it('filters the result and the error of every route below admin, and refuses a p
   };
 
   const filtered = `/v1/volume-count?image=${encodeURIComponent(path)}`;
-  expect((await call('operator', 'GET', filtered)).status).toBe(403);
-  expect((await call('admin', 'GET', filtered)).json).toEqual({ path });
+  expect((await call('reader', 'GET', filtered)).status).toBe(403);
+  expect((await call('operator', 'GET', filtered)).json).toEqual({ path });
   await expectRedacted('reader', 'GET', '/v1/usage', 'respond-async');
   const long = new Array(1001).fill({ path });
   for (const result of [long, { path, result: long }]) {
@@ -93,9 +92,9 @@ it('filters the result and the error of every route below admin, and refuses a p
   const fail = () => {
     throw new ArchipelagoError('corrupt', `${path} is damaged`, { hint: `upload ${path}` });
   };
-  for (const route of ROUTES.filter(({ role }) => role !== 'admin')) {
+  for (const route of ROUTES.filter(({ role }) => role === 'reader')) {
     for (const schema of [route.params, route.query, route.body])
       vi.spyOn(schema, 'safeParse').mockReturnValue({ success: true, data: {} } as never);
-    for (produce of [() => ({ path }), fail]) await expectRedacted(route.role, route.method, route.path);
+    for (produce of [() => ({ path }), fail]) await expectRedacted('reader', route.method, route.path);
   }
 });

@@ -135,7 +135,7 @@ function editFurtherFilters(): void {
     <FormDialog title="More filters" action="Apply" onSubmit={submit}>
       <Field name="account" label="Account" initial={parameter('account')} />
       <Field name="label" label="Label" initial={parameter('label')} placeholder="KEY=VALUE" />
-      {hasRole('admin') && (
+      {hasRole('operator') && (
         <Field name="image" label="Image" initial={parameter('image')} placeholder="/ACCOUNT/CONTAINER/NAME" />
       )}
     </FormDialog>,

@@ -17,8 +17,8 @@ export const listLink = (filters: Record<string, string>) => `#/volumes?${new UR
 export const childrenLink = ({ id, kind }: Target) =>
   listLink({ origin: `id:${id}`, kind: kind === 'volume' ? 'snapshot' : 'volume', sort: 'created', order: 'desc' });
 
-/** Only admins see the path of an image, and may filter by it. */
-export const imageLink = (image: string) => (hasRole('admin') ? listLink({ image }) : undefined);
+/** Readers get a redacted path, and may not filter by it. */
+export const imageLink = (image: string) => (hasRole('operator') ? listLink({ image }) : undefined);
 
 /** Returns the reference for a change. Below feature level 3, a volume could take the name `id:42`, which then wins. */
 export async function addressOf({ id }: Pick<Target, 'id'>): Promise<string> {
