@@ -13,11 +13,16 @@ export interface RemovalOptions {
   readonly skipsInUse?: boolean;
 }
 
+interface RemovalHooks {
+  /** Runs before the pruning, which may take long, fail or be interrupted. Returns warnings. */
+  readonly onRemoved?: (ids: readonly string[]) => Promise<string[]>;
+}
+
 /** Only prunes if `ids` is empty. Removes nothing if a backup is unknown, is being restored or has a newer format. */
 export async function removeBackups(
   ids: readonly string[],
   context: TargetContext,
-  { skipsInUse = false }: RemovalOptions = {},
+  { skipsInUse = false, onRemoved }: RemovalOptions & RemovalHooks = {},
 ): Promise<BackupRemoval> {
   const { target, signal } = context;
   if ((await readTargetId(target)) === null && ids.length === 0) throw notATarget(target);
@@ -43,8 +48,8 @@ export async function removeBackups(
   signal.throwIfAborted();
   for (const id of removed) await target.remove(`${MANIFESTS}/${id}`);
   await target.sync(MANIFESTS);
+  const warnings = onRemoved && removed.length > 0 ? await onRemoved(removed) : [];
   const pruner = new Pruner(context);
-  const warnings: string[] = [];
   await pruner.run().catch((error: unknown) => {
     if (!isUnreadable(error) || removed.length === 0) throw error;
     warnings.push(`unused chunks were kept, because ${error.message}; ${error.hint}`);

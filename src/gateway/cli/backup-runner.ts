@@ -67,14 +67,14 @@ function localRunner(call: BackupCall, location: string, title: string): BackupR
     list: () => run('the listing', listBackups),
     verify: (ids) => run('the verification', (context) => verifyBackups(ids, context)),
     remove: (ids) =>
-      run('the removal', async (context) => {
-        const removal = await removeBackups(ids, context);
-        if (removal.removed.length > 0)
-          await withNode(context)
-            .then((node) => releaseBases(removal.removed, node))
-            .catch(() => undefined); // The command needs no cluster.
-        return removal;
-      }),
+      run('the removal', (context) =>
+        removeBackups(ids, context, {
+          async onRemoved(removed) {
+            const node = await withNode(context).catch(() => null); // The command needs no cluster.
+            return node === null ? [] : releaseBases(removed, node);
+          },
+        }),
+      ),
     restore: (request) => run('the restore', async (context) => restoreBackup(request, await withNode(context))),
   };
 }

@@ -27,12 +27,9 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   list: (_, context) => listBackups(context),
   create: createBackup,
   verify: (call, context) => verifyBackups(call.ids, context),
-  async remove(call, context) {
-    const removal = await removeBackups(call.ids, context, call);
-    // The removal needs no quorum, and has succeeded. The next backup replaces a base that stays.
-    await releaseBases(removal.removed, context).catch(() => undefined);
-    return removal;
-  },
+  // Only a schedule's retention sets `skipsInUse`. It keeps each volume's newest backup, so it has no base to release.
+  remove: (call, context) =>
+    removeBackups(call.ids, context, call.skipsInUse ? call : { onRemoved: (ids) => releaseBases(ids, context) }),
   restore: restoreBackup,
 };
 

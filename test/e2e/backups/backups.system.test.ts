@@ -2,6 +2,7 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
+import { releaseBases } from '../../../src/backup/bases.ts';
 import { createBackup } from '../../../src/backup/create.ts';
 import { listBackups } from '../../../src/backup/list.ts';
 import { encodeManifest, readManifest } from '../../../src/backup/manifest.ts';
@@ -123,6 +124,20 @@ daemonTest('leaves no backup, snapshot or volume when a job is cancelled', async
   expect((await listBackups(context)).backups).toHaveLength(1);
   await operations.restore(context);
   await expect(operations.restore(context)).rejects.toMatchObject({ code: 'exists' });
+});
+
+daemonTest('ends the record of a removed backup even if the pruning is interrupted', async () => {
+  const { api, context, fill } = start();
+  await fill('pruned');
+  const { id } = await createBackup({ volume: 'pruned' }, context);
+  const withoutBackup = () => api('countVolumes', { query: { search: 'pruned', without: 'backup' } });
+  const warnings = await releaseBases([id], { ...context, signal: AbortSignal.abort() });
+  expect(warnings).toEqual([expect.stringContaining('may show a removed backup')]);
+  expect(await withoutBackup()).toEqual({ total: 0 });
+  const interrupt = new AbortController();
+  const onRemoved = (ids: readonly string[]) => releaseBases(ids, context).finally(() => interrupt.abort());
+  await expect(removeBackups([id], { ...context, signal: interrupt.signal }, { onRemoved })).rejects.toThrow();
+  expect(await withoutBackup()).toEqual({ total: 1 });
 });
 
 daemonTest('names a damaged chunk, fails the restore, and sends the chunk again', async () => {
