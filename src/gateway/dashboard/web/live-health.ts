@@ -90,7 +90,9 @@ function gatherFromOlderNode(): () => void {
 }
 
 function gather(stopped: AbortSignal): Promise<HealthView> {
-  const signal = AbortSignal.any([stopped, AbortSignal.timeout(GATHER_TIMEOUT_MS)]);
+  const timeout = new AbortController();
+  const cancelTimer = setTimer(GATHER_TIMEOUT_MS, () => timeout.abort());
+  const signal = AbortSignal.any([stopped, timeout.signal]);
   const request = (id: Parameters<typeof api>[0]): Promise<unknown> => api(id, {}, signal);
-  return healthOf(cluster.peek()!, request as AdminRequest, nowMs());
+  return healthOf(cluster.peek()!, request as AdminRequest, nowMs()).finally(cancelTimer);
 }
