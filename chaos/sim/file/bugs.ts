@@ -217,7 +217,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'written-to-own-cache',
     isShared: true,
     mistake: "a write is acknowledged while it is only in the client host's page cache",
-    seed: 4,
+    seed: 22,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const [openSync, open] = [calls.openSync.bind(calls), calls.open];
@@ -229,7 +229,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'other-host-taken-for-dead',
     isShared: true,
     mistake: 'an owner counts as dead because its log names another boot',
-    seed: 16,
+    seed: 34,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
