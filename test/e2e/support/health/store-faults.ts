@@ -68,6 +68,8 @@ export const failedWriteBack = (disk: () => OvercommittedDisk): Fault => ({
     expect(disk().syncByOtherProgram()).toBe(false);
     disk().makeRoom();
     await expect(writer.flush()).rejects.toThrow();
+    // The next request opens the volume again, which records the loss.
+    await writer.write(0, Buffer.alloc(512, 3));
     await writer.close();
     return () => cluster.json('volume', 'rm', 'lossy', '--permanent');
   },
