@@ -9,7 +9,7 @@ import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { sendEvents, withLastEventId } from './event-stream.ts';
 import type { JobTable } from './job-table.ts';
 import { streamIfLong } from './long-list.ts';
-import { createRedact, type PathRoots, type Redact, redactError } from './redaction.ts';
+import { createRedact, type ListAccounts, type Redact, redactError } from './redaction.ts';
 import { parseInput, type Route } from './routes.ts';
 
 export class Dispatcher {
@@ -18,8 +18,8 @@ export class Dispatcher {
   private readonly jobs: JobTable;
   private readonly redact: Redact;
 
-  constructor(handlers: AdminHandlers, jobs: JobTable, roots: PathRoots, log: Log) {
-    this.redact = createRedact(roots);
+  constructor(handlers: AdminHandlers, jobs: JobTable, listAccounts: ListAccounts, log: Log) {
+    this.redact = createRedact(listAccounts);
     this.jobs = jobs;
     this.handlers = handlers;
     this.log = log;

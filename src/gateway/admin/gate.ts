@@ -10,7 +10,7 @@ import type { AuditLog } from './audit-log.ts';
 import { auditRecordOf, isChange, type Passage, targetOf } from './audit-record.ts';
 import { type Authenticator, TOKEN_FILE_CALLER } from './authenticator.ts';
 import { CommandQueue, isVolumeCommand } from './command-queue.ts';
-import type { PathRoots } from './redaction.ts';
+import type { ListAccounts } from './redaction.ts';
 import { RequestSlots } from './request-slots.ts';
 
 declare module 'fastify' {
@@ -29,7 +29,7 @@ const RECHECK_MS = 500;
 export interface GateServices {
   readonly authenticator: Authenticator;
   readonly audit: AuditLog;
-  readonly pathRoots: PathRoots;
+  readonly listAccounts: ListAccounts;
   /** Resolves a reference of the form `id:42` to the volume's name. Returns any other text unchanged. */
   nameOf(reference: string): string;
 }

@@ -12,35 +12,32 @@ const VERBATIM_FIELDS = new Set([
   ...['address', 'addresses', 'client', 'configFile', 'location', 'uri', 'commonUri', 'tcpUri'],
   ...['cron', 'cursor', 'next', 'label', 'labels', 'search'],
 ]);
-/** Fields in which an absolute path may be a file of the host. In all others, it counts as an object. */
-const TEXT_FIELDS = new Set([
-  ...['error', 'hint', 'message', 'note', 'problem', 'problems', 'warnings'],
-  ...['file', 'target'],
+/** Fields that hold a host's file, each with a field that identifies their record: certificates and schedules. */
+const HOST_PATH_FIELDS = new Map([
+  ['file', 'expiresAt'],
+  ['target', 'cron'],
 ]);
+const TEXT_FIELDS = new Set(['error', 'hint', 'message', 'note', 'problem', 'problems', 'warnings']);
 /** Fields whose whole text is a tenant's name. */
 const NAME_FIELDS = new Set(['bucket', 'buckets', 'container', 'containers', 'object', 'objects', 'prefix']);
-/** The first components of routes and of multiaddrs. */
-const ADDRESS_ROOTS = ['v1', 'ip4', 'ip6', 'dns', 'dns4', 'dns6'];
 
 /** `ACCOUNT/` or `/ACCOUNT/` at the start of a word, with a preceding noun that marks it as a tenant's path. */
 const PATH_START = /(?<![\w./-])(object[: ]['"]?(?=\/)|(?:container|bucket) ['"]?)?(\/?)([a-z\d][\w.-]{0,63})\//gi;
 
+/** A bucket's name without its account. */
+const QUOTED_BUCKET = /\b((?:container|bucket) ['"]).*/is;
+
 /** Both halves of an abbreviated error are long, unlike the text around an ellipsis in a hint. */
 const ABBREVIATED = /^(.{90,}?…).{90,}/s;
 
-/** The names by which a text's object paths differ from its other paths. */
-export interface PathRoots {
-  /** The entries of this host's root directory. */
-  readonly hostDirectories: readonly string[];
-  /** The accounts that have a user. Others may still have objects. */
-  accounts(): readonly string[];
-}
+/** Returns the accounts that have a user. Their paths are recognized even without a leading slash or a noun. */
+export type ListAccounts = () => readonly string[];
 
 /** Returns a value of the same shape, and the value itself if it has nothing to redact. Never changes its argument. */
 export type Redact = <Value>(value: Value) => Value;
 
-export function createRedact(roots: PathRoots): Redact {
-  return <Value>(value: Value) => new Redaction(roots).apply(value, '') as Value;
+export function createRedact(listAccounts: ListAccounts): Redact {
+  return <Value>(value: Value) => new Redaction(listAccounts).apply(value, '') as Value;
 }
 
 export function redactError(thrown: unknown, redact: Redact): unknown {
@@ -52,12 +49,12 @@ export function redactError(thrown: unknown, redact: Redact): unknown {
 
 /** One pass over one value. */
 class Redaction {
-  private readonly roots: PathRoots;
+  private readonly listAccounts: ListAccounts;
   /** Read at the first text with a slash, which most responses lack. */
   private accounts: Set<string> | null = null;
 
-  constructor(roots: PathRoots) {
-    this.roots = roots;
+  constructor(listAccounts: ListAccounts) {
+    this.listAccounts = listAccounts;
   }
 
   apply(value: unknown, field: string): unknown {
@@ -69,6 +66,7 @@ class Redaction {
     }
     let result = withoutAdminError(value) as Record<string, unknown>;
     for (const key of Object.keys(result)) {
+      if (isHostPath(result, key)) continue;
       const redacted = this.apply(result[key], key);
       if (redacted !== result[key]) result = { ...result, [key]: redacted };
     }
@@ -79,16 +77,22 @@ class Redaction {
   private applyToText(whole: string, field: string): string {
     if (NAME_FIELDS.has(field)) return REDACTED;
     // The omitted middle of an abbreviated message may have held the start of a path.
-    const text = TEXT_FIELDS.has(field) ? whole.replace(ABBREVIATED, `$1${REDACTED}`) : whole;
+    const text = TEXT_FIELDS.has(field)
+      ? whole.replace(ABBREVIATED, `$1${REDACTED}`).replace(QUOTED_BUCKET, `$1${REDACTED}`)
+      : whole;
     if (!text.includes('/')) return text;
-    this.accounts ??= new Set(this.roots.accounts());
+    this.accounts ??= new Set(this.listAccounts());
     for (const { 0: start, 1: noun, 2: slash, 3: root = '', index } of text.matchAll(PATH_START)) {
-      const isHostRoot = this.roots.hostDirectories.includes(root) || ADDRESS_ROOTS.includes(root);
-      const mayBeObject = slash !== '' && !(isHostRoot && TEXT_FIELDS.has(field));
-      if (noun || mayBeObject || this.accounts.has(root)) return text.slice(0, index) + start + REDACTED;
+      // A host's file is redacted too, because an account may have the name of any directory.
+      if (noun || slash || this.accounts.has(root)) return text.slice(0, index) + start + REDACTED;
     }
     return text;
   }
+}
+
+function isHostPath(record: object, field: string): boolean {
+  const sibling = HOST_PATH_FIELDS.get(field);
+  return sibling !== undefined && sibling in record;
 }
 
 /** The error of an admin's job may quote a segment's name or an image's content, which have no recognizable form. */

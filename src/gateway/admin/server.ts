@@ -53,7 +53,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     import('./routes.ts'),
     import('./openapi.ts'),
   ]);
-  const dispatcher = new Dispatcher(options.handlers, options.jobs, options.gate.pathRoots, options.log);
+  const dispatcher = new Dispatcher(options.handlers, options.jobs, options.gate.listAccounts, options.log);
   const localRequests = new WeakSet<IncomingMessage>();
   let tcp: TcpListener | null = null;
   const sessions = new Sessions(options.clock);

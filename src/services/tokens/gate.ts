@@ -1,5 +1,4 @@
 /** Connects the gate of the admin API to this node's token file, registry and Raft group. */
-import { readdirSync } from 'node:fs';
 import { type Clock, CoalescedRuns, type Log, volumeIdIn, withTimeout } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import { tokenReader } from '../../daemon/http-access.ts';
@@ -28,18 +27,9 @@ export function adminGate(options: AdminGateOptions): GateServices {
   return {
     authenticator: new Authenticator(fileToken, tokenDirectory(options), clock),
     audit,
-    pathRoots: { hostDirectories: hostDirectories(), accounts: () => registry.users().map(({ account }) => account) },
+    listAccounts: () => registry.users().map(({ account }) => account),
     nameOf: (reference) => (volumeIdIn(reference) === null ? null : registry.byName(reference)?.name) ?? reference,
   };
-}
-
-function hostDirectories(): string[] {
-  try {
-    return readdirSync('/');
-  } catch {
-    // A sandbox denies the listing. The paths of the host's files are then redacted too.
-    return [];
-  }
 }
 
 function tokenDirectory({ node, registry, raft, links, clock }: AdminGateOptions): TokenDirectory {

@@ -5,10 +5,10 @@ import { startJob } from '../../../src/api/job.ts';
 import { ArchipelagoError, abbreviate } from '../../../src/base/index.ts';
 import { createRedact } from '../../../src/gateway/admin/redaction.ts';
 import { ROUTES } from '../../../src/gateway/admin/routes.ts';
-import { ask, PATH_ROOTS, serve } from './serve.ts';
+import { ask, listAccounts, serve } from './serve.ts';
 
 const NAME = `a MARK/b "c" 'd'\n/srv/e: MARK`;
-const redact = createRedact(PATH_ROOTS);
+const redact = createRedact(listAccounts);
 
 // Only `demo` and `media` have users. `dev` and `media` are also directories of the host.
 it.each([
@@ -19,7 +19,11 @@ it.each([
   ['message', 'Volume vm was cloned from object /dev/'],
   ['message', 'it was created from object:/dev/'],
   ['message', 'the lifecycle configuration of container closed/'],
-  ['message', "I/O on /srv/store failed for '/closed/"],
+  ['message', "I/O failed for '/dev/"],
+  ['message', 'there is no /v1/'],
+  ['message', "2 versions in container '"],
+  ['target', '/dev/'],
+  ['file', '/dev/'],
   ['message', 'a public link to demo/'],
   ['hint', 'upload /media/'],
 ])('cuts the field %s after %j', (field, start) => {
@@ -37,10 +41,10 @@ it('keeps what the integrations and operators need', () => {
     uri: 'nbd+unix:///disk?socket=/media/n1/nbd.sock',
     labels: { 'archipelago/mounted': '/var/lib/kubelet', bucket: 'a' },
     addresses: ['/ip4/127.0.0.1/tcp/7001'],
-    certificates: [{ file: '/srv/n1/cert.pem' }],
+    certificates: [{ file: '/srv/n1/cert.pem', expiresAt: null }],
     location: '/media/store',
     schedules: [{ target: 's3://backups/daily' }, { target: '/srv/backups', cron: '*/5 * * * *' }],
-    error: { message: "I/O of n1/7 at 1 MiB/s: /srv/store/a, 'archipelago/doubtful'", hint: 'see /v1/openapi.json' },
+    error: { message: "I/O of n1/7 at 1 MiB/s: 'archipelago/doubtful'" },
   };
   expect(redact(value)).toBe(value);
 });

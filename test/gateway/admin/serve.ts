@@ -16,7 +16,7 @@ import type { Token } from '../../../src/registry/index.ts';
 import type { TcpListen } from '../../../src/sockets/listeners.ts';
 import { type MemoryAdmin, memoryAdmin } from './memory-admin.ts';
 
-export const PATH_ROOTS = { hostDirectories: ['srv', 'dev', 'media'], accounts: () => ['demo', 'media'] };
+export const listAccounts = () => ['demo', 'media'];
 
 export interface Served {
   admin: MemoryAdmin;
@@ -74,7 +74,7 @@ export async function serve(options: ServeOptions = {}): Promise<Served> {
     socketPath,
     access: { group: null, mode: 0o660 },
     tcp: null,
-    gate: { authenticator, audit, pathRoots: PATH_ROOTS, nameOf: (reference) => reference },
+    gate: { authenticator, audit, listAccounts, nameOf: (reference) => reference },
     metrics: { contentType: 'text/plain; version=0.0.4', metrics: async () => 'archipelago_up 1\n' },
     isReady: () => served.ready,
     clock: systemClock,
