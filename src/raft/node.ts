@@ -294,6 +294,14 @@ export class RaftNode {
   }
 
   /**
+   * Returns the commands in this member's log that its state lacks. They may never be committed. After a crash, they
+   * include those that had been applied since the state was last stored.
+   */
+  unappliedCommands(): Uint8Array[] {
+    return this.core.unappliedEntries().flatMap(({ kind, data }) => (kind === 'command' ? [data] : []));
+  }
+
+  /**
    * On the leader of a large group, sends a learner all committed entries now instead of with the next batch. Call it
    * before a response that the learner can use only once it has applied them.
    */

@@ -59,6 +59,12 @@ export function typeOfCommand(bytes: Uint8Array): string {
   return /^\{"type":"(\w+)"/.exec(start)?.[1] ?? '';
 }
 
+/** Returns the ids of the admin tokens that any of the encoded commands removes. */
+export function tokensRevokedBy(commands: readonly Uint8Array[]): Set<string> {
+  const removals = commands.filter((bytes) => typeOfCommand(bytes) === 'removeToken').map(decodeCommand);
+  return new Set(removals.flatMap((removal) => (removal.type === 'removeToken' ? removal.tokenId : [])));
+}
+
 /** Encodes a result. Raft stores results in its client sessions, so they are part of the replicated state. */
 export function encodeResult<Of extends Type>(
   type: Of,

@@ -136,6 +136,25 @@ describe('a running group', () => {
     expect(cluster.machine('a').values.get('k')).toBe(expected);
   });
 
+  it('lists the commands that a crash has removed from its state, until it applies them again', async () => {
+    cluster = await Cluster.start(THREE);
+    await cluster.leader();
+    await cluster.append('b', 'k', 'x');
+    // The member fails when it tries to store its state.
+    cluster.brokenDisks.add('b');
+    await expect(cluster.pass(2_000)).rejects.toMatchObject({ code: 'io-error' });
+    cluster.failures.length = 0;
+    for (const id of THREE) await cluster.kill(id);
+    cluster.brokenDisks.clear();
+    await cluster.open('b');
+    const unapplied = () => cluster.node('b').unappliedCommands();
+    expect(cluster.machine('b').values.has('k')).toBe(false);
+    expect(unapplied().map((bytes) => [...bytes])).toEqual([[...Registers.command({ key: 'k', append: 'x' })]]);
+    await cluster.open('a');
+    await cluster.settle(cluster.node('b').readBarrier());
+    expect(unapplied()).toEqual([]);
+  });
+
   it('applies a proposal once, however often it is retried', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();

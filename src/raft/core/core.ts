@@ -299,6 +299,12 @@ export class RaftCore {
     return index < log.baseIndex || log.matches(index, term);
   }
 
+  /** Returns the entries after the applied index, committed or not. */
+  unappliedEntries(): Entry[] {
+    const { log } = this.state;
+    return log.slice(this.appliedIndex, log.lastIndex, Number.POSITIVE_INFINITY);
+  }
+
   get role(): Role {
     return this.state.role;
   }

@@ -6,7 +6,7 @@ import type { AuditLog } from '../../gateway/admin/audit-log.ts';
 import { Authenticator, type TokenDirectory } from '../../gateway/admin/authenticator.ts';
 import type { GateServices } from '../../gateway/admin/gate.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import type { Registry } from '../../registry/index.ts';
+import { type Registry, tokensRevokedBy } from '../../registry/index.ts';
 
 const BARRIER_TIMEOUT_MS = 5000;
 
@@ -14,7 +14,9 @@ interface AdminGateOptions {
   readonly node: string;
   readonly tokenFile: string | null;
   readonly registry: Registry;
-  readonly raft: Pick<RaftNode, 'readBarrier'> & { status(): { leader: string | null; voters: readonly string[] } };
+  readonly raft: Pick<RaftNode, 'readBarrier' | 'unappliedCommands'> & {
+    status(): { leader: string | null; voters: readonly string[] };
+  };
   readonly links: Pick<ClusterLinks, 'isConnected'>;
   readonly audit: AuditLog;
   readonly clock: Clock;
@@ -33,10 +35,15 @@ export function adminGate(options: AdminGateOptions): GateServices {
 }
 
 function tokenDirectory({ node, registry, raft, links, clock }: AdminGateOptions): TokenDirectory {
+  // After a crash the registry lacks its last changes until a leader confirms them, but the log has them.
+  const revokedInLog = tokensRevokedBy(raft.unappliedCommands());
   // Unauthenticated requests cause barriers too, so all requests share at most two.
-  const barriers = new CoalescedRuns(() => raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS }));
+  const barriers = new CoalescedRuns(async () => {
+    await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
+    revokedInLog.clear();
+  });
   return {
-    find: (tokenId) => registry.token(tokenId),
+    find: (tokenId) => (revokedInLog.has(tokenId) ? null : registry.token(tokenId)),
     catchUp: (timeoutMs) =>
       withTimeout(barriers.run(), timeoutMs, clock).then(
         () => true,

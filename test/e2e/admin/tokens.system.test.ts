@@ -1,6 +1,7 @@
 /** Tokens in a cluster of real daemons, through a paused node, the leader's death and the loss of the majority. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 import type { AuditView } from '../../../src/api/admin.ts';
 import { createToken, openAdminPorts } from '../support/admin-ports.ts';
@@ -37,6 +38,9 @@ daemonTest('a token works on every node until it is revoked, and reads need no m
     { node: 'n3', operation: 'labelVolume', target: 'disk', kind: 'refusal' },
     { node: 'n2', operation: 'createVolume', target: 'disk', kind: 'change' },
   ]);
+
+  // The nodes store their registries once per second. The tokens must be stored, and the revocation need not be.
+  await sleep(2000);
 
   // A follower misses the revocation, and gets a request before it can catch up.
   const leader = (await cluster.leader('n1'))!;

@@ -10,6 +10,7 @@ import { AuditLog } from '../../../src/gateway/admin/audit-log.ts';
 import { COMMAND_LIMITS } from '../../../src/gateway/admin/command-queue.ts';
 import { RequestSlots } from '../../../src/gateway/admin/request-slots.ts';
 import { generateToken } from '../../../src/gateway/admin/token-format.ts';
+import { encodeCommand } from '../../../src/registry/codec.ts';
 import { adminGate } from '../../../src/services/tokens/gate.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
 import { memoryLog } from '../../support/memory-log.ts';
@@ -17,7 +18,7 @@ import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';
 
 /** A node whose registry applies the `lagging` changes only when a read barrier succeeds. */
-async function startNode() {
+async function startNode(unapplied: Uint8Array[] = []) {
   const clock = new ManualClock();
   const { log, lines } = memoryLog();
   const harness = new RegistryHarness();
@@ -30,6 +31,7 @@ async function startNode() {
     registry: harness.registry,
     raft: {
       status: () => ({ leader: raft.leader, voters: ['n1', 'n2', 'n3'] }),
+      unappliedCommands: () => unapplied,
       async readBarrier() {
         raft.barriers++;
         if (!raft.hasQuorum) await new Promise(() => undefined);
@@ -44,8 +46,8 @@ async function startNode() {
   const served = await serve({ tcp: { host: '127.0.0.1', port: 0 }, gate, clock, log });
   onTestFinished(served.stop);
   const url = served.server.url!;
-  const prepare = (name: string, role: Role, expiresAtMs: number | null = null) => {
-    const { token, tokenId, secretHash } = generateToken();
+  const prepare = (name: string, role: Role, expiresAtMs: number | null = null, generated = generateToken()) => {
+    const { token, tokenId, secretHash } = generated;
     const authorization = `Bearer ${token}`;
     const record = { tokenId, name, role, secretHash, createdAtMs: 0, expiresAtMs };
     return {
@@ -94,6 +96,17 @@ describe('a node that lags', () => {
 });
 
 describe('a node without a quorum', () => {
+  it('refuses a token that its log revokes after a crash, until a leader has discarded that entry', async () => {
+    const generated = generateToken();
+    const { raft, caller } = await startNode([encodeCommand({ type: 'removeToken', tokenId: generated.tokenId })]);
+    const anna = caller('anna', 'reader', null, generated);
+    Object.assign(raft, { hasQuorum: false, leader: null });
+    expect((await anna.ask('GET', '/metrics')).status).toBe(403);
+    expect((await caller('prometheus', 'reader').ask('GET', '/metrics')).status).toBe(200);
+    raft.hasQuorum = true;
+    expect((await anna.ask('GET', '/metrics')).status).toBe(200);
+  });
+
   it('serves the status and metrics at once, and after half a second while it still has a leader', async () => {
     const { raft, clock, caller } = await startNode();
     const anna = caller('anna', 'reader');
