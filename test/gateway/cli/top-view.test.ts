@@ -1,4 +1,4 @@
-/** The layout of `archipelago top`. `test/e2e/volumes/load.system.test.ts` runs the command on a terminal. */
+/** The layout of `archipelago top`. `test/e2e/volumes/load.long.test.ts` runs the command on a terminal. */
 import { expect, it } from 'vitest';
 import type { LoadView, Rates } from '../../../src/api/admin.ts';
 import { LOAD_ORDERS } from '../../../src/api/load.ts';

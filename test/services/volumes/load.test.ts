@@ -1,4 +1,4 @@
-/** The sum of the nodes' load reports, with real counters and windows. `test/e2e/volumes/load.system.test.ts` has real nodes. */
+/** The sum of the nodes' load reports, with real counters and windows. `test/e2e/volumes/load.long.test.ts` has real nodes. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { nextTurn, pause, type VolumeId } from '../../../src/base/index.ts';
