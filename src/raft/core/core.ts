@@ -34,6 +34,7 @@ import {
   type Configuration,
   type CoreOptions,
   DEFAULT_CORE_OPTIONS,
+  type Entry,
   type HardState,
   type InitialState,
   type LogIndex,
