@@ -11,6 +11,7 @@ export { ObjectNames } from './object-names.ts';
 export { type PoolReport, RadosInspector } from './rados/inspect.ts';
 export { findKeyring } from './rados/keyring.ts';
 export { openRadosStore, type RadosStoreOptions } from './rados/store.ts';
+export { createThenWrite, readEachRange } from './ranges.ts';
 export type { SpaceMeter } from './space-meter.ts';
 export type {
   BlockObject,
@@ -21,6 +22,7 @@ export type {
   NodeStore,
   ObjectHold,
   ObjectName,
+  ObjectRange,
   RemovalResult,
   StatusRecordStore,
   StoreKind,

@@ -8,12 +8,14 @@ import { batches } from './batches.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './errors.ts';
 import { backupPartsInMemory } from './memory-backup-parts.ts';
 import { SparseBytes } from './memory-object.ts';
+import { createThenWrite, readEachRange } from './ranges.ts';
 import type {
   BlockObject,
   CollectedKind,
   JournalSegment,
   NodeStore,
   ObjectName,
+  ObjectRange,
   RemovalResult,
   StoreStatus,
   StoreWaiter,
@@ -452,10 +454,18 @@ class MemoryHandle implements WritableBlockObject {
     return false;
   }
 
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return readEachRange(this, ranges, waiter);
+  }
+
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const volume = this.writer();
     if (volume.isImmediate) return settle(waiter, this.createNow(volume, offset, data));
     return volume.submit(waiter, () => this.createNow(volume, offset, data));
+  }
+
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return createThenWrite(this, ranges, waiter);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {

@@ -5,9 +5,10 @@
  * A snapshot makes every block of a volume immutable, so a miss must cost no more than an uncached read. It is one
  * fetch of the requested chunks, directly into the caller's buffer. Concurrent reads of a chunk share that fetch.
  */
-import type { ArchipelagoError, Generation } from '../base/index.ts';
+import { type ArchipelagoError, assert, type Generation } from '../base/index.ts';
 import { CHUNK_BYTES, ChunkTable, SEVERAL_READERS } from './chunk-table.ts';
-import type { BlockObject, StoreWaiter } from './store.ts';
+import { forEachRange, measureRanges } from './ranges.ts';
+import type { BlockObject, ObjectRange, StoreWaiter } from './store.ts';
 
 /** Sequential reads below this size get readahead. */
 const SMALL_READ_BYTES = 64 * 1024;
@@ -119,21 +120,53 @@ class CachedObject implements BlockObject {
     const end = Math.ceil(this.runEnd / CHUNK_BYTES);
     const first = this.cache.table.read(this, Math.floor(offset / CHUNK_BYTES), end, this.reader, offset, into);
     if (first === end) return true;
-    this.readMissing(first, end, new PendingRead(offset, into, waiter));
+    const read = new PendingRead(offset, into, waiter);
+    const fetch = this.planFetch(first, end, read, this.readaheadChunks(read));
+    // Like the store, complete the read only after its call has returned.
+    if (fetch !== null && this.object.stored.read(fetch.offset, fetch.bytes, fetch))
+      process.nextTick(() => fetch.storeDone(null));
     return false;
   }
 
-  /** Fetches one range, from the first missing chunk to the last. Cached chunks in between save no operation. */
-  private readMissing(from: number, to: number, read: PendingRead): void {
+  /** It neither reads ahead nor caches the gaps: in a sparse object both would be holes. */
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    assert(measureRanges(ranges) > 0, 'a read has a range');
+    const fetches: Fetch[] = [];
+    const isDone = forEachRange(ranges, waiter, ({ offset, bytes }, each) => {
+      const end = Math.ceil((offset + bytes.byteLength) / CHUNK_BYTES);
+      const first = this.cache.table.read(this, Math.floor(offset / CHUNK_BYTES), end, this.reader, offset, bytes);
+      if (first === end) return true;
+      const fetch = this.planFetch(first, end, new PendingRead(offset, bytes, each), 0);
+      if (fetch !== null) fetches.push(fetch);
+      return false;
+    });
+    if (fetches.length > 0) this.fetchTogether(fetches);
+    return isDone;
+  }
+
+  private fetchTogether(fetches: readonly Fetch[]): void {
+    const totalBytes = measureRanges(fetches);
+    const storeDone = (error: ArchipelagoError | null) => {
+      for (const fetch of fetches) fetch.storeDone(error, totalBytes);
+    };
+    if (this.object.stored.readRanges(fetches, { storeDone })) process.nextTick(storeDone, null);
+  }
+
+  /**
+   * Returns the fetch that the caller must start, or null if those in flight suffice. It reaches from the first missing
+   * chunk to the last, because cached chunks in between save no operation.
+   */
+  private planFetch(from: number, to: number, read: PendingRead, readaheadChunks: number): Fetch | null {
     let first = from;
     let end = to;
     while (first < end && this.provide(first, read)) first++;
-    if (first === end) return;
+    if (first === end) return null;
     while (end - 1 > first && this.provide(end - 1, read)) end--;
-    if (end === to) end += this.readaheadChunks(read);
+    if (end === to) end += readaheadChunks;
     const fetch = new Fetch(this.cache, this.object, this.reader, first, read.bufferFor(first, end));
     fetch.join(read, this.reader);
-    fetch.start();
+    this.object.fetches.push(fetch);
+    return fetch;
   }
 
   /** Serves a chunk from the cache or from a fetch in flight. Returns false if neither has it. */
@@ -154,13 +187,13 @@ class CachedObject implements BlockObject {
 }
 
 /** One read of whole chunks from the store. */
-class Fetch implements StoreWaiter {
+class Fetch implements ObjectRange, StoreWaiter {
   private readonly cache: ObjectCache;
   private readonly object: OpenObject;
   private reader: number;
   private readonly first: number;
   /** This may be the buffer of the first read, which its caller reuses as soon as that read has completed. */
-  private readonly bytes: Uint8Array;
+  readonly bytes: Uint8Array;
   private readonly reads: PendingRead[] = [];
 
   constructor(cache: ObjectCache, object: OpenObject, reader: number, first: number, bytes: Uint8Array) {
@@ -169,6 +202,10 @@ class Fetch implements StoreWaiter {
     this.reader = reader;
     this.first = first;
     this.bytes = bytes;
+  }
+
+  get offset(): number {
+    return this.first * CHUNK_BYTES;
   }
 
   covers(chunk: number): boolean {
@@ -183,22 +220,16 @@ class Fetch implements StoreWaiter {
     if (reader !== this.reader) this.reader = SEVERAL_READERS;
   }
 
-  start(): void {
-    this.object.fetches.push(this);
-    // Like the store, complete the read only after its call has returned.
-    if (this.object.stored.read(this.first * CHUNK_BYTES, this.bytes, this))
-      process.nextTick(() => this.storeDone(null));
-  }
-
-  storeDone(error: ArchipelagoError | null): void {
+  /** @param operationBytes the size of all fetches that shared the store operation. */
+  storeDone(error: ArchipelagoError | null, operationBytes = this.bytes.byteLength): void {
     const { cache, first, bytes, reader, reads } = this;
     const { stored, fetches } = this.object;
     const place = fetches.indexOf(this);
     if (place >= 0) fetches.splice(place, 1);
     if (error === null) {
-      const isScan = bytes.byteLength >= SCAN_BYTES && !cache.isShared(stored.generation);
+      const isScan = operationBytes >= SCAN_BYTES && !cache.isShared(stored.generation);
       if (place >= 0) cache.table.add(stored, first, bytes, reader, isScan);
-      for (const read of reads) read.copyFrom(first * CHUNK_BYTES, bytes);
+      for (const read of reads) read.copyFrom(this.offset, bytes);
     }
     for (const read of reads) read.fetchDone(error);
   }

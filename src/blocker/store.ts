@@ -48,6 +48,12 @@ export interface ObjectName {
   readonly index: number;
 }
 
+/** A part of a block object. The ranges of one call must ascend, and must neither be empty nor overlap. */
+export interface ObjectRange {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
 /**
  * A handle to a block object, which need not exist yet. Creating a handle does no I/O. The holder must call `release`
  * exactly once, with no operation of the handle in flight. A driver may back the handle with a file descriptor or a
@@ -60,6 +66,8 @@ export interface BlockObject extends ObjectName {
    * object fails with `not-found`; it never reads as zeros. The store owns `into` until the operation completes.
    */
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean;
+  /** Like `read`, for one or more ranges, in as few requests as the store allows: one on RADOS. */
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean;
 }
 
 /**
@@ -72,6 +80,8 @@ export interface WritableBlockObject extends BlockObject {
    * exists. After an error the object may or may not exist, so the caller must `remove` it before reusing the name.
    */
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean;
+  /** Like `create`, with any number of ranges. The gaps between them take no space. */
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean;
   /**
    * Writes in place. Fails with `not-found` if the object does not exist. After an error each 512-byte sector holds
    * either the old or the new data.

@@ -2,8 +2,9 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, type Generation, Prng } from '../../src/base/index.ts';
-import type { BlockObject, StoreWaiter } from '../../src/blocker/index.ts';
+import { type BlockObject, readEachRange, type StoreWaiter } from '../../src/blocker/index.ts';
 import { ObjectCache } from '../../src/blocker/object-cache.ts';
+import { done, expectBytes } from '../contract/store-support.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -28,10 +29,16 @@ function expected(index: number, offset: number, length: number): Uint8Array {
 function openCache(limitBytes: number, { atOnce = true } = {}) {
   const requests: StoreRead[] = [];
   const released: number[] = [];
+  /** The number of ranges in each call of `readRanges`. */
+  const gathered: number[] = [];
   const cache = new ObjectCache(limitBytes, (generation, index) => ({
     generation,
     index,
     release: () => void released.push(index),
+    readRanges(ranges, waiter) {
+      gathered.push(ranges.length);
+      return readEachRange(this, ranges, waiter);
+    },
     read(offset: number, into: Uint8Array, waiter: StoreWaiter) {
       const fill = () => into.set(expected(index, offset, into.byteLength));
       const complete = (error?: ArchipelagoError) => {
@@ -45,7 +52,7 @@ function openCache(limitBytes: number, { atOnce = true } = {}) {
   }));
   /** Returns the bytes fetched since the last call. */
   const fetched = () => requests.splice(0).reduce((sum, { length }) => sum + length, 0);
-  return { cache, requests, released, fetched };
+  return { cache, requests, released, gathered, fetched };
 }
 
 const generation = 7 as Generation;
@@ -68,6 +75,40 @@ async function scan(object: BlockObject, totalBytes: number, length: number): Pr
   const into = new Uint8Array(length);
   for (let offset = 0; offset < totalBytes; offset += length) await read(object, offset, length, into);
 }
+
+async function readRanges(object: BlockObject, offsets: number[], length = CHUNK): Promise<void> {
+  const ranges = offsets.map((offset) => ({ offset, bytes: new Uint8Array(length) }));
+  await done((waiter) => object.readRanges(ranges, waiter));
+  for (const { offset, bytes } of ranges) expectBytes(bytes, expected(object.index, offset, length));
+}
+
+describe('reads of several ranges', () => {
+  it('fetch only the missing chunks, each once, in one operation', async () => {
+    const { cache, gathered, fetched } = openCache(MIB);
+    const object = cache.object(generation, 1);
+    await read(object, 8 * CHUNK, CHUNK);
+    const offsets = [512, CHUNK + KIB, 8 * CHUNK, 100 * CHUNK, 200 * CHUNK];
+    await Promise.all([read(object, 100 * CHUNK, CHUNK), readRanges(object, offsets), read(object, 200 * CHUNK, KIB)]);
+    await readRanges(object, offsets);
+    expect([gathered, fetched(), cache.bytes]).toEqual([[3], 6 * CHUNK, 6 * CHUNK]);
+  });
+
+  it('count as a scan by their total size', async () => {
+    const { cache } = openCache(MIB);
+    await readRanges(cache.object(generation, 1), [0, MIB, 2 * MIB], 100 * KIB);
+    expect(cache.bytes).toBe(0);
+  });
+
+  it('fail only when the store has returned all buffers, and cache nothing', async () => {
+    const { cache, requests } = openCache(MIB, { atOnce: false });
+    const reading = readRanges(cache.object(generation, 1), [0, MIB]);
+    requests[0]!.complete(new ArchipelagoError('io-error', 'injected'));
+    expect(await Promise.race([reading, turn('pending')])).toBe('pending');
+    requests[1]!.complete();
+    await expect(reading).rejects.toThrow('injected');
+    expect(cache.bytes).toBe(0);
+  });
+});
 
 describe('the cache of immutable objects', () => {
   it.each(['forget', 'forgetAll'] as const)('uses no data from before %s, even of a fetch in flight', async (evict) => {

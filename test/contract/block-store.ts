@@ -7,6 +7,7 @@ import { blockStoreFencingContract } from './block-store-fencing.ts';
 import { blockStoreGcContract } from './block-store-gc.ts';
 import { blockStoreLogContract } from './block-store-log.ts';
 import { blockStoreRandomContract } from './block-store-random.ts';
+import { blockStoreRangesContract } from './block-store-ranges.ts';
 import { blockStoreSharingContract } from './block-store-sharing.ts';
 import { blockStoreStatusRecordContract } from './block-store-status-records.ts';
 import {
@@ -41,6 +42,7 @@ const generation = generationOf(7);
 export function blockStoreContract(name: string, open: () => Promise<StoreUnderTest>, promises: StorePromises): void {
   describe(`${name}: objects`, () => objectContract(open, promises));
   describe(`${name}: concurrency and ordering`, () => concurrencyContract(open));
+  blockStoreRangesContract(name, open);
   blockStoreFencingContract(name, open, promises);
   blockStoreLogContract(name, open, promises);
   blockStoreGcContract(name, open);

@@ -1,7 +1,8 @@
 /** A handle on a block object, for its owner or a snapshot reader. */
 import type { ArchipelagoError, Generation } from '../../../src/base/index.ts';
 import { objectExists, objectMissing } from '../../../src/blocker/errors.ts';
-import type { StoreWaiter, WritableBlockObject } from '../../../src/blocker/store.ts';
+import { createThenWrite, readEachRange } from '../../../src/blocker/index.ts';
+import type { ObjectRange, StoreWaiter, WritableBlockObject } from '../../../src/blocker/store.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { NOTHING } from './operation.ts';
 import type { SimStore } from './store.ts';
@@ -36,6 +37,10 @@ export class SimObject implements WritableBlockObject {
     return false;
   }
 
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return readEachRange(this, ranges, waiter);
+  }
+
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const make = (): SimFile => {
       const file = new SimFile();
@@ -54,6 +59,10 @@ export class SimObject implements WritableBlockObject {
       if (this.file() === undefined && this.store.prng.chance(0.7)) this.store.landPartly(make(), offset, data);
     };
     return this.writer().submit(waiter, 'change', land, part, () => true);
+  }
+
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return createThenWrite(this, ranges, waiter);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {

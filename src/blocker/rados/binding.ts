@@ -50,7 +50,7 @@ export const SEGMENTS_ATTRIBUTE = 1;
 export const MAPS_POOL = 0;
 export const BLOCKS_POOL = 1;
 
-/** The data of a `WRITE` to several ranges: offsets and non-empty buffers in turn. They are written in this order. */
+/** Several ranges of an object: offsets and non-empty buffers in turn. A `WRITE` applies them in this order. */
 export type Extents = readonly (number | Uint8Array)[];
 
 export interface NativeBinding {
@@ -89,6 +89,8 @@ export interface NativeBinding {
     offset: number,
     into: Uint8Array,
   ): void;
+  /** Fills all extents in one operation, with zeros beyond the end of the object. */
+  readExtents(cluster: NativeCluster, slot: number, kind: number, first: number, second: number, into: Extents): void;
   /** Reads an attribute of the volume's header into `into`, and completes with its length. */
   readAttribute(cluster: NativeCluster, slot: number, volume: number, attribute: number, into: Uint8Array): void;
   /** Completes with the size in bytes. */

@@ -8,7 +8,7 @@
 
 import { isOutOfSpace } from '../../base/index.ts';
 import type { StoreWaiter } from '../store.ts';
-import { GUARD, WRITE } from './binding.ts';
+import { type Extents, GUARD, WRITE } from './binding.ts';
 
 /** A write of this size goes alone and does not wait, so that its transfer overlaps the previous commit. */
 const LARGE_WRITE_BYTES = 1 << 20;
@@ -20,7 +20,7 @@ export interface Change {
   readonly steps: number;
   readonly offset: number;
   readonly length: number;
-  readonly data: Uint8Array | null;
+  readonly data: Uint8Array | Extents | null;
   readonly waiter: StoreWaiter;
 }
 

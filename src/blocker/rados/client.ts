@@ -44,7 +44,7 @@ export class RadosOperation {
   expectedBytes = 0;
   /** The buffer to write from or to read into. */
   bytes: Uint8Array | null = null;
-  /** The ranges of a joined write, in place of `bytes`. `length` is their total size. */
+  /** Several ranges, in place of `bytes`. `length` is their total size. */
   extents: Extents | null = null;
   /** Replaces the read or the mutation. */
   call: NativeCall | null = null;
@@ -154,9 +154,13 @@ export class RadosClient {
   }
 
   private start(slot: number, operation: RadosOperation): void {
-    const { kind, first, second, offset, bytes, call } = operation;
+    const { kind, first, second, offset, bytes, extents, call } = operation;
     if (call !== null) {
       call(this.cluster, slot, this.binding);
+      return;
+    }
+    if (operation.steps === 0 && extents !== null) {
+      this.binding.readExtents(this.cluster, slot, kind, first, second, extents);
       return;
     }
     if (operation.steps === 0) {
@@ -165,7 +169,7 @@ export class RadosClient {
       return;
     }
     const { steps, epoch, length, expectedBytes } = operation;
-    const data = operation.extents ?? bytes;
+    const data = extents ?? bytes;
     this.binding.mutate(this.cluster, slot, kind, first, second, steps, epoch, offset, length, data, expectedBytes);
   }
 

@@ -1,8 +1,21 @@
 /** Block objects in RADOS. A handle holds only the object's name, because librados has no open objects. */
 import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../errors.ts';
-import type { BlockObject, ObjectName, StoreWaiter, WritableBlockObject } from '../store.ts';
-import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, WRITE_FULL, ZERO } from './binding.ts';
+import { readJoined } from '../joined-read.ts';
+import { measureRanges } from '../ranges.ts';
+import type { BlockObject, ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
+import {
+  BLOCK,
+  CREATE_EXCLUSIVE,
+  type Extents,
+  GUARD,
+  HINT,
+  REMOVE,
+  STAMP,
+  WRITE,
+  WRITE_FULL,
+  ZERO,
+} from './binding.ts';
 import { type Change, ChangeQueue, type ChangeTarget } from './change-queue.ts';
 import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
@@ -10,6 +23,9 @@ import type { RadosVolumeStore } from './volume-store.ts';
 
 /** An allocation hint for the OSD: this is the default block size, and an object never exceeds its block. */
 const EXPECTED_OBJECT_BYTES = 4 << 20;
+/** The OSD reads the extents of an operation one after another. Each costs about as much as sending this many bytes. */
+const READ_GAP_BYTES = 32 << 10;
+const CREATE = CREATE_EXCLUSIVE | STAMP | HINT | WRITE;
 
 export class RadosObject implements WritableBlockObject, OperationTarget, ChangeTarget {
   readonly generation: Generation;
@@ -33,10 +49,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
-    this.volume?.operationStarted();
-    const operation = this.begin(waiter);
-    // The OSD holds this read until the change has been replicated, so it can stall like a write.
-    if (this.volume !== null && this.changes?.isBusy) operation.volume = this.volume.volume;
+    const operation = this.beginRead(waiter);
     operation.offset = offset;
     // RADOS treats a zero-length read as a read of the whole object. Here it only checks that the object exists.
     operation.bytes = into.byteLength === 0 ? new Uint8Array(1) : into;
@@ -44,8 +57,34 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     return false;
   }
 
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return readJoined(ranges, READ_GAP_BYTES, waiter, (spans, joined) => this.readSpans(spans, joined));
+  }
+
+  private readSpans(spans: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    if (spans.length === 1) return this.read(spans[0]!.offset, spans[0]!.bytes, waiter);
+    if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
+    const operation = this.beginRead(waiter);
+    operation.extents = extentsOf(spans);
+    operation.length = measureRanges(spans);
+    this.client.submit(operation);
+    return false;
+  }
+
+  private beginRead(waiter: StoreWaiter): RadosOperation {
+    this.volume?.operationStarted();
+    const operation = this.begin(waiter);
+    // The OSD holds this read until the change has been replicated, so it can stall like a write.
+    if (this.volume !== null && this.changes?.isBusy) operation.volume = this.volume.volume;
+    return operation;
+  }
+
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    return this.change(CREATE_EXCLUSIVE | STAMP | HINT | WRITE, offset, data.byteLength, data, waiter);
+    return this.change(CREATE, offset, data.byteLength, data, waiter);
+  }
+
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return this.change(CREATE, 0, measureRanges(ranges), extentsOf(ranges), waiter);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
@@ -66,7 +105,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     return this.change(GUARD | STAMP, 0, 0, null, waiter);
   }
 
-  private change(steps: number, offset: number, length: number, data: Uint8Array | null, waiter: StoreWaiter): false {
+  private change(steps: number, offset: number, length: number, data: Change['data'], waiter: StoreWaiter): false {
     const { volume } = this;
     assert(volume !== null, 'only the owner modifies an object');
     if (volume.failure !== null) return refuse(waiter, volume.failure);
@@ -88,7 +127,8 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     if (changes.length === 1) {
       operation.offset = first.offset;
       operation.length = first.length;
-      operation.bytes = first.data;
+      if (first.data instanceof Uint8Array) operation.bytes = first.data;
+      else operation.extents = first.data;
     } else {
       const extents: (number | Uint8Array)[] = [];
       for (const { offset, length, data } of changes) {
@@ -134,6 +174,12 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     if (result === STALE && volume !== null) return staleEpoch(volume.volume, volume.epoch);
     return radosError(result, `object ${generation}/${index}`);
   }
+}
+
+function extentsOf(ranges: readonly ObjectRange[]): Extents {
+  const extents: (number | Uint8Array)[] = [];
+  for (const { offset, bytes } of ranges) extents.push(offset, bytes);
+  return extents;
 }
 
 export function immutableObject(client: RadosClient, generation: Generation, index: number): BlockObject {

@@ -8,7 +8,7 @@
  * whose takeover overlapped this owner's, and which may have copied an earlier state of the log.
  */
 import type { Generation } from '../../base/index.ts';
-import type { BlockObject, BlockStore, StoreWaiter } from '../../blocker/index.ts';
+import type { BlockObject, BlockStore, ObjectRange, StoreWaiter } from '../../blocker/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
 
 export class ClosedObjects {
@@ -64,8 +64,16 @@ class UnconfirmedObject implements BlockObject {
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
+    return this.chooseHandle().read(offset, into, waiter);
+  }
+
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return this.chooseHandle().readRanges(ranges, waiter);
+  }
+
+  private chooseHandle(): BlockObject {
     this.shared ??= this.objects.openShared(this.generation, this.index);
-    return (this.shared ?? this.own).read(offset, into, waiter);
+    return this.shared ?? this.own;
   }
 
   release(): void {

@@ -2,7 +2,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
-import type { BlockObject, StoreWaiter } from '../../../src/blocker/index.ts';
+import { type BlockObject, readEachRange, type StoreWaiter } from '../../../src/blocker/index.ts';
 import { readComposed } from '../../../src/volume/serving/partial-blocks.ts';
 
 it('does not return the buffer of a failed read while the store still fills a part of it', async () => {
@@ -11,6 +11,7 @@ it('does not return the buffer of a failed read while the store still fills a pa
     generation: 1 as Generation,
     index: 0,
     release: () => undefined,
+    readRanges: (ranges, waiter) => readEachRange(object, ranges, waiter),
     read(_offset, _into, waiter) {
       waiters.push(waiter);
       return false;

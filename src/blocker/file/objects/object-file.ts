@@ -7,7 +7,9 @@
  */
 import { ArchipelagoError, assert, type Generation, isSystemError } from '../../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../../errors.ts';
-import type { StoreWaiter, WritableBlockObject } from '../../store.ts';
+import { readJoined } from '../../joined-read.ts';
+import { createThenWrite, readEachRange } from '../../ranges.ts';
+import type { ObjectRange, StoreWaiter, WritableBlockObject } from '../../store.ts';
 import { storeFull } from '../../upload-gate.ts';
 import { objectPath } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
@@ -22,6 +24,9 @@ import { createFile, createOnServer, openOnServer, reopenFile } from './object-o
 import type { ObjectOwner } from './object-owner.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import { PooledWrites } from './pooled-writes.ts';
+
+/** A file server sends this many bytes in about the time of another request. */
+const SERVER_GAP_BYTES = 128 << 10;
 
 export class ObjectFile implements WritableBlockObject, DescriptorHolder, UnsyncedFile, ReadHistory {
   readonly generation: Generation;
@@ -140,6 +145,11 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return true;
   }
 
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    if (!this.parts.isShared) return readEachRange(this, ranges, waiter);
+    return readJoined(ranges, SERVER_GAP_BYTES, waiter, (spans, joined) => readEachRange(this, spans, joined));
+  }
+
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const descriptor = this.descriptor;
     if (descriptor === null || this.gated || this.owner.failure !== null || this.isAtUnsyncedLimit)
@@ -177,6 +187,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       return refuse(waiter, this.creationError(error));
     }
     return this.putFirst(fd, offset, data, waiter);
+  }
+
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return createThenWrite(this, ranges, waiter);
   }
 
   private createLater(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {

@@ -136,6 +136,14 @@ class Worker {
 
 struct Cluster;
 
+// One extent of `readExtents`. librados sets the last two fields.
+struct ExtentRead {
+  char* into;
+  size_t length;
+  size_t bytes_read;
+  int result;
+};
+
 // What librados gives back with a completion. There is one for each slot, and it is the slot's from submission until JavaScript hears of it.
 struct Operation {
   Cluster* cluster;
@@ -145,6 +153,7 @@ struct Operation {
   uint64_t stat_size;
   time_t stat_time;
   bool stat;
+  std::unique_ptr<std::vector<ExtentRead>> reads;
 };
 
 struct Cluster {
@@ -320,11 +329,23 @@ int32_t missing_in(Cluster* cluster, rados_ioctx_t pool) {
   return rados_pool_reverse_lookup(cluster->rados, rados_ioctx_get_id(pool), name, sizeof name) == -ENOENT ? POOL_IS_GONE : -ENOENT;
 }
 
+// Zeroes what lies beyond the end of the object. Returns the first error, or 0.
+int32_t finish_reads(const std::vector<ExtentRead>& reads) {
+  for (const ExtentRead& read : reads) {
+    if (read.result < 0) return read.result;
+    if (read.bytes_read > read.length) return -EIO;
+    memset(read.into + read.bytes_read, 0, read.length - read.bytes_read);
+  }
+  return 0;
+}
+
 void completed_by_rados(rados_completion_t completion, void* argument) {
   auto* operation = static_cast<Operation*>(argument);
   int32_t result = rados_aio_get_return_value(completion);
   // Objects are small: a journal segment or a block, 64 MiB at most.
   if (operation->stat && result == 0) result = static_cast<int32_t>(operation->stat_size);
+  if (operation->reads && result >= 0) result = finish_reads(*operation->reads);
+  operation->reads.reset();
   rados_aio_release(completion);
   Cluster* cluster = operation->cluster;
   const uint32_t slot = operation->slot;
@@ -348,6 +369,7 @@ Operation* take_operation(Cluster* cluster, uint32_t slot, rados_ioctx_t pool) {
 // An operation that could not even be submitted completes like any other, so that there is one way in which operations end.
 void submitted(Operation* operation, int result) {
   if (result >= 0) return;
+  operation->reads.reset();
   rados_aio_release(operation->completion);
   operation->cluster->complete(operation->slot, result);
 }
@@ -466,6 +488,35 @@ napi_value read(napi_env env, napi_callback_info info) {
   REQUIRE(env, pool != nullptr, "read: not connected");
   Operation* operation = take_operation(cluster, slot, pool);
   submitted(operation, rados_aio_read(pool, name, operation->completion, into, length, offset));
+  return nullptr;
+}
+
+// readExtents(cluster, slot, kind, first, second, extents): fills all extents in one operation, and completes with 0
+napi_value read_extents(napi_env env, napi_callback_info info) {
+  Arguments arguments(env, info);
+  Cluster* cluster = arguments.cluster();
+  const uint32_t slot = arguments.slot(cluster);
+  const uint32_t kind = arguments.u32(2);
+  const uint64_t first = arguments.u64(3);
+  const uint64_t second = arguments.u64(4);
+  const std::vector<Extent> extents = arguments.extents(5);
+  char name[NAME_BYTES];
+  REQUIRE(env, arguments.valid && !extents.empty() && make_name(name, kind, first, second),
+          "readExtents: wrong arguments");
+  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
+  REQUIRE(env, pool != nullptr, "readExtents: not connected");
+  Operation* operation = take_operation(cluster, slot, pool);
+  operation->reads = std::make_unique<std::vector<ExtentRead>>(extents.size());
+  rados_read_op_t op = rados_create_read_op();
+  for (size_t at = 0; at < extents.size(); at++) {
+    ExtentRead& read = (*operation->reads)[at];
+    // An extent that the reply omits keeps this impossible count, and must not read as zeros.
+    read = {const_cast<char*>(extents[at].data), extents[at].length, SIZE_MAX, 0};
+    rados_read_op_read(op, extents[at].offset, read.length, read.into, &read.bytes_read, &read.result);
+  }
+  const int result = rados_aio_read_op_operate(op, pool, operation->completion, name, 0);
+  rados_release_read_op(op);
+  submitted(operation, result);
   return nullptr;
 }
 
@@ -846,6 +897,7 @@ napi_value initialize(napi_env env, napi_value exports) {
       {"connect", nullptr, connect, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"mutate", nullptr, mutate, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"read", nullptr, read, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
+      {"readExtents", nullptr, read_extents, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"readAttribute", nullptr, read_attribute, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"stat", nullptr, stat, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"sumExtents", nullptr, sum_extents, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
