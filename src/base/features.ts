@@ -130,6 +130,8 @@ export const FEATURES = {
   hostNames: 5,
   /** Every node reports its I/O load of the last hour. */
   loadHistory: 5,
+  /** Copy-on-write in 4 KiB units, with up to eight block objects for each block. */
+  extents: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

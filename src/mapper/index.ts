@@ -2,10 +2,33 @@ export { type BlockSearch, objectsOfEntries, searchFor } from './block-search.ts
 export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
 export { countBlocks, eachRange, hasBlock, nextBlock } from './core/block-ranges.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';
+export {
+  type BlockEntry,
+  changedSubBlocks,
+  countUnits,
+  type Extent,
+  extentEnd,
+  extentsOf,
+  hasBitmapForm,
+  MAX_SOURCES,
+  objectsOf,
+  plainEntry,
+  refersTo,
+  type Source,
+  SUB_BLOCKS,
+  sameEntry,
+  sameObject,
+  sourceAt,
+  UNITS_PER_SUB_BLOCK,
+  type UnitRange,
+  withUnits,
+} from './core/entry.ts';
+export type { BitmapForm as PartialEntry } from './core/entry-codec.ts';
 export { decodeHeader } from './core/header.ts';
+export { UNITS } from './core/layout.ts';
 export { MapBuilder, newMap } from './core/new-map.ts';
 export type { BlockRun } from './core/types.ts';
-export { type MapChange, type PartialEntry, SUB_BLOCKS } from './core/types.ts';
+export { entryChange, type MapChange } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';
 export { ClosedLogs } from './gc/closed-logs.ts';
 export { GcCycle, type GcProgress } from './gc/collector.ts';

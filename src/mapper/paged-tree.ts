@@ -1,11 +1,13 @@
 /** A map tree whose pages are read from the store on demand. Concurrent requests for a page share one read. */
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
-import { ABSENT, BlockMap, MISSING, type MissingPage, PARTIAL } from './core/block-map.ts';
+import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
 import type { Checkpoint } from './core/checkpoint.ts';
+import { type BlockEntry, refersTo } from './core/entry.ts';
+import { type BitmapForm, toBitmapForm } from './core/entry-codec.ts';
 import { LEAF_FANOUT } from './core/leaf.ts';
 import { samePage } from './core/page.ts';
-import type { EntryChange, PartialEntry } from './core/types.ts';
+import { type EntryChange, recordedEntry } from './core/types.ts';
 import type { ContentChange, LogContent } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 
@@ -98,8 +100,13 @@ export class PagedTree implements LogContent<EntryChange> {
     return this.tree.objectIndexOf(index);
   }
 
-  partial(index: number): PartialEntry {
-    return this.tree.partial(index);
+  /** Returns the entry of a block, or null if it is absent. `generationOf` must not be `MISSING`. */
+  entryOf(index: number): BlockEntry | null {
+    return this.tree.entryOf(index);
+  }
+
+  partial(index: number): BitmapForm {
+    return toBitmapForm(this.tree.entryOf(index)!);
   }
 
   /** Loads the pages on the path to `index`. Fails with `corrupt` if a page is damaged or missing. */
@@ -162,14 +169,10 @@ export class PagedTree implements LogContent<EntryChange> {
   /** Returns true if the new entry lacks a block object of the present one. */
   private replacesObject(change: EntryChange): boolean {
     if (change.kind !== 'plain' && change.kind !== 'partial') return false;
-    const present = this.tree.generationOf(change.index);
-    if (present === MISSING) return false;
-    const newBase = change.kind === 'partial' ? change.base : ABSENT;
-    const isKept = (generation: number) =>
-      generation === ABSENT || generation === change.generation || generation === newBase;
-    if (present !== PARTIAL) return !isKept(present);
-    const { generation, base } = this.tree.partial(change.index);
-    return !isKept(generation) || !isKept(base);
+    const present = this.tree.generationOf(change.index) === MISSING ? null : this.tree.entryOf(change.index);
+    if (present === null) return false;
+    const entry = recordedEntry(change);
+    return present.sources.some((source) => source.generation !== 0 && !refersTo(entry, source));
   }
 
   private loadPage(ref: MissingPage): Promise<void> {

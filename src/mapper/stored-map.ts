@@ -1,7 +1,9 @@
 /** The changes in the journal of a stored log, read without taking ownership. */
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName, VolumeLog } from '../blocker/index.ts';
+import { objectsOf } from './core/entry.ts';
 import { applyGenerations, type LiveState, NO_GENERATIONS } from './core/live.ts';
+import { recordedEntry } from './core/types.ts';
 import { decodeLog } from './log-damage.ts';
 
 export interface StoredJournal {
@@ -28,11 +30,9 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
   for (const change of replay.changes) {
     if (change.kind === 'naming' || change.kind === 'takeover') live = applyGenerations(live, change);
     else if (change.kind === 'absent') blocks.set(change.index, []);
-    else if (change.kind === 'plain' || change.kind === 'partial') {
-      const own = { generation: change.generation, index: change.index };
-      const base = change.kind === 'partial' ? [{ generation: change.base, index: change.baseIndex }] : [];
-      blocks.set(change.index, [own, ...base]);
-    } else if (change.kind === 'truncate') {
+    else if (change.kind === 'plain' || change.kind === 'partial')
+      blocks.set(change.index, objectsOf(recordedEntry(change)));
+    else if (change.kind === 'truncate') {
       droppedFrom = Math.min(droppedFrom, change.index);
       for (const index of blocks.keys()) if (index >= change.index) blocks.delete(index);
     }

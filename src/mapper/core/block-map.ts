@@ -4,12 +4,13 @@
  */
 import { assert, type PageRef, unreachable } from '../../base/index.ts';
 import { type Checkpoint, checkpointTree } from './checkpoint.ts';
+import type { BlockEntry } from './entry.ts';
 import type { BlockId } from './id-set.ts';
 import { LEAF_FANOUT, Leaf } from './leaf.ts';
 import { CachedPage, LoadedPages, type PageHolder } from './loaded-pages.ts';
 import { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
 import { decodePage, expectPosition, expectRoot, INDEX_LIMIT, Inner, MAX_LEVEL, samePage, spanOf } from './page.ts';
-import type { EntryChange, PartialEntry } from './types.ts';
+import { type EntryChange, recordedEntry } from './types.ts';
 
 export { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
 
@@ -69,11 +70,11 @@ export class BlockMap implements PageHolder {
     return (page.leaf as Leaf).get(index - page.first);
   }
 
-  /** Returns the entry for which `generationOf` has just returned `PARTIAL`. */
-  partial(index: number): PartialEntry {
+  /** Returns the entry of a block, or null if it is absent. `generationOf` must not be `MISSING`. */
+  entryOf(index: number): BlockEntry | null {
     const page = this.find(index);
-    assert(page !== null, `block ${index} is not loaded`);
-    return (page.leaf as Leaf).partial(index - page.first);
+    assert(this.wanted === null, 'the page of the block is loaded');
+    return page === null ? null : (page.leaf as Leaf).entry(index - page.first);
   }
 
   /** Returns the index of the block object whose generation `generationOf` has just returned. */
@@ -150,8 +151,7 @@ export class BlockMap implements PageHolder {
         assert(change.generation > 0, 'a plain entry has a generation');
         return this.set(change.index, change.generation, null);
       case 'partial':
-        assert(change.generation > 0, 'a partial entry has a generation');
-        return this.set(change.index, PARTIAL, change);
+        return this.set(change.index, PARTIAL, recordedEntry(change));
       case 'truncate':
         return this.truncate(change.index);
       default:
@@ -288,7 +288,7 @@ export class BlockMap implements PageHolder {
     return MISSING;
   }
 
-  private set(index: number, value: number, partial: PartialEntry | null, objectIndex = index): MissingPage | null {
+  private set(index: number, value: number, partial: BlockEntry | null, objectIndex = index): MissingPage | null {
     let page = this.find(index);
     if (page === null) {
       if (this.wanted !== null) return this.wanted;

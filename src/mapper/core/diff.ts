@@ -1,13 +1,13 @@
 /**
  * Finds the differences between two maps by comparing page ids. Shared pages are not read, so the cost is proportional
- * to the difference, not to the size. A sub-block differs if it is in another block object, so a background merge also
- * causes a difference. Positions are in sub-blocks.
+ * to the difference, not to the size. A sub-block differs if any of its units is in another block object, so a merge
+ * also causes a difference. Positions are in sub-blocks.
  */
 import { assert, type PageRef } from '../../base/index.ts';
+import { changedSubBlocks, SUB_BLOCKS } from './entry.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
 import type { MissingPage } from './lookup.ts';
 import { decodePage, expectPosition, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
-import { type PartialEntry, SUB_BLOCKS } from './types.ts';
 
 /** A request for a page. The caller reads it and passes its bytes to the generator's `next`. */
 interface PageStep {
@@ -154,36 +154,14 @@ function diffLeaves(from: Leaf | null, to: Leaf | null, first: number, ranges: R
         push(done, ranges.add(at, at + SUB_BLOCKS, after === 0));
       continue;
     }
-    for (let sub = 0; sub < SUB_BLOCKS; sub++) {
-      const source = sourceOf(to, slot, after, sub);
-      const isSame =
-        source === sourceOf(from, slot, before, sub) &&
-        (source === 0 || sourceIndexOf(to as Leaf, slot, sub) === sourceIndexOf(from as Leaf, slot, sub));
-      if (!isSame) push(done, ranges.add(at + sub, at + sub + 1, source === 0));
-    }
+    for (const change of changedSubBlocks(from?.entry(slot) ?? null, to?.entry(slot) ?? null))
+      push(done, ranges.add(at + change.first, at + change.end, change.zero));
   }
   return done;
 }
 
 function push(list: DiffRange[], range: DiffRange | null): void {
   if (range !== null) list.push(range);
-}
-
-/** Returns the generation of the block object that holds a sub-block, or 0 if there is none. */
-function sourceOf(leaf: Leaf | null, slot: number, value: number, sub: number): number {
-  if (value !== PARTIAL || leaf === null) return value;
-  const entry = leaf.partial(slot);
-  return isPresent(entry, sub) ? entry.generation : entry.base;
-}
-
-/** Returns the index of that block object. */
-function sourceIndexOf(leaf: Leaf, slot: number, sub: number): number {
-  const entry = leaf.get(slot) === PARTIAL ? leaf.partial(slot) : null;
-  return entry === null || isPresent(entry, sub) ? leaf.objectIndex(slot) : entry.baseIndex;
-}
-
-function isPresent({ presenceLow, presenceHigh }: PartialEntry, sub: number): boolean {
-  return (((sub < 32 ? presenceLow : presenceHigh) >>> (sub & 31)) & 1) === 1;
 }
 
 function* load(ref: PageRef, level: number | null, first: number): Diff<Page> {

@@ -4,8 +4,9 @@
  * therefore treats every block object that any record references as reachable.
  */
 import { ArchipelagoError, type Generation, type VolumeId } from '../../base/index.ts';
+import { objectsOf } from './entry.ts';
 import { decodeRecords, parseSegment } from './segment.ts';
-import type { LoggedChange } from './types.ts';
+import { type LoggedChange, recordedEntry } from './types.ts';
 
 /**
  * Skips segments below `fromSegment`, the header's segment, which are obsolete. Includes frames outside the chain, such
@@ -26,8 +27,7 @@ export function visitJournalReferences(
     for (const change of changes) {
       if (change.kind === 'keys') visitKeys(change.bytes);
       if (change.kind !== 'plain' && change.kind !== 'partial') continue;
-      visit(change.generation, change.index);
-      if (change.kind === 'partial' && change.base > 0) visit(change.base, change.baseIndex);
+      for (const { generation, index } of objectsOf(recordedEntry(change))) visit(generation, index);
     }
   }
 }

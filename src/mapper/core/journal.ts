@@ -51,7 +51,7 @@
  *
  *      1  absent: index (8)
  *      2  plain: index (8), generation (8)
- *      3  partial: index (8), generation (8), base (8), presence (4 high, 4 low)
+ *      3  partial: index (8), the entry in the bitmap form of `entry-codec.ts` (24)
  *      4  truncate: index (8)
  *      5  naming: generation (8), 1 if the other generations are closed (1)
  *      6  partial whose base has another index, from feature level 4 on: like 3, then the index of the base (8)
@@ -61,13 +61,16 @@
  *     11  hot, from feature level 4 on like 12 and 13: first index (8), index after the last (8)
  *     12  cold: like 11
  *     13  fenced below: index (8)
+ *     14  partial, from feature level 5 on: index (8), the entry in extent form
  *
  * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
  * is last.
  */
 import { assert, crc32, type Epoch, unreachable, type VolumeId, viewOf, writeCounter } from '../../base/index.ts';
+import { type BlockEntry, hasBitmapForm } from './entry.ts';
+import { BITMAP_FORM_BYTES, baseIndexOf, extentFormBytes, writeBitmapForm, writeExtentForm } from './entry-codec.ts';
 import { INDEX_LIMIT } from './page.ts';
-import type { LoggedChange } from './types.ts';
+import { type LoggedChange, recordedEntry } from './types.ts';
 
 export const JOURNAL_VERSION = 1;
 export const SEGMENT_MAGIC = 0x41724a73;
@@ -90,6 +93,7 @@ export const RECORD_KEYS = 10;
 export const RECORD_HOT = 11;
 export const RECORD_COLD = 12;
 export const RECORD_FENCED_BELOW = 13;
+export const RECORD_EXTENTS = 14;
 /** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
 export const RECORD_BYTES: readonly (number | undefined)[] = [
   undefined,
@@ -105,6 +109,7 @@ export const RECORD_BYTES: readonly (number | undefined)[] = [
   5,
   17,
   17,
+  9,
   9,
 ];
 const RECORD_BYTES_MAX = 41;
@@ -280,15 +285,7 @@ export class FrameWriter {
         this.addNumbers(RECORD_PLAIN, change.index, change.generation);
         break;
       case 'partial':
-        this.addNumbers(RECORD_PARTIAL, change.index, change.generation);
-        writeCounter(view, at + 17, change.base);
-        view.setUint32(at + 25, change.presenceHigh);
-        view.setUint32(at + 29, change.presenceLow);
-        this.at = at + 33;
-        if (change.baseIndex === change.index) break;
-        view.setUint8(at, RECORD_PLACED_PARTIAL);
-        writeCounter(view, at + 33, change.baseIndex);
-        this.at = at + 41;
+        this.addPartial(change.index, recordedEntry(change));
         break;
       case 'truncate':
         this.addNumbers(RECORD_TRUNCATE, change.index, -1);
@@ -369,6 +366,24 @@ export class FrameWriter {
     this.at += 9;
     if (second < 0) return;
     writeCounter(this.view, this.at, second);
+    this.at += 8;
+  }
+
+  private addPartial(index: number, entry: BlockEntry): void {
+    const [own] = entry.sources;
+    assert(own.generation > 0 && own.index === index, 'a partial entry has an own object');
+    if (!hasBitmapForm(entry)) {
+      this.addNumbers(RECORD_EXTENTS, index, -1);
+      this.reserve(extentFormBytes(entry));
+      this.at = writeExtentForm(this.view, this.at, entry);
+      return;
+    }
+    const baseIndex = baseIndexOf(entry);
+    this.addNumbers(baseIndex === index ? RECORD_PARTIAL : RECORD_PLACED_PARTIAL, index, -1);
+    writeBitmapForm(this.view, this.at, entry);
+    this.at += BITMAP_FORM_BYTES;
+    if (baseIndex === index) return;
+    writeCounter(this.view, this.at, baseIndex);
     this.at += 8;
   }
 

@@ -6,8 +6,8 @@
  * The block object of a plain entry normally has the index of its block. A *placed* entry is a plain entry whose block
  * object has another index. It comes from a stored object, and is immutable.
  */
-import { assert } from '../../base/index.ts';
-import type { PartialEntry } from './types.ts';
+import { assert, type Generation } from '../../base/index.ts';
+import { type BlockEntry, entryMemoryBytes, plainEntry, sameEntry } from './entry.ts';
 
 /** Blocks that one leaf page covers. */
 export const LEAF_FANOUT = 1024;
@@ -20,7 +20,7 @@ const PAIRS_MIN = 8;
 
 /** Measured memory overhead of a leaf, and of one row of the table. */
 const LEAF_BYTES = 760;
-const ROW_BYTES = 80;
+const ROW_BYTES = 8;
 
 export class Leaf {
   readonly level = 0;
@@ -32,8 +32,10 @@ export class Leaf {
   private slots: Uint16Array | null;
   /** 0 for an absent entry, the generation for a plain one, and -1 - row for a partial one. */
   private values: Float64Array;
-  private rows: (PartialEntry | null)[] = [];
+  private rows: (BlockEntry | null)[] = [];
   private freeRows: number[] = [];
+  /** The memory use of the entries in `rows`. */
+  private entryBytes = 0;
   /** By slot: 1 + the index of the block object of a placed entry, otherwise 0. Null until an entry is placed. */
   private placements: Float64Array | null = null;
 
@@ -51,7 +53,7 @@ export class Leaf {
   /** Estimated memory use. */
   get bytes(): number {
     const arrays = this.values.byteLength + (this.slots?.byteLength ?? 0) + (this.placements?.byteLength ?? 0);
-    return LEAF_BYTES + arrays + this.rows.length * ROW_BYTES;
+    return LEAF_BYTES + arrays + this.rows.length * ROW_BYTES + this.entryBytes;
   }
 
   /** Number of partial entries. */
@@ -71,7 +73,14 @@ export class Leaf {
     return placement === 0 ? this.first + slot : placement - 1;
   }
 
-  partial(slot: number): PartialEntry {
+  /** Returns the entry of any kind, or null if it is absent. */
+  entry(slot: number): BlockEntry | null {
+    const value = this.raw(slot);
+    if (value < 0) return this.partial(slot);
+    return value === 0 ? null : plainEntry({ generation: value as Generation, index: this.objectIndex(slot) });
+  }
+
+  partial(slot: number): BlockEntry {
     const value = this.raw(slot);
     assert(value < 0, `slot ${slot} of the leaf at ${this.first} is not a partial entry`);
     const row = this.rows[-1 - value];
@@ -91,17 +100,21 @@ export class Leaf {
   }
 
   /** Stores a partial entry in the slot. Returns false if it is unchanged. */
-  setPartial(slot: number, entry: PartialEntry): boolean {
+  setPartial(slot: number, entry: BlockEntry): boolean {
+    const [own] = entry.sources;
+    assert(own.generation > 0 && own.index === this.first + slot, 'a partial entry has an own object');
     const before = this.raw(slot);
     if (before < 0) {
       const row = -1 - before;
-      if (samePartial(this.partial(slot), entry)) return false;
-      this.rows[row] = copyOf(entry);
+      if (sameEntry(this.partial(slot), entry)) return false;
+      this.entryBytes += entryMemoryBytes(entry) - entryMemoryBytes(this.partial(slot));
+      this.rows[row] = entry;
       return true;
     }
     this.place(slot, this.first + slot);
     const row = this.freeRows.pop() ?? this.rows.length;
-    this.rows[row] = copyOf(entry);
+    this.rows[row] = entry;
+    this.entryBytes += entryMemoryBytes(entry);
     this.put(slot, -1 - row);
     return true;
   }
@@ -225,23 +238,8 @@ export class Leaf {
   }
 
   private releaseRow(row: number): void {
+    this.entryBytes -= entryMemoryBytes(this.rows[row]!);
     this.rows[row] = null;
     this.freeRows.push(row);
   }
-}
-
-function samePartial(a: PartialEntry, b: PartialEntry): boolean {
-  return (
-    a.generation === b.generation &&
-    a.base === b.base &&
-    a.baseIndex === b.baseIndex &&
-    a.presenceLow === b.presenceLow &&
-    a.presenceHigh === b.presenceHigh
-  );
-}
-
-/** Copies the entry without the extra fields of a journal record, so that the caller's object is not kept alive. */
-function copyOf(entry: PartialEntry): PartialEntry {
-  const { generation, base, baseIndex, presenceLow, presenceHigh } = entry;
-  return { generation, base, baseIndex, presenceLow, presenceHigh };
 }

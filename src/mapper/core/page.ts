@@ -5,7 +5,7 @@
  * child takes 30 bytes and each checkpoint rewrites the whole path: this way a full inner page is no larger than a full
  * leaf.
  *
- * A page, version 1 or 2, all integers big-endian:
+ * A page, version 1, 2 or 3, all integers big-endian:
  *
  *      0  4  magic 'ArPg'
  *      4  2  version
@@ -13,19 +13,20 @@
  *      7  1  form: 0 all slots in order (leaves only), 1 pairs in ascending slot order
  *      8  8  index of the first block that the page covers
  *     16  2  number of entries that are not absent
- *     18  2  number of rows in the table of partial entries (leaves only)
- *     20  2  number of object indexes (leaves of version 2 only)
- *     22  2  zero
+ *     18  2  number of rows: partial entries in bitmap form (leaves only)
+ *     20  2  number of object indexes (leaves from version 2 on)
+ *     22  2  number of partial entries in extent form (leaves of version 3)
  *     24     body
  *
  * Body of a leaf: form 0 has 1024 values of 8 bytes, and form 1 has `count` pairs of slot (2) and value (8). A leaf
  * uses the smaller form, so a block costs at most 10 bytes plus a share of the header. The rows follow in slot order,
- * 24 bytes each: generation (8), base (8; zero means that absent sub-blocks read as zeros), presence (4 high, 4 low).
+ * 24 bytes each. `entry-codec.ts` defines both forms of a partial entry.
  *
  * The two highest bits of a value are its kind: 0 plain (the rest is the generation; all zero means absent), 1 partial
  * (the rest is the row). Their block objects have the index of the block. Version 2 adds kind 2, a plain entry whose
  * block object has another index (a placed entry), and kind 3, a partial entry whose base has. Those object indexes
- * follow the rows in slot order, 8 bytes each. Only a leaf with such an entry has version 2.
+ * follow the rows in slot order, 8 bytes each. Version 3 adds entries in extent form, which have kind 1 and row 65535.
+ * They follow the object indexes in slot order. A leaf has the lowest version that can express its entries.
  *
  * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children
  * without allocated blocks are omitted.
@@ -42,11 +43,22 @@ import {
   viewOf,
   writeCounter,
 } from '../../base/index.ts';
+import { type BlockEntry, hasBitmapForm } from './entry.ts';
+import {
+  BITMAP_FORM_BYTES,
+  baseIndexOf,
+  extentFormBytes,
+  fromBitmapForm,
+  readExtentForm,
+  writeBitmapForm,
+  writeExtentForm,
+} from './entry-codec.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
-import type { PartialEntry } from './types.ts';
 
 const BASIC_VERSION = 1;
-const PAGE_VERSION = 2;
+const PLACED_VERSION = 2;
+const EXTENTS_VERSION = 3;
+const PAGE_VERSION = EXTENTS_VERSION;
 export const INNER_FANOUT = 256;
 /** Level 4 reaches 2^42 blocks: 2^64 bytes in blocks of 4 MiB, 256 PiB in blocks of 64 KiB. */
 export const MAX_LEVEL = 4;
@@ -59,7 +71,9 @@ const MAGIC = 0x41725067;
 const HEADER_BYTES = 24;
 const VALUE_BYTES = 8;
 const PAIR_BYTES = 10;
-const ROW_BYTES = 24;
+const ROW_BYTES = BITMAP_FORM_BYTES;
+/** The row number of an entry in extent form. */
+const NO_ROW = 0xffff;
 const INDEX_BYTES = 8;
 const CHILD_BYTES = 30;
 const FORM_ALL = 0;
@@ -122,16 +136,17 @@ function pageName(ref: PageRef): string {
 }
 
 export function encodeLeaf(leaf: Leaf): Uint8Array {
-  const rows = leaf.partialCount;
+  const { rows, placed, extentBytes } = measureLeaf(leaf);
   const all = leaf.count * PAIR_BYTES >= LEAF_FANOUT * VALUE_BYTES;
   const tableAt = HEADER_BYTES + (all ? LEAF_FANOUT * VALUE_BYTES : leaf.count * PAIR_BYTES);
-  const placed = countPlaced(leaf);
   let indexAt = tableAt + rows * ROW_BYTES;
-  const bytes = new Uint8Array(indexAt + placed * INDEX_BYTES);
+  let extentsAt = indexAt + placed * INDEX_BYTES;
+  const bytes = new Uint8Array(extentsAt + extentBytes);
   const view = viewOf(bytes);
   writeHeader(view, 0, all ? FORM_ALL : FORM_PAIRS, leaf.first, leaf.count, rows);
-  if (placed > 0) view.setUint16(4, PAGE_VERSION);
+  view.setUint16(4, extentBytes > 0 ? EXTENTS_VERSION : placed > 0 ? PLACED_VERSION : BASIC_VERSION);
   view.setUint16(20, placed);
+  view.setUint16(22, leaf.partialCount - rows);
   let row = 0;
   let written = 0;
   for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
@@ -144,8 +159,14 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
     const value = leaf.get(slot);
     if (value === PARTIAL) {
       view.setUint32(at, PARTIAL_BIT);
+      const entry = leaf.partial(slot);
+      if (!hasBitmapForm(entry)) {
+        view.setUint32(at + 4, NO_ROW);
+        extentsAt = writeExtentForm(view, extentsAt, entry);
+        continue;
+      }
       view.setUint32(at + 4, row);
-      writeRow(view, tableAt + row * ROW_BYTES, leaf, slot);
+      writeBitmapForm(view, tableAt + row * ROW_BYTES, entry);
       row++;
     } else writeCounter(view, at, value);
     if (placed === 0 || storedIndex(leaf, slot) === leaf.first + slot) continue;
@@ -157,16 +178,20 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
   return bytes;
 }
 
-/** Returns the one object index of an entry that may differ from the index of its block. */
+/** Returns the one object index of a plain entry or a row that may differ from the index of its block. */
 function storedIndex(leaf: Leaf, slot: number): number {
-  return leaf.get(slot) === PARTIAL ? leaf.partial(slot).baseIndex : leaf.objectIndex(slot);
+  return leaf.get(slot) === PARTIAL ? baseIndexOf(leaf.partial(slot)) : leaf.objectIndex(slot);
 }
 
-function countPlaced(leaf: Leaf): number {
-  let placed = 0;
-  for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1))
-    if (storedIndex(leaf, slot) !== leaf.first + slot) placed++;
-  return placed;
+function measureLeaf(leaf: Leaf): { rows: number; placed: number; extentBytes: number } {
+  const size = { rows: leaf.partialCount, placed: 0, extentBytes: 0 };
+  for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
+    if (leaf.get(slot) === PARTIAL && !hasBitmapForm(leaf.partial(slot))) {
+      size.rows--;
+      size.extentBytes += extentFormBytes(leaf.partial(slot));
+    } else if (storedIndex(leaf, slot) !== leaf.first + slot) size.placed++;
+  }
+  return size;
 }
 
 /** `inner.children` must hold the references of all children, and no child may be empty. */
@@ -232,7 +257,10 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
   const tableAt = HEADER_BYTES + (form === FORM_ALL ? LEAF_FANOUT * VALUE_BYTES : count * PAIR_BYTES);
   const isBasic = view.getUint16(4) === BASIC_VERSION;
   let indexAt = tableAt + rows * ROW_BYTES;
-  if (view.byteLength !== indexAt + (isBasic ? 0 : view.getUint16(20) * INDEX_BYTES))
+  const indexesEnd = indexAt + (isBasic ? 0 : view.getUint16(20) * INDEX_BYTES);
+  const extentEntries = view.getUint16(4) >= EXTENTS_VERSION ? view.getUint16(22) : 0;
+  let extentsAt = indexesEnd;
+  if (extentEntries > 0 ? view.byteLength < indexesEnd : view.byteLength !== indexesEnd)
     throw damaged(ref, `is ${view.byteLength} bytes long`);
   if (count !== ref.blocks) throw damaged(ref, `has ${count} entries, but its parent expects ${ref.blocks}`);
   const leaf = new Leaf(first, count);
@@ -248,20 +276,26 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
     let objectIndex = first + slot;
     if (high >= PLACED_BIT) {
       if (isBasic) throw newer(ref, `has an entry of kind ${high >>> 30} in slot ${slot}`);
-      if (indexAt === view.byteLength) throw damaged(ref, `has no object index for slot ${slot}`);
+      if (indexAt === indexesEnd) throw damaged(ref, `has no object index for slot ${slot}`);
       objectIndex = counterAt(ref, view, indexAt);
       indexAt += INDEX_BYTES;
     }
     const value = counterAt(ref, view, at, KIND_BITS);
-    if ((high & PARTIAL_BIT) !== 0) {
+    if (high === PARTIAL_BIT && value === NO_ROW) {
+      const entry = readExtentForm(view, extentsAt, view.byteLength, first + slot);
+      if (entry === null) throw damaged(ref, `has invalid extents in slot ${slot}`);
+      leaf.setPartial(slot, entry);
+      extentsAt += extentFormBytes(entry);
+    } else if ((high & PARTIAL_BIT) !== 0) {
       if (value !== row || row >= rows) throw damaged(ref, `has a wrong row in slot ${slot}`);
-      leaf.setPartial(slot, readRow(ref, view, tableAt + row * ROW_BYTES, slot, objectIndex));
+      leaf.setPartial(slot, readRow(ref, view, tableAt + row * ROW_BYTES, first + slot, objectIndex));
       row++;
     } else if (value !== 0) leaf.set(slot, value, objectIndex);
     else if (high !== 0) throw damaged(ref, `has a placed entry without a block object in slot ${slot}`);
   }
-  if (indexAt !== view.byteLength) throw damaged(ref, 'has more object indexes than placed entries');
-  if (leaf.count !== count || row !== rows)
+  if (extentsAt !== view.byteLength) throw damaged(ref, 'has extra bytes after its last entry');
+  if (indexAt !== indexesEnd) throw damaged(ref, 'has more object indexes than placed entries');
+  if (leaf.count !== count || row !== rows || leaf.partialCount !== rows + extentEntries)
     throw damaged(ref, `has ${leaf.count} entries and ${row} rows, which does not match its header`);
   return leaf;
 }
@@ -303,19 +337,12 @@ function writeHeader(view: DataView, level: number, form: number, first: number,
   view.setUint16(18, rows);
 }
 
-function writeRow(view: DataView, at: number, leaf: Leaf, slot: number): void {
-  const entry = leaf.partial(slot);
-  writeCounter(view, at, entry.generation);
-  writeCounter(view, at + 8, entry.base);
-  view.setUint32(at + 16, entry.presenceHigh);
-  view.setUint32(at + 20, entry.presenceLow);
-}
-
-function readRow(ref: PageRef, view: DataView, at: number, slot: number, baseIndex: number): PartialEntry {
+function readRow(ref: PageRef, view: DataView, at: number, index: number, baseIndex: number): BlockEntry {
   const generation = counterAt(ref, view, at) as Generation;
-  if (generation === 0) throw damaged(ref, `has a partial entry without a block object in slot ${slot}`);
+  if (generation === 0) throw damaged(ref, `has a partial entry without a block object for block ${index}`);
   const base = counterAt(ref, view, at + 8) as Generation;
-  return { generation, base, baseIndex, presenceHigh: view.getUint32(at + 16), presenceLow: view.getUint32(at + 20) };
+  const [presenceHigh, presenceLow] = [view.getUint32(at + 16), view.getUint32(at + 20)];
+  return fromBitmapForm(index, { generation, base, baseIndex, presenceHigh, presenceLow });
 }
 
 /** Reads a counter from verified bytes. No writer produces a value beyond the safe integer range. */

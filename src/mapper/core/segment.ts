@@ -12,6 +12,7 @@ import {
   type VolumeId,
   viewOf,
 } from '../../base/index.ts';
+import { extentFormBytes, fromBitmapForm, readExtentForm } from './entry-codec.ts';
 import {
   CHECKSUM_BYTES,
   FLAG_SYNC_MARKER,
@@ -24,6 +25,7 @@ import {
   RECORD_ABSENT,
   RECORD_BYTES,
   RECORD_COLD,
+  RECORD_EXTENTS,
   RECORD_FENCED,
   RECORD_FENCED_BELOW,
   RECORD_HOT,
@@ -170,12 +172,12 @@ export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: Log
     if (fixed === undefined) throw newer(segment, at, `a record of kind ${kind}`);
     const length = kind === RECORD_KEYS && at + fixed <= end ? fixed + view.getUint32(at + 1) : fixed;
     if (at + length > end) throw damaged(segment, at, 'has a record that is longer than its frame');
-    changes.push(
+    const change: LoggedChange =
       kind === RECORD_KEYS
         ? { kind: 'keys', bytes: bytesAt(view, at + fixed, at + length) }
-        : decodeRecord(segment, kind, at),
-    );
-    at += length;
+        : decodeRecord(segment, kind, at, end);
+    changes.push(change);
+    at += length + (kind === RECORD_EXTENTS && 'entry' in change ? extentFormBytes(change.entry) : 0);
   }
   if (at !== end) throw damaged(segment, at, 'has extra bytes after the last record of a frame');
 }
@@ -184,7 +186,7 @@ function bytesAt(view: DataView, start: number, end: number): Uint8Array {
   return new Uint8Array(view.buffer, view.byteOffset + start, end - start);
 }
 
-function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChange {
+function decodeRecord(segment: ParsedSegment, kind: number, at: number, frameEnd: number): MapChange {
   const { view } = segment;
   const number = (place: number, above: number, below: number): number => {
     const value = view.getUint32(place) * TWO_TO_32 + view.getUint32(place + 4);
@@ -201,15 +203,19 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
       return { kind: 'plain', index: index(), generation: generation(at + 9) };
     case RECORD_PARTIAL:
     case RECORD_PLACED_PARTIAL: {
-      const presence = { presenceHigh: view.getUint32(at + 25), presenceLow: view.getUint32(at + 29) };
-      return {
-        kind: 'partial',
-        index: index(),
+      const entry = fromBitmapForm(index(), {
         generation: generation(at + 9),
         base: generation(at + 17, -1),
         baseIndex: kind === RECORD_PARTIAL ? index() : number(at + 33, -1, Number.MAX_SAFE_INTEGER),
-        ...presence,
-      };
+        presenceHigh: view.getUint32(at + 25),
+        presenceLow: view.getUint32(at + 29),
+      });
+      return { kind: 'partial', index: index(), entry };
+    }
+    case RECORD_EXTENTS: {
+      const entry = readExtentForm(view, at + 9, frameEnd, index());
+      if (entry === null) throw damaged(segment, at, 'has a record with invalid extents');
+      return { kind: 'partial', index: index(), entry };
     }
     case RECORD_TRUNCATE:
       return { kind: 'truncate', index: number(at + 1, -1, INDEX_LIMIT) };

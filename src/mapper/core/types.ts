@@ -1,23 +1,8 @@
-/** Data types of maps: entries, the volume header and journal records. */
-import type { Generation, PageRef } from '../../base/index.ts';
+/** Data types of maps: the volume header and journal records. */
+import { assert, type Generation, type PageRef } from '../../base/index.ts';
 import type { BlockRanges } from './block-ranges.ts';
-
-/** Sub-blocks per block. A presence bitmap has one bit for each, so a 4 MiB block is tracked in units of 64 KiB. */
-export const SUB_BLOCKS = 64;
-
-/**
- * A partial copy-on-write block. Its block object holds only some sub-blocks; the others are read from the immutable
- * block object (`base`, `baseIndex`). Bit i of the bitmap, counted from the least significant bit of `presenceLow`,
- * represents sub-block i.
- */
-export interface PartialEntry {
-  readonly generation: Generation;
-  readonly base: Generation;
-  /** The index of the block itself, unless the entry was a placed one before its first write. */
-  readonly baseIndex: number;
-  readonly presenceLow: number;
-  readonly presenceHigh: number;
-}
+import { type BlockEntry, plainEntry } from './entry.ts';
+import { type BitmapForm, fromBitmapForm } from './entry-codec.ts';
 
 /** The volume header in the store, which points to the start of the map. */
 export interface VolumeHeader {
@@ -57,7 +42,8 @@ export type RegionChange =
 export type MapChange =
   | { readonly kind: 'absent'; readonly index: number }
   | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation }
-  | ({ readonly kind: 'partial'; readonly index: number } & PartialEntry)
+  | ({ readonly kind: 'partial'; readonly index: number } & BitmapForm)
+  | { readonly kind: 'partial'; readonly index: number; readonly entry: BlockEntry }
   /** All entries from `index` on become absent. */
   | { readonly kind: 'truncate'; readonly index: number }
   /** A snapshot point or a clean takeover: `generation` becomes the only live generation, or joins the live ones. */
@@ -75,6 +61,23 @@ export type MapChange =
 export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' }> | RegionChange;
 /** A change of entries. */
 export type EntryChange = Exclude<MapChange, GenerationChange>;
+
+/** A change that gives a block an entry. It holds the whole entry, so it depends on no earlier record. */
+type EntryRecord = Extract<MapChange, { readonly kind: 'plain' | 'partial' }>;
+
+/** Returns the change that gives block `index` this entry. */
+export function entryChange(index: number, entry: BlockEntry): EntryRecord {
+  const [own] = entry.sources;
+  assert(own.index === index, 'a recorded entry has an own object with the index of its block');
+  return entry.sources.length > 1
+    ? { kind: 'partial', index, entry }
+    : { kind: 'plain', index, generation: own.generation };
+}
+
+export function recordedEntry(change: EntryRecord): BlockEntry {
+  if ('base' in change) return fromBitmapForm(change.index, change);
+  return change.kind === 'plain' ? plainEntry(change) : change.entry;
+}
 
 /** An atomic change of keys in a table. `table/core/change.ts` defines the bytes. */
 export interface KeysChange {

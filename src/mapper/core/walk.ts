@@ -13,7 +13,7 @@ export interface WalkVisitor {
   /** Called once for each reachable page, before it is read. */
   page(ref: PageRef): void;
   /**
-   * Called for each reference to a block object, also as the base of a partial block. `index` belongs to the name of
+   * Called for each reference to a block object, an entry's own one before its bases. `index` belongs to the name of
    * the block object, and `block` is the index of the entry that refers to it.
    */
   object(generation: Generation, index: number, block: number): void;
@@ -90,8 +90,7 @@ export function visitLeaf(leaf: Leaf, visit: WalkVisitor['object']): void {
       visit(value as Generation, leaf.objectIndex(slot), block);
       continue;
     }
-    const { generation, base, baseIndex } = leaf.partial(slot);
-    visit(generation, block, block);
-    if (base !== 0) visit(base, baseIndex, block);
+    for (const { generation, index } of leaf.partial(slot).sources)
+      if (generation !== 0) visit(generation, index, block);
   }
 }
