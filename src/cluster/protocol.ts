@@ -47,6 +47,7 @@ import type {
   LoadQuery,
   LoadReport,
   OwnedVolume,
+  ReadAheadStatistics,
   RemovalOptions,
   RemovedVolume,
   Resize,
@@ -144,6 +145,7 @@ export interface DataStatistics extends IoStatistics {
   readonly clients: number;
   readonly clientLimit: number;
   readonly unfencedBytes: number;
+  readonly readAhead: ReadAheadStatistics;
   readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
 }
 

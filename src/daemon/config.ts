@@ -203,6 +203,15 @@ const volumeSchema = z.strictObject({
     .describe(
       'The rate limit, per node, for merging partial copy-on-write blocks in the background. 0 disables merging',
     ),
+  readAheadBytes: z
+    .int()
+    .min(0)
+    .max(2 ** 40)
+    .optional()
+    .describe(
+      'The memory, per node, for read-ahead of sequential streams. 0 disables it. Defaults to 64 MiB with the ' +
+        '`rados` store, and to 0 otherwise',
+    ),
 });
 
 const gcSchema = z.strictObject({

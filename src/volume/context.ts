@@ -9,6 +9,7 @@ import type { Lease } from './lease.ts';
 import type { IoBudget } from './limits/io-budget.ts';
 import type { IoMeter } from './meter.ts';
 import type { Preparation } from './preparation.ts';
+import type { ReadAheadBudget } from './read-ahead/budget.ts';
 import type { BlockBudget } from './serving/block-budget.ts';
 import type { FencePacer } from './serving/fence-pacer.ts';
 import type { MergeRateLimiter } from './serving/merge.ts';
@@ -62,6 +63,8 @@ export interface VolumeContext {
   readonly takeovers: Turns;
   readonly pageCache: PageCache;
   readonly blockBudget?: BlockBudget;
+  /** Without it, no volume reads ahead. */
+  readonly readAheadBudget?: ReadAheadBudget;
   readonly fencePacer?: FencePacer;
   /** The lease of the current liveness epoch. A volume acquired now is served only while this lease is valid. */
   readonly lease: () => Lease;

@@ -31,6 +31,7 @@ export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';
 export { refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';
+export { ReadAheadBudget, type ReadAheadStatistics } from './read-ahead/budget.ts';
 export type { RemovalOptions, RemovedVolume } from './removal.ts';
 export type { Resize } from './resize.ts';
 export { requestedSeal, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';

@@ -425,6 +425,7 @@ export class Volume {
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,
       blockBudget: context.blockBudget,
+      readAheadBudget: context.readAheadBudget,
       sealedOwnerships: this.sealedOwnerships,
     });
     served.onFailed = () => this.steps.want();

@@ -239,14 +239,15 @@ export class Volumes implements DeviceDirectory {
       opened.clients--;
       if (opened.clients > 0) return;
       this.snapshots.delete(record.id);
-      opened.served.forgetBlocks();
+      // Prefetches may outlast the last client.
+      void opened.served.stopAdmitting().then(() => opened.served.forgetBlocks());
     });
   }
 
   private openSnapshot(record: VolumeRecord): OpenSnapshot {
     let opened = this.snapshots.get(record.id);
     if (!opened) {
-      const { blockStore, pageCache, blockBudget, meter = null } = this.context;
+      const { blockStore, pageCache, blockBudget, readAheadBudget, meter = null } = this.context;
       const pages = new PagedTree(blockStore, record.root, pageCache);
       const { sizeBytes, blockSizeBytes } = record;
       const served = new ServedVolume({
@@ -257,6 +258,7 @@ export class Volumes implements DeviceDirectory {
         blockSizeBytes,
         meter,
         blockBudget,
+        readAheadBudget,
       });
       opened = { served, clients: 0, removed: false };
       this.snapshots.set(record.id, opened);

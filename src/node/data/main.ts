@@ -231,6 +231,7 @@ function statistics(): DataStatistics {
   const { meter, servers, peers } = data();
   return {
     ...meter.statistics(),
+    readAhead: data().readAheadBudget.statistics,
     unfencedBytes: data().volumes.unfencedBytes,
     clients: servers.reduce((sum, { clients }) => sum + clients, 0),
     clientLimit: maxNbdClients(),

@@ -4,7 +4,7 @@
  */
 
 import { supports, type VolumeId } from '../../base/index.ts';
-import type { NodeStore } from '../../blocker/index.ts';
+import type { NodeStore, ObjectName } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
 import { IndexRoutes } from '../../cluster/index-routes.ts';
@@ -23,12 +23,16 @@ import {
   ClockedMergeRateLimiter,
   FencePacer,
   NodeLease,
+  ReadAheadBudget,
   type RegistryPort,
   sealLogs,
   type VolumeContext,
   Volumes,
 } from '../../volume/index.ts';
 import type { ControlNotices } from './control-notices.ts';
+
+/** The default of `volume.readAheadBytes`. For the `file` store, the kernel reads ahead. */
+const RADOS_READ_AHEAD_BYTES = 64 << 20;
 
 export interface DataServicesOptions
   extends Pick<
@@ -48,6 +52,7 @@ export interface DataServices {
   readonly store: NodeStore;
   readonly lease: NodeLease;
   readonly volumes: Volumes;
+  readonly readAheadBudget: ReadAheadBudget;
   readonly index: IndexChild;
   readonly routes: IndexRoutes;
   /** Resolves when this process has received everything that was committed before the call. */
@@ -61,6 +66,8 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   // The method table cannot express which result type belongs to which command.
   const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
   const mergeRate = config.volume.mergeBytesPerSecond;
+  const { readAheadBytes = store.kind === 'rados' ? RADOS_READ_AHEAD_BYTES : 0 } = config.volume;
+  const readAheadBudget = new ReadAheadBudget(clock, readAheadBytes);
   const context: VolumeContext = {
     ...shared,
     node: config.name,
@@ -68,6 +75,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     blockStore: store,
     pageCache: new PageCache(),
     blockBudget: new BlockBudget(),
+    ...(readAheadBytes > 0 && { readAheadBudget }),
     fencePacer: new FencePacer(clock),
     lease: () => lease.current,
     mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
@@ -93,7 +101,14 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     log,
   });
   const routes = new IndexRoutes({ config, index, registry, linkTo, links, level, clock });
-  return { store, lease, volumes, index, routes, barrier: () => request('barrier', {}) };
+  return { store, lease, volumes, readAheadBudget, index, routes, barrier: () => request('barrier', {}) };
+}
+
+/** Without a name, any block object may have been healed. */
+function evictHealed({ store, readAheadBudget }: DataServices, name?: ObjectName): void {
+  if (name === undefined) store.evictAll?.();
+  else store.evict?.(name);
+  readAheadBudget.dropAll();
 }
 
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
@@ -124,16 +139,16 @@ export function serviceMethods(
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {
       // The changes that the table replaces may have healed any block.
-      data().store.evictAll?.();
+      evictHealed(data());
       data().notices.table(table);
     },
     registry: (notice) => {
       // Below feature level 5, blocks are healed without a notice.
-      if ('level' in notice) data().store.evictAll?.();
+      if ('level' in notice) evictHealed(data());
       data().notices.registry(notice);
     },
     damageChanged: ({ entry, isDropped }) => {
-      if (entry.isHealed) data().store.evict?.(entry);
+      if (entry.isHealed) evictHealed(data(), entry);
       data().notices.damageChanged(entry, isDropped);
     },
     searchMap: ({ root, blocks }) => searchFor(data().store, blocks)(root, null),

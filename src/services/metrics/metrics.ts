@@ -22,6 +22,7 @@ import { trashMetrics } from '../trash/metrics.ts';
 import type { ControlCounts } from './counts.ts';
 import { healthMetrics } from './health.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
+import { readAheadMetrics } from './read-ahead.ts';
 import { volumeMetrics } from './volumes.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
@@ -114,6 +115,7 @@ export class NodeMetrics {
       ...this.ofRaft(),
       ...this.ofLinks(remote),
       ...(data === null ? [] : [...ofIo(data), ...volumeMetrics(data.series, this.sources.registry)]),
+      ...(data === null ? [] : readAheadMetrics(data.readAhead)),
       ...ofStore(remote),
       gauge(
         'lost_writes_timestamp_seconds',

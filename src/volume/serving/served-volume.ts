@@ -12,6 +12,8 @@ import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type
 import { FreeSpaceQueue } from '../free-space.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
+import type { ReadAheadBudget } from '../read-ahead/budget.ts';
+import { ReadAhead } from '../read-ahead/read-ahead.ts';
 import { findExtents } from './allocation.ts';
 import type { Block } from './block.ts';
 import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
@@ -50,6 +52,8 @@ export interface ServedVolumeOptions {
   readonly meter?: IoMeter | null;
   /** The process-wide bound on cached blocks. Without it, the volume has a bound of its own. */
   readonly blockBudget?: BlockBudget | undefined;
+  /** Enables read-ahead. Even a snapshot must then be drained before `forgetBlocks`. */
+  readonly readAheadBudget?: ReadAheadBudget | undefined;
   /** Shared with this node's earlier ownerships of the volume. */
   readonly sealedOwnerships?: SealedOwnerships;
 }
@@ -71,6 +75,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   readonly hotSet: HotSet | null;
   /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
   private readonly freeSpaceQueue: FreeSpaceQueue | null;
+  private readonly readAhead: ReadAhead | null;
   private readonly idleTasks: StoreTask[] = [];
   private readonly idleSplits: Split[] = [];
   private readonly responses: Responses;
@@ -83,6 +88,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.responses = new Responses(this.owned, this.meter, this.start.bind(this));
     const budget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
     this.blocks = new BlockTable(this, options.blockStore, budget, this.responses);
+    this.readAhead = options.readAheadBudget ? new ReadAhead(this, this.responses, options.readAheadBudget) : null;
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
@@ -114,10 +120,12 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     assert(this.responses.admitting, 'I/O is submitted only while the volume admits it');
     this.responses.inFlight++;
     if (io.kind === IO_FLUSH) this.responses.respondWhenDurable(io);
+    else if (io.kind === IO_READ && this.readAhead !== null) this.readAhead.read(io);
     else if (io.kind === IO_READ || !this.responses.holdChange(io)) this.start(io);
   }
 
-  private start(io: VolumeIo): void {
+  /** Starts an admitted I/O. */
+  start(io: VolumeIo): void {
     this.freeSpaceQueue?.supersede(io);
     const index = Math.floor(io.offset / this.blockSizeBytes);
     const start = io.offset - index * this.blockSizeBytes;
@@ -144,6 +152,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   /** Stops admitting I/O, and resolves when all admitted I/O has completed. */
   stopAdmitting(): Promise<void> {
     this.freeSpaceQueue?.stop();
+    this.readAhead?.clear();
     return this.responses.drain();
   }
 
@@ -179,6 +188,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Submits I/O within one block: a whole I/O, or a part of a split one. */
   submitToBlock(io: VolumeIo, index: number, start: number): void {
+    if (io.kind !== IO_READ) this.readAhead?.invalidate(io);
     // Zeros are not stored as data. Writes smaller than a sub-block are not worth checking.
     if (io.kind === IO_WRITE && io.length >= this.subBlockBytes && isZero(io.data)) io.kind = IO_ZERO;
     let block = this.blocks.get(index);
