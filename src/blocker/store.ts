@@ -127,6 +127,8 @@ export interface VolumeStore {
    * even a partial one.
    */
   readonly isExact?: boolean;
+  /** True if a fence is one small operation, and copies no data. */
+  readonly hasCheapFence?: boolean;
   object(generation: Generation, index: number): WritableBlockObject;
   /**
    * Writes `bytes` at `position` of a journal segment, and creates the segment if it is missing. Any bytes that a

@@ -33,6 +33,7 @@ const UNUSED_NUMBER = 2 ** 42 - 1;
 
 export class RadosVolumeStore implements VolumeStore, OperationTarget {
   readonly isExact = true;
+  readonly hasCheapFence = true;
   readonly volume: VolumeId;
   readonly epoch: Epoch;
   /** Set once this owner must stop. Every later call fails with it. */

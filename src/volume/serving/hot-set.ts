@@ -16,6 +16,12 @@ export const REGION_BLOCKS = 64;
 export const COOLING_INTERVAL_MS = 10_000;
 /** A region cools after this many whole intervals without a change. */
 export const IDLE_INTERVALS = 2;
+/**
+ * Where a fence is cheap, the idle regions that were changed last stay hot for this many intervals, which saves their
+ * next write a mark. Their number bounds the additional fences of a takeover.
+ */
+export const LINGER_INTERVALS = 30;
+export const MAX_LINGERING_REGIONS = 64;
 /** An unreadable log counts as sealed, so one failed read must not end the ownership. */
 const SEAL_CHECKS = 3;
 /** How long a change waits for the next owner once the log is sealed. A drain that waits for it delays that owner. */
@@ -59,7 +65,7 @@ function ownershipEnded(): ArchipelagoError {
 
 export class HotSet {
   private readonly options: HotSetOptions;
-  /** By region number. Has at most the regions of the volume that were changed in the last three intervals. */
+  /** By region number. Has the regions that were changed in the last three intervals, and those that linger. */
   private readonly regions = new Map<number, Region>();
   private interval = 0;
   private timer: Timer | null = null;
@@ -190,13 +196,19 @@ export class HotSet {
     this.timer = null;
     // A drained owner may be handing its log over, and must not append to it.
     if (!responses.admitting || map.failed) return;
-    for (const [number, region] of this.regions) {
-      if (region.marking === null && this.interval - region.usedIn >= IDLE_INTERVALS && !this.hasChanges(number))
-        this.regions.delete(number);
-    }
+    for (const number of this.findExpired()) if (!this.hasChanges(number)) this.regions.delete(number);
     this.interval++;
     if (map.keepsRegions) this.recordCold();
     if (this.regions.size > 0) this.scheduleCooling();
+  }
+
+  private findExpired(): number[] {
+    const lingering = this.options.map.store.hasCheapFence ? MAX_LINGERING_REGIONS : 0;
+    return [...this.regions]
+      .filter(([, { marking, usedIn }]) => marking === null && this.interval - usedIn >= IDLE_INTERVALS)
+      .sort(([, a], [, b]) => b.usedIn - a.usedIn)
+      .filter(([, { usedIn }], place) => place >= lingering || this.interval - usedIn >= LINGER_INTERVALS)
+      .map(([number]) => number);
   }
 
   private hasChanges(number: number): boolean {

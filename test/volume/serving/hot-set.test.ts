@@ -6,7 +6,7 @@ import type { StoreWaiter } from '../../../src/blocker/index.ts';
 import { hasBlock } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { FencePacer } from '../../../src/volume/serving/fence-pacer.ts';
-import { REGION_BLOCKS } from '../../../src/volume/serving/hot-set.ts';
+import { LINGER_INTERVALS, MAX_LINGERING_REGIONS, REGION_BLOCKS } from '../../../src/volume/serving/hot-set.ts';
 import type { MergePolicy } from '../../../src/volume/serving/merge.ts';
 import { zeroTail } from '../../../src/volume/serving/truncation.ts';
 import { BLOCK, Io, nextTurn, SECTOR, share } from './copy-on-write-support.ts';
@@ -46,6 +46,29 @@ test('steady random writes append nothing, and marks that start together share a
     await volume.cool(1);
   }
   expect(volume.counts.get('appendJournal')).toBe(1);
+});
+
+test('where a fence is cheap, an idle region needs no mark for five minutes', async () => {
+  const volume = await coldVolume();
+  Object.assign(volume.served.map.store, { hasCheapFence: true });
+  await volume.write([A, B]);
+  await volume.cool(LINGER_INTERVALS);
+  await volume.write([B]);
+  expect(volume.counts.get('appendJournal')).toBe(1);
+  await volume.cool(1);
+  expect(await volume.failOver()).toEqual([B]);
+});
+
+test('only the idle regions that were changed last stay hot', async () => {
+  const blocks = range(0, MAX_LINGERING_REGIONS + 10).map((region) => region * REGION_BLOCKS);
+  const volume = new HotVolume(blocks.length * REGION_BLOCKS);
+  await volume.open();
+  Object.assign(volume.served.map.store, { hasCheapFence: true });
+  await volume.write(blocks);
+  await volume.cool(1);
+  await volume.write(blocks.slice(10));
+  await volume.cool();
+  expect(await volume.failOver()).toEqual(blocks.slice(10));
 });
 
 test('a sequential writer finds the next region hot', async () => {
