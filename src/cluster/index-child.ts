@@ -8,6 +8,7 @@ import { ArchipelagoError, type Clock, type Log, pause, type VolumeId, withTimeo
 import type { NodeConfig } from '../daemon/config.ts';
 import { ProcessWatch } from '../daemon/process-watch.ts';
 import { isRunning, isStopped, type ProcessIdentity, signalProcess } from '../daemon/processes.ts';
+import { SlowStart } from '../daemon/slow-start.ts';
 import { Supervisor } from '../daemon/supervisor.ts';
 import type { TaskQuery } from '../daemon/tasks.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -22,6 +23,8 @@ const STOPPED_INTERVALS = 3;
 const BUSY_INTERVALS = 60;
 /** How long a request waits for the process to start. */
 const START_TIMEOUT_MS = 30_000;
+/** A longer start is reported as a fault, although it may continue. */
+const LATE_START_MS = 120_000;
 
 type IndexChannel = Channel<IndexParentMethods, IndexProcessMethods>;
 type Notice = 'table' | 'registry' | 'lease' | 'liveness' | 'collected' | 'stopCollecting';
@@ -64,7 +67,7 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
   private readonly proposals = new Set<Promise<unknown>>();
   /** Resolves when the ownership of the previous process has ended. */
   private released: Promise<void> = Promise.resolve();
-  private readonly probes = new ProcessWatch<IndexProbe>(this, () => this.request('probe', {}));
+  private readonly probes = new ProcessWatch<IndexProbe>(this, () => this.request('probe', {}), LATE_START_MS);
 
   constructor(options: IndexChildOptions) {
     super(options);
@@ -97,7 +100,7 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
 
   /** Returns the previous sample, and requests the next. It starts no process. */
   sample(): IndexProbe {
-    this.probes.sample();
+    if (this.activation !== null) this.probes.sample();
     if (this.options.record() === null) return { state: 'unused' };
     const { state, error } = this.probes.probe;
     if (error === undefined) return this.probes.latest ?? { state: 'idle' };
@@ -195,12 +198,17 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
   /** Kills a stalled process. It counts intervals, so that a pause of the whole node is not held against the child. */
   private watch(channel: IndexChannel, pid: number): void {
     const { child, clock } = this;
+    const start = new SlowStart(pid);
     let intervals = 0;
     const responded = () => {
       intervals = 0;
     };
     const check = () => {
       if (this.child !== child) return;
+      if (!this.isStarted && start.excuses(PING_MS)) {
+        clock.setTimer(PING_MS, check);
+        return;
+      }
       // A failure means that the process has exited.
       if (intervals++ === 0) channel.request('ping', {}).then(responded, () => undefined);
       if (intervals > BUSY_INTERVALS || (intervals > STOPPED_INTERVALS && isStopped(pid))) {

@@ -68,16 +68,20 @@ export function groupMembers(leader: ProcessIdentity): number[] {
 
 /** Returns the current scheduler state of each live member of the leader's process group. */
 export function groupActivity(leader: ProcessIdentity): ProcessActivity[] {
-  return groupMembers(leader).flatMap((pid) => {
-    const stat = readStat(pid);
-    if (stat === null) return [];
-    const states = threadStates(pid);
-    return {
-      pid,
-      state: /[Tt]/.test(states) ? 'paused' : /[RD]/.test(states) ? 'busy' : 'sleeping',
-      cpuTicks: stat.cpuTicks,
-    };
-  });
+  return groupMembers(leader).flatMap((pid) => activityOf(pid) ?? []);
+}
+
+/** Returns null if the process has exited. `isRunnable`: one of its threads is running, or waiting for a CPU. */
+export function activityOf(pid: number): (ProcessActivity & { isRunnable: boolean }) | null {
+  const stat = readStat(pid);
+  if (stat === null) return null;
+  const states = threadStates(pid);
+  return {
+    pid,
+    state: /[Tt]/.test(states) ? 'paused' : /[RD]/.test(states) ? 'busy' : 'sleeping',
+    cpuTicks: stat.cpuTicks,
+    isRunnable: states.includes('R'),
+  };
 }
 
 /** Returns one state letter per thread. */

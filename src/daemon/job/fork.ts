@@ -11,6 +11,8 @@ import { installedVersion, VERSION } from '../version.ts';
 const ENTRY_POINT = new URL('../../node/job/main.ts', import.meta.url);
 
 export interface JobProcess {
+  /** Undefined if the job has no process of its own. */
+  readonly pid?: number | undefined;
   readonly port: MessagePort;
   /** Resolves with the cause when the process has exited or could not start. */
   readonly ended: Promise<ArchipelagoError>;
@@ -43,6 +45,7 @@ export function forkJobProcess(name: string, options = nodeJobOptions()): JobPro
     end(new ArchipelagoError('timeout', message, { hint: 'check whether it took effect' }));
   });
   return {
+    pid: child.pid,
     // The port hides the disconnection, because the events above follow it with the cause.
     port: {
       send: (message, callback) => child.connected && child.send(message, callback),

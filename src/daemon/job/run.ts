@@ -12,7 +12,7 @@ export interface JobOptions<Parent> {
   readonly signal?: AbortSignal;
   /** How long the job may go without a call or a notice. Time that it waits for a handler does not count. */
   readonly stallMs: number;
-  /** Replaces `stallMs` until the first call or notice. */
+  /** Replaces `stallMs` until the first call or notice. `SlowStart` extends it on a loaded host. */
   readonly startMs?: number;
   /** Returns the error of a stalled job. */
   readonly stalled: () => ArchipelagoError;
@@ -52,7 +52,8 @@ export function jobRunner(start: typeof forkJobProcess): RunJob {
     const child = start(name, forkOptions);
     const { promise: failure, reject } = Promise.withResolvers<never>();
     void child.ended.then((cause) => reject(crashed && cause.code === 'timeout' ? crashed(cause.message) : cause));
-    const watchdog = new Watchdog(clock, { stallMs, startMs: startMs ?? stallMs }, () => reject(stalled()));
+    const limits = { pid: child.pid, stallMs, startMs: startMs ?? stallMs };
+    const watchdog = new Watchdog(clock, limits, () => reject(stalled()));
     const peer = { name: `the ${name} process`, methods: JOB_PROCESS_METHODS };
     const channel = new Channel(child.port, watchdog.watch(handlers), peer, clock);
     let grace: Timer | undefined;

@@ -1,5 +1,14 @@
 import type { Clock, Timer } from '../../base/index.ts';
 import type { Handlers, MethodTable } from '../../rpc/index.ts';
+import { SlowStart } from '../slow-start.ts';
+
+const START_SAMPLE_MS = 1000;
+
+interface WatchdogOptions {
+  readonly pid: number | undefined;
+  readonly startMs: number;
+  readonly stallMs: number;
+}
 
 /** Detects a stalled job: one that neither calls its parent nor waits for it. The job's total time has no limit. */
 export class Watchdog {
@@ -8,9 +17,17 @@ export class Watchdog {
   private pendingCalls = 0;
   private isStopped = false;
 
-  constructor(clock: Clock, { startMs, stallMs }: { startMs: number; stallMs: number }, onStall: () => void) {
+  constructor(clock: Clock, { pid, startMs, stallMs }: WatchdogOptions, onStall: () => void) {
     this.startTimer = () => clock.setTimer(stallMs, onStall);
-    this.timer = clock.setTimer(startMs, onStall);
+    const awaitStart = (start: SlowStart, leftMs: number): Timer => {
+      const intervalMs = Math.min(leftMs, START_SAMPLE_MS);
+      return clock.setTimer(intervalMs, () => {
+        const nextMs = start.excuses(intervalMs) ? leftMs : leftMs - intervalMs;
+        if (nextMs > 0) this.timer = awaitStart(start, nextMs);
+        else onStall();
+      });
+    };
+    this.timer = pid === undefined ? clock.setTimer(startMs, onStall) : awaitStart(new SlowStart(pid), startMs);
   }
 
   /** Wraps the parent's handlers, so that their calls count as progress. */
