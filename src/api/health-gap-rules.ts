@@ -49,7 +49,7 @@ function missingChecks(facts: HealthFacts, gap: Gap) {
   );
   const parts = [
     ...(checks.length === 0 ? [] : [listOf(checks)]),
-    ...(nodes.length === 0 ? [] : [`the processes and certificates of ${namesOf('node', nodes)}`]),
+    ...(nodes.length === 0 ? [] : [`the processes, links, I/O and certificates of ${namesOf('node', nodes)}`]),
   ];
   return { text: parts.join('; '), affected: [...affectedOf('check', checks), ...affectedOf('node', nodes)] };
 }

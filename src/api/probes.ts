@@ -61,6 +61,14 @@ const certificateProbe = (z: Zod) =>
     error: z.string().exactOptional().describe('why the current files cannot be loaded or used'),
   });
 
+export type LogDiskProbe = Infer<typeof logDiskProbe>;
+const logDiskProbe = (z: Zod) =>
+  z.object({
+    state: z.enum(['ok', 'full', 'unresponsive', 'failing']),
+    holdsStore: z.boolean().describe('the store is on the same file system'),
+    error: cause(z),
+  });
+
 export type NodeProbes = Infer<typeof nodeProbes>;
 export const nodeProbes = (z: Zod) =>
   z.object({
@@ -69,5 +77,12 @@ export const nodeProbes = (z: Zod) =>
     gateway: gatewayProbe(z),
     objectIndex: indexProbe(z).describe("this node's part; the cluster status has the overall state"),
     store: storeProbe(z),
+    logDisk: logDiskProbe(z).describe('the file system of the Raft log'),
+    linksDown: z
+      .object({ control: z.array(z.string()), data: z.array(z.string()) })
+      .describe('the first 20 nodes with a lease to which a needed link stays down'),
+    ioErrors: z
+      .array(z.object({ kind: z.enum(['volume', 'snapshot']), name: z.string(), code: z.string() }))
+      .describe("the first 20 on which requests of this node's clients have failed within 5 minutes"),
     certificates: z.array(certificateProbe(z)),
   });

@@ -159,6 +159,11 @@ export class ClusterLinks implements Handler, RaftTransport {
     return this.isConnected(name);
   }
 
+  /** Returns the members whose links are standing or in use, and have no connection. */
+  disconnected(): string[] {
+    return [...this.links].flatMap(([name, { connected, dormant }]) => (connected || dormant ? [] : name));
+  }
+
   /** Returns the states of the links that are not dormant. */
   states(): LinkState[] {
     return [...this.links.values()].filter(({ dormant }) => !dormant).map(({ state }) => state);

@@ -137,7 +137,11 @@ export interface NodeStatus extends MemberStatus {
   readonly store: ClusterView['store'];
 }
 
-export type DataProbes = Pick<NodeProbes, 'objectIndex' | 'certificates'>;
+export interface DataProbes extends Pick<NodeProbes, 'objectIndex' | 'certificates' | 'ioErrors'> {
+  /** The peers whose data links are needed, and have no connection at the moment. */
+  readonly disconnected: readonly string[];
+  readonly isLogOnStoreDisk: boolean;
+}
 
 /** The statistics of a data process since its start, for the node's metrics. */
 export interface DataStatistics extends IoStatistics {

@@ -1,5 +1,12 @@
 /** Collects statistics of client I/O and store latency in this process, without allocating per request. */
-import { type Clock, type ErrorCode, type TimingStatistics, Timings } from '../base/index.ts';
+import {
+  BoundedMap,
+  type Clock,
+  type ErrorCode,
+  type TimingStatistics,
+  Timings,
+  type VolumeId,
+} from '../base/index.ts';
 import type { IoKind, VolumeIo } from './device.ts';
 import { MAX_MICROSECONDS, type VolumeCounters } from './load/counters.ts';
 
@@ -32,6 +39,14 @@ export interface IoStatistics {
   readonly handoverPauses: TimingStatistics;
 }
 
+/** The latest failed request of a volume. */
+interface VolumeFailure {
+  readonly id: VolumeId;
+  readonly code: ErrorCode;
+  readonly atMs: number;
+}
+
+const MAX_FAILED_VOLUMES = 1024;
 /** The start time that marks a free slot. */
 const FREE = Number.POSITIVE_INFINITY;
 const INITIAL_SLOTS = 256;
@@ -43,6 +58,7 @@ export class IoMeter {
   private readonly handoverPauses = new Timings(1);
   private readonly bytes = new Float64Array(IO_NAMES.length);
   private readonly failures = new Float64Array(IO_NAMES.length * FAILURES.length);
+  private readonly lastFailures = new BoundedMap<VolumeId, VolumeFailure>(MAX_FAILED_VOLUMES);
   /** The submission time of each I/O in flight, by slot. The array grows to the peak number in flight. */
   private beganMs = new Float64Array(INITIAL_SLOTS).fill(FREE);
   /**
@@ -112,11 +128,19 @@ export class IoMeter {
     };
   }
 
+  /** Omits `no-space`: the store reports that itself, and the request may only be waiting for space. */
+  failedVolumes(withinMs: number): VolumeFailure[] {
+    const sinceMs = this.clock.nowMs() - withinMs;
+    return [...this.lastFailures.values()].filter(({ atMs }) => atMs > sinceMs);
+  }
+
   private failed(io: VolumeIo, kind: number, code: ErrorCode): void {
     const at = (FAILURES as readonly ErrorCode[]).indexOf(code);
     if (at < 0) return;
     this.failures[kind * FAILURES.length + at]!++;
     io.counters!.failed();
+    const { id } = io.counters!;
+    if (code !== 'no-space') this.lastFailures.set(id, { id, code, atMs: this.clock.nowMs() });
   }
 
   /** Called when every slot is in use. */

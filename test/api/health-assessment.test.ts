@@ -23,6 +23,13 @@ const probes = (...changes: Partial<NodeProbes>[]) =>
   nodes(...changes.map((each) => ({ probes: { ...PROBES, ...each } })));
 const certificate = (expiresAt: string | null, more = {}) =>
   probes({ certificates: [{ listener: 'nbd', kind: 'certificate', file: '/etc/a.pem', expiresAt, ...more }] });
+const cut = (control: string[], data: string[] = []) => ({ linksDown: { control, data } });
+const logDisk = (state: NodeProbes['logDisk']['state'], holdsStore = false) => ({ logDisk: { state, holdsStore } });
+const fullStore = (change: Partial<NodeProbes>) =>
+  view({ store: { ...HEALTHY.cluster.store, availableBytes: 0 } }, [{ probes: { ...PROBES, ...change } }]);
+const failedIo = (...names: string[]) => ({
+  ioErrors: names.map((name) => ({ kind: 'volume' as const, name, code: 'corrupt' })),
+});
 const summary = (change: object) => ({ summary: { ...HEALTHY.summary, ...change } });
 
 function schedule(change: Partial<ScheduleView>, run = {}) {
@@ -82,6 +89,25 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['note node-maintenance', 'n2', nodes({}, { ...AWAY, role: 'learner' })],
   ['note node-drained', 'n2', nodes({}, { drained: 'until-restart' })],
   ['critical data-process-failing', 'n1 (crashing', probes({ dataProcess: { state: 'crash-looping' } })],
+  ['warning link-down', 'other: n2 to n3 (control). Commands', probes({}, cut(['n3']), cut(['n2']))],
+  ['critical link-down', 'n1 to n2 (data)', probes({}, cut([], ['n1']))],
+  [
+    'warning link-down, warning versions-mixed, note check-unsupported',
+    'n1 to n2',
+    nodes({ probes: { ...PROBES, ...cut(['n2']) } }, { version: '0.4.0' }),
+  ],
+  ['warning node-down', 'n3', nodes({ probes: { ...PROBES, ...cut(['n3'], ['n3']) } }, {}, DOWN)],
+  ['critical data-process-failing', 'n2', probes(cut([], ['n2']), { dataProcess: { state: 'hung' } })],
+  ['warning log-disk-failing', 'n2 (full)', probes({}, logDisk('full'), {})],
+  ['critical log-disk-failing', 'quorum', probes({}, logDisk('failing', true), logDisk('unresponsive'))],
+  ['critical store-full', 'Writes', fullStore(logDisk('full', true))],
+  ['critical store-full, critical log-disk-failing', 'Writes', fullStore(logDisk('full'))],
+  [
+    'critical store-unresponsive',
+    'n1',
+    probes({ ...logDisk('unresponsive', true), store: { ...PROBES.store, state: 'unresponsive' } }),
+  ],
+  ['critical io-errors', 'on volume a (corrupt) and volume b (corrupt).', probes(failedIo('a'), failedIo('a', 'b'))],
   ['critical front-failing', 'n1 (not running)', probes({ front: { ...PROBES.front, state: 'absent' } })],
   ['warning front-outdated', 'n1', probes({ front: { state: 'serving', version: null, outdated: true } })],
   ['warning node-no-lease', 'n2 has', nodes({}, { lease: false })],

@@ -10,6 +10,9 @@ export const PROBES: NodeProbes = {
   gateway: { state: 'serving', url: null, processes: 1, servingProcesses: 1, requestsPerSecond: 0, errorsPerSecond: 0 },
   objectIndex: { state: 'idle' },
   store: { state: 'ok', usedBytes: 10, availableBytes: 90 },
+  logDisk: { state: 'ok', holdsStore: false },
+  linksDown: { control: [], data: [] },
+  ioErrors: [],
   certificates: [],
 };
 

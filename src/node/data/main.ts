@@ -12,6 +12,7 @@ import {
   CONTROL_PROCESS,
   type ControlMethods,
   type DataMethods,
+  type DataProbes,
   type DataStarted,
   type DataStatistics,
   type StartData,
@@ -36,6 +37,8 @@ import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
+import { recentIoErrors } from '../../services/probes/io-errors.ts';
+import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
@@ -53,6 +56,7 @@ interface DataProcess extends DataServices {
   readonly nodeStore: NodeStore;
   readonly statusRecord: OwnStatusRecord;
   readonly mount: SharedMount;
+  readonly isLogOnStoreDisk: boolean;
   readonly net: NetHost;
   readonly log: Log;
   readonly servers: readonly NbdServer[];
@@ -83,7 +87,7 @@ const handlers: Handlers<DataMethods> = {
   finishMountProbe: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
   attachments: () => data().registered.attachments(),
-  probe: () => ({ objectIndex: data().index.sample(), certificates: certificatesInUse(systemClock.wallMs()) }),
+  probe,
   figures: statistics,
   stopClients,
   close,
@@ -182,15 +186,15 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   );
   const notices = new ControlNotices(volumes, services, peers, lease, disconnects, servers);
   const kept = new KeptClients({ config, front, servers, volumes, disconnects, clock: systemClock, log });
-  const [record, mount] = [statusRecordStore(store, config.name), new SharedMount(config)];
   running = {
     ...services,
     meter,
     peers,
     notices,
     nodeStore: store,
-    statusRecord: record,
-    mount,
+    statusRecord: statusRecordStore(store, config.name),
+    mount: new SharedMount(config),
+    isLogOnStoreDisk: await isLogOnStoreDisk(config),
     net,
     log,
     servers,
@@ -225,6 +229,17 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   data().registered.begin();
   for (const server of servers) server.begin();
   await routes.begin();
+}
+
+function probe(): DataProbes {
+  const { index, meter, volumes, peers } = data();
+  return {
+    objectIndex: index.sample(),
+    certificates: certificatesInUse(systemClock.wallMs()),
+    ioErrors: recentIoErrors(meter, volumes.catalog),
+    disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
+    isLogOnStoreDisk: data().isLogOnStoreDisk,
+  };
 }
 
 function statistics(): DataStatistics {

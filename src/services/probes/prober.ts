@@ -1,6 +1,7 @@
 /** Samples the parts of this node in the background, so that a status request never waits for a faulty one. */
 import type { NodeProbes, StoreProbe } from '../../api/probes.ts';
 import type { Clock } from '../../base/index.ts';
+import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { RaftAdmission } from '../../cluster/membership/admission.ts';
 import type { DataProbes } from '../../cluster/protocol.ts';
@@ -9,6 +10,8 @@ import { ProcessWatch, SAMPLE_MS, type WatchedProcess } from '../../daemon/proce
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import type { GatewayWatch } from '../object-gateway/watch.ts';
 import { FrontWatch } from './front.ts';
+import { LinkWatch, type PeerRecords } from './links.ts';
+import type { LogDiskWatch } from './log-disk.ts';
 
 /** After a pause of the node or its data process, the store gets this many samples to complete a write. */
 const STORE_SAMPLES = 3;
@@ -20,35 +23,47 @@ export interface ProberOptions {
   readonly front: Pick<FrontLink, 'outlives' | 'pid' | 'version'>;
   readonly gateway: Pick<GatewayWatch, 'sample' | 'probe' | 'certificates'>;
   readonly admission: Pick<RaftAdmission, 'isStoreUnresponsive' | 'storeError'>;
+  readonly links: Pick<ClusterLinks, 'disconnected'>;
+  readonly registry: PeerRecords;
+  readonly logDisk: LogDiskWatch;
 }
 
 export class Prober {
   private readonly options: ProberOptions;
   private readonly data: ProcessWatch<DataProbes>;
   private readonly front: FrontWatch;
+  private readonly controlLinks: LinkWatch;
+  private readonly dataLinks: LinkWatch;
   /** The consecutive responses of the data process during which the store was unresponsive. */
   private storeMisses = 0;
 
   constructor(options: ProberOptions) {
     this.options = options;
     this.front = new FrontWatch(options.front, options.version, options.clock);
+    this.controlLinks = new LinkWatch(options.registry);
+    this.dataLinks = new LinkWatch(options.registry);
     // Its start has no limit, because it waits for a quorum.
     this.data = new ProcessWatch(options.child, async () => {
       const probes = await options.child.request('probe', {});
       this.storeMisses = options.admission.isStoreUnresponsive ? this.storeMisses + 1 : 0;
+      this.dataLinks.sample(probes.disconnected);
       return probes;
     });
   }
 
   /** Samples until the process exits. */
   start(): void {
-    for (const watch of [this.data, this.front, this.options.gateway]) watch.sample();
-    this.options.clock.setTimer(SAMPLE_MS, () => this.start());
+    const { gateway, logDisk, links, clock } = this.options;
+    for (const watch of [this.data, this.front, gateway, logDisk]) watch.sample();
+    this.controlLinks.sample(links.disconnected());
+    // A new data process gets a new grace period.
+    if (this.data.latest === null) this.dataLinks.sample([]);
+    clock.setTimer(SAMPLE_MS, () => this.start());
   }
 
   /** The store's space is left unknown, because measuring it takes a request to the store. */
   probes(): NodeProbes {
-    const { gateway, clock } = this.options;
+    const { gateway, logDisk, clock } = this.options;
     const { probe: dataProcess, latest } = this.data;
     const isServing = dataProcess.state === 'serving';
     return {
@@ -58,6 +73,9 @@ export class Prober {
       objectIndex: isServing && latest !== null ? latest.objectIndex : { state: 'unknown' },
       // Only the data process accesses the store.
       store: { ...(isServing ? this.storeState() : { state: 'unknown' }), usedBytes: null, availableBytes: null },
+      logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
+      linksDown: { control: this.controlLinks.unreachablePeers, data: this.dataLinks.unreachablePeers },
+      ioErrors: latest?.ioErrors ?? [],
       certificates: [...certificatesInUse(clock.wallMs()), ...(latest?.certificates ?? []), ...gateway.certificates],
     };
   }

@@ -47,6 +47,8 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
         `If it is lost for good: ${remedies.command(`cluster remove ${name}`)}.`,
     }),
   },
+  'link-down': { check: 'node' },
+  'log-disk-failing': { check: 'log-disk' },
   'data-process-failing': { check: 'node' },
   'front-failing': { check: 'node' },
   'node-no-lease': {
@@ -59,6 +61,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
       remedy: `Find the cause in its log: ${remedies.log(name)}.`,
     }),
   },
+  'io-errors': { check: 'data' },
   'client-limit': {
     check: 'file-limits',
     severity: 'error',

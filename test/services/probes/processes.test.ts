@@ -4,6 +4,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { nextTurn } from '../../../src/base/index.ts';
 import { SAMPLE_MS } from '../../../src/daemon/process-watch.ts';
 import { GatewayWatch } from '../../../src/services/object-gateway/watch.ts';
+import { LogDiskWatch } from '../../../src/services/probes/log-disk.ts';
 import { Prober } from '../../../src/services/probes/prober.ts';
 
 class FakeProcess {
@@ -16,7 +17,7 @@ class FakeProcess {
   readonly request = async () => {
     this.calls++;
     await this.stall?.promise;
-    return { ...this.sample } as never;
+    return { disconnected: [], ...this.sample } as never;
   };
 }
 
@@ -27,7 +28,12 @@ function setUp() {
   const admission = { isStoreUnresponsive: false, storeError: null as string | null };
   const children = [first, second];
   const gateway = new GatewayWatch({ url: null, children, isNeeded: () => true, listenError: () => null, clock });
-  const prober = new Prober({ version: '0.10.0', clock, child, front, admission, gateway });
+  const io = {
+    links: { disconnected: () => [] },
+    registry: { node: () => null },
+    logDisk: new LogDiskWatch(async () => 2 ** 30),
+  };
+  const prober = new Prober({ version: '0.10.0', clock, child, front, admission, gateway, ...io });
   prober.start();
   const after = async (samples: number, beforeEach = () => {}) => {
     await nextTurn();
