@@ -109,7 +109,9 @@ groups:
           runbook: docs/guides/operating.md#replacing-a-failed-node
 
       - alert: ArchipelagoLinkDown
-        expr: archipelago_link_up == 0 and on (job, peer) (max by (job, peer) (archipelago_link_up) == 1)
+        expr: |
+          archipelago_link_up == 0 and on (job, peer) (max by (job, peer) (archipelago_link_up) == 1)
+          unless on (job) archipelago_health_finding_muted{code="link-down"}
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -185,7 +187,9 @@ groups:
           runbook: docs/guides/troubleshooting.md#node-without-a-lease
 
       - alert: ArchipelagoErrors
-        expr: sum by (job, instance, op, code) (increase(archipelago_io_errors_total[5m])) > 0
+        expr: |
+          sum by (job, instance, op, code) (increase(archipelago_io_errors_total[5m])) > 0
+          unless on (job) archipelago_health_finding_muted{code="io-errors"}
         labels: { severity: critical }
         annotations:
           summary: "Clients of {{ $labels.instance }} get I/O errors: {{ $labels.op }}, {{ $labels.code }}"

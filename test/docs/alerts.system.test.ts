@@ -179,6 +179,8 @@ const CASES: Readonly<Record<string, Case>> = {
 const MUTED_BY: Readonly<Record<string, HealthCode>> = {
   ArchipelagoOneFailureLeft: 'node-down',
   ArchipelagoNodeDown: 'node-down',
+  ArchipelagoLinkDown: 'link-down',
+  ArchipelagoErrors: 'io-errors',
   ArchipelagoDataProcessSilent: 'data-process-failing',
   ArchipelagoStoreNearlyFull: 'store-nearly-full',
   ArchipelagoStoreFull: 'store-nearly-full',
