@@ -18,7 +18,7 @@ import { checkClocks, checkFileLimits, checkLogDisk, checkVoterFileLimit } from 
 import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
-import { checkStore } from './store-checks.ts';
+import { checkStore, isStoreOutage } from './store-checks.ts';
 import { checkUnits } from './unit-checks.ts';
 import { checkInstalledVersion } from './version-check.ts';
 
@@ -90,26 +90,31 @@ async function checkNodes(
   const stores = Map.groupBy(configs, ({ clusterId, store }) => JSON.stringify([clusterId, store]));
   const ports = configs.map((config) => ({ name: config.name, findings: checkNbdPort(config, clock.wallMs()) }));
   const isFault = ({ severity }: Finding) => severity === 'error' || severity === 'warning';
-  const reported: ReportedNodes = {
+  const storeChecks = Promise.all(
+    Array.from(stores.values(), async (users) => ({
+      names: users.map(({ name }) => name),
+      findings: await attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length)),
+    })),
+  );
+  const reported = storeChecks.then((checks) => ({
     down: nodes.flatMap(({ name, contact }) =>
       contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
     ),
     nbdCertificates: ports.filter(({ findings }) => findings.some(isFault)).map(({ name }) => name),
-  };
+    storeOutages: checks.flatMap(({ names, findings }) => (findings.some(isStoreOutage) ? names : [])),
+  }));
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
     ...ports.map(({ findings }) => findings),
     checkCluster(nodes, reported, remedies, environment),
-    ...Array.from(stores.values(), (users) =>
-      attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length)),
-    ),
+    storeChecks.then((checks) => checks.flatMap(({ findings }) => findings)),
   ]);
   return groups.flat();
 }
 
 async function checkCluster(
   nodes: readonly ContactedNode[],
-  reported: ReportedNodes,
+  reported: Promise<ReportedNodes>,
   remedies: Remedies,
   { clock, version }: DoctorEnvironment,
 ): Promise<Finding[]> {
@@ -141,7 +146,7 @@ async function checkCluster(
   const gc = watchesGc ? await attempt('gc', 'Garbage collection', () => watchGcCycle(request, clock, remedies)) : [];
   return [
     ...checkInstalledVersion(view, local, version, remedies),
-    ...presentHealth({ ...view, health }, reported, remedies),
+    ...presentHealth({ ...view, health }, await reported, remedies),
     ...checkHostLoss(view.nodes, members, local, remedies),
     ...checkMeasurements(best, remedies),
     ...gc,

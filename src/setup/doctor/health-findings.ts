@@ -108,6 +108,7 @@ const GAP_CHECKS: Readonly<Record<string, CheckName>> = {
 export interface ReportedNodes {
   readonly down: readonly string[];
   readonly nbdCertificates: readonly string[];
+  readonly storeOutages: readonly string[];
 }
 
 export function presentHealth(
@@ -116,12 +117,19 @@ export function presentHealth(
   remedies: Remedies,
 ): Finding[] {
   return view.health.findings.flatMap((finding) => {
+    if (repeatsStoreOutage(finding, reported.storeOutages)) return [];
     if (!finding.code.startsWith('certificate-') || reported.nbdCertificates.length === 0)
       return present(finding, finding.code === 'node-down' ? reported.down : [], remedies);
     return assessWithoutNbdCertificates(view, reported.nbdCertificates, Date.parse(view.health.checkedAt))
       .filter(({ code }) => code === finding.code)
       .flatMap((rest) => present({ ...finding, ...rest }, [], remedies));
   });
+}
+
+function repeatsStoreOutage({ code, affected, count }: HealthFinding, nodes: readonly string[]): boolean {
+  if (nodes.length === 0 || (code !== 'store-unresponsive' && code !== 'store-failing')) return false;
+  // The list may be truncated, and is empty for a node before 0.5.0.
+  return affected.length < count || affected.some(({ name }) => nodes.includes(name));
 }
 
 function present(source: HealthFinding, omittedNodes: readonly string[], remedies: Remedies): Finding[] {

@@ -14,6 +14,8 @@ import { error, sentence, unchecked } from './findings.ts';
 /** Time limits for starting the job, and then for each of its steps. */
 const START_TIMEOUT_MS = 30_000;
 const CHECK_TIMEOUT_MS = 15_000;
+const STALL_CONSEQUENCE = 'Client I/O waits, and the remaining checks of the store could not run.';
+export const UNUSABLE_CONSEQUENCE = 'The node cannot use its store.';
 
 export interface ProbeRequest {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'store' | 'clusterId'>;
@@ -33,6 +35,11 @@ export const STORE_PROBE_JOB: JobKind<ProbeRequest, void, typeof PROBE_PARENT> =
   name: 'store-probe',
   parent: PROBE_PARENT,
 };
+
+/** Returns true if a finding of `checkStore` means that the store hangs or cannot be used. */
+export function isStoreOutage({ reason }: Finding): boolean {
+  return reason === STALL_CONSEQUENCE || reason === UNUSABLE_CONSEQUENCE;
+}
 
 export async function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1): Promise<Finding[]> {
   if (config.store.kind === 'memory') return [];
@@ -57,9 +64,8 @@ export async function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1
     });
   } catch (cause) {
     if (cause === stall && steps.length > 0) {
-      const consequence = 'Client I/O waits, and the remaining checks of the store could not run.';
       const problem = `No response from ${steps.at(-1)} within ${CHECK_TIMEOUT_MS / 1000} s.`;
-      findings.push(error(check, problem, consequence, remedy));
+      findings.push(error(check, problem, STALL_CONSEQUENCE, remedy));
     } else {
       const reason = sentence(ArchipelagoError.from(cause, 'checking the store').message);
       const retry = `Run this command again, and read the log of node ${config.name}.`;

@@ -16,7 +16,7 @@ import { quoted } from '../../terminal/text.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
 import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
-import { type ProbeRequest, STORE_PROBE_JOB } from './store-checks.ts';
+import { type ProbeRequest, STORE_PROBE_JOB, UNUSABLE_CONSEQUENCE } from './store-checks.ts';
 
 type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
 
@@ -71,20 +71,26 @@ async function probeDirectory(
   { config: { clusterId }, owner: { uid }, nodeCount, waitingFor, report }: Probe,
 ): Promise<void> {
   waitingFor(`the store in ${directory}`);
-  const consequence = 'The node cannot use its store.';
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
     const remedy =
       `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: ` +
       `\`namei -l ${quoted(directory)}\`.`;
     return report(
-      error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy),
+      error(
+        'store',
+        `The node's user (${uid}) cannot write to the store in ${directory}.`,
+        UNUSABLE_CONSEQUENCE,
+        remedy,
+      ),
     );
   }
   try {
     await checkFileStore(directory, clusterId);
   } catch (thrown) {
     const cause = thrown as ArchipelagoError;
-    return report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.')));
+    return report(
+      error('store', sentence(cause.message), UNUSABLE_CONSEQUENCE, remedyOf(cause, 'Check its disk or mount.')),
+    );
   }
   const nfs = await nfsMountOf(directory);
   if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));

@@ -133,6 +133,10 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
       const isStalled = async () =>
         (await doctor(cluster)).some((each) => each.finding.startsWith('Garbage collection is stalled'));
       await eventually('doctor finds the stalled cycle', isStalled, 120_000);
+      const { findings } = await cluster.admin('n1').request('health');
+      expect(findings.map(({ code }) => code)).toContain('store-unresponsive');
+      const ofStore = (await problems(cluster)).filter(({ check }) => check === 'store' || check === 'ceph');
+      expect(ofStore).toEqual([finding('error', 'ceph', "No response from Ceph's OSDs")]);
     });
   });
 

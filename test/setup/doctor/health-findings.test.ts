@@ -9,7 +9,11 @@ const { store } = clusterOf();
 
 function present(changes: Partial<ClusterView>, reported: Partial<ReportedNodes> = {}, muted: string[] = []) {
   const view = assessed({ ...clusterOf(), ...changes }, {}, muted);
-  return presentHealth(view, { down: [], nbdCertificates: [], ...reported }, remediesFor('checkout', null, []));
+  return presentHealth(
+    view,
+    { down: [], nbdCertificates: [], storeOutages: [], ...reported },
+    remediesFor('checkout', null, []),
+  );
 }
 
 it.each<[string, Partial<ClusterView>]>([
@@ -29,6 +33,12 @@ it('shows a muted finding as a note, with the commands of this installation', ()
   expect(present({ level: 4 }, {}, ['upgrade-unfinished'])).toMatchObject([
     { severity: 'note', remedy: expect.stringContaining('`npx archipelago cluster upgrade --finish`') },
   ]);
+});
+
+it.each(['unresponsive', 'failing'] as const)('leaves out a store that the host checks have found %s', (state) => {
+  const cluster = clusterOf([{}, { probes: { ...PROBES, store: { ...PROBES.store, state } } }]);
+  expect(present(cluster, { storeOutages: ['n2'] })).toEqual([]);
+  expect(present(cluster, { storeOutages: ['n1'] })).toMatchObject([{ check: 'store' }]);
 });
 
 it('leaves out the nodes and the NBD certificates that the host checks have reported', () => {
