@@ -1,6 +1,7 @@
 /** Searches stored maps for their block objects, without taking ownership. */
 import { ArchipelagoError, type Generation, type PageRef, type VolumeId } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
+import { type BlockEntry, objectsOf } from './core/entry.ts';
 import { spanOf } from './core/page.ts';
 import { PageWalk } from './core/walk.ts';
 import { storedJournal } from './stored-map.ts';
@@ -8,42 +9,42 @@ import { storedJournal } from './stored-map.ts';
 export interface BlockSearch {
   /** By block object that was found, the lowest index of a block that refers to it. */
   readonly uses: readonly { readonly name: ObjectName; readonly block: number }[];
-  /** The partial blocks whose base is one of them. */
-  readonly partials: readonly { readonly base: ObjectName; readonly own: ObjectName }[];
   /** False if a part of the map was unreadable. */
   readonly isComplete: boolean;
 }
 
-/** Returns a search for these block objects. Its result for a volume in use may be outdated. */
+/**
+ * Returns a search for these block objects. Its result for a volume in use may be outdated. It adds the entries that
+ * have one of them as a base to `partials`.
+ */
 export function searchFor(store: BlockStore, names: readonly ObjectName[], beforePage?: () => Promise<void>) {
   const wanted = new Map<number, Map<number, ObjectName>>();
   for (const name of names)
     wanted.set(name.generation, (wanted.get(name.generation) ?? new Map()).set(name.index, name));
-  return async (root: PageRef | null, logId: VolumeId | null): Promise<BlockSearch> => {
+  return async (root: PageRef | null, logId: VolumeId | null, partials?: BlockEntry[]): Promise<BlockSearch> => {
     const found = new Map<ObjectName, number>();
-    const partials: BlockSearch['partials'][number][] = [];
-    let [previousGeneration, previousBlock] = [0 as Generation, -1];
     const visit = (generation: Generation, index: number, block: number) => {
       const name = wanted.get(generation)?.get(index);
       if (name !== undefined) found.set(name, Math.min(block, found.get(name) ?? block));
-      // The base of a partial block is visited directly after its own object.
-      if (name !== undefined && block === previousBlock)
-        partials.push({ base: name, own: { generation: previousGeneration, index: block } });
-      previousGeneration = generation;
-      previousBlock = block;
+    };
+    const visitEntry = (entry: BlockEntry) => {
+      if (entry.sources.some(({ generation, index }, position) => position > 0 && wanted.get(generation)?.has(index)))
+        partials?.push(entry);
     };
     let isComplete = true;
     try {
       const log = logId === null ? null : await store.readLog(logId);
       const journal = log && storedJournal(log, logId!);
-      for (const [block, objects] of journal?.blocks ?? [])
-        for (const { generation, index } of objects) visit(generation, index, block);
+      for (const [block, entry] of journal?.blocks ?? []) {
+        for (const { generation, index } of objectsOf(entry)) visit(generation, index, block);
+        if (entry !== null) visitEntry(entry);
+      }
+      const isCurrent = (block: number) =>
+        journal === null || (block < journal.droppedFrom && !journal.blocks.has(block));
       const walk = new PageWalk({
         page: () => undefined,
-        object: (generation, index, block) => {
-          const isReplaced = journal !== null && (journal.blocks.has(block) || block >= journal.droppedFrom);
-          if (!isReplaced) visit(generation, index, block);
-        },
+        object: (generation, index, block) => isCurrent(block) && visit(generation, index, block),
+        partial: (entry, block) => isCurrent(block) && visitEntry(entry),
       });
       walk.add(journal?.checkpoint ? journal.checkpoint.root : root);
       for (let page = walk.next(); page !== null; page = walk.next()) {
@@ -56,11 +57,11 @@ export function searchFor(store: BlockStore, names: readonly ObjectName[], befor
       isComplete = false;
     }
     const uses = Array.from(found, ([name, block]) => ({ name, block }));
-    return { uses: uses.sort((a, b) => a.block - b.block), partials, isComplete };
+    return { uses: uses.sort((a, b) => a.block - b.block), isComplete };
   };
 }
 
-/** Returns the block objects of each entry from `first` to `end`, exclusive: its own one, and then any base. */
+/** Returns the block objects of each entry from `first` to `end`, exclusive: its own one, and then its bases. */
 export async function objectsOfEntries(store: BlockStore, root: PageRef | null, first: number, end: number) {
   const entries = new Map<number, ObjectName[]>();
   const walk = new PageWalk({

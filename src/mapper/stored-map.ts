@@ -1,7 +1,7 @@
 /** The changes in the journal of a stored log, read without taking ownership. */
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
-import type { ObjectName, VolumeLog } from '../blocker/index.ts';
-import { objectsOf } from './core/entry.ts';
+import type { VolumeLog } from '../blocker/index.ts';
+import type { BlockEntry } from './core/entry.ts';
 import { applyGenerations, type LiveState, NO_GENERATIONS } from './core/live.ts';
 import { recordedEntry } from './core/types.ts';
 import { decodeLog } from './log-damage.ts';
@@ -10,8 +10,8 @@ export interface StoredJournal {
   /** Null without a checkpoint. */
   readonly checkpoint: { readonly root: PageRef | null } | null;
   readonly isOfTable: boolean;
-  /** For each block index, the block objects that it references after replay. Empty for a dropped block. */
-  readonly blocks: ReadonlyMap<number, readonly ObjectName[]>;
+  /** For each block index, its entry after replay. Null for a dropped block. */
+  readonly blocks: ReadonlyMap<number, BlockEntry | null>;
   /** The checkpoint's blocks from this index on were dropped by a shrink. */
   readonly droppedFrom: number;
   /** The generations whose block objects the present or the next owner may write in place. */
@@ -24,14 +24,13 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
     { header, segments, isCacheLost: true },
     { volume, bootId: '', isSelfContained: true, expected: null },
   );
-  const blocks = new Map<number, readonly ObjectName[]>();
+  const blocks = new Map<number, BlockEntry | null>();
   let droppedFrom = Number.POSITIVE_INFINITY;
   let live: LiveState = checkpoint?.header ?? NO_GENERATIONS;
   for (const change of replay.changes) {
     if (change.kind === 'naming' || change.kind === 'takeover') live = applyGenerations(live, change);
-    else if (change.kind === 'absent') blocks.set(change.index, []);
-    else if (change.kind === 'plain' || change.kind === 'partial')
-      blocks.set(change.index, objectsOf(recordedEntry(change)));
+    else if (change.kind === 'absent') blocks.set(change.index, null);
+    else if (change.kind === 'plain' || change.kind === 'partial') blocks.set(change.index, recordedEntry(change));
     else if (change.kind === 'truncate') {
       droppedFrom = Math.min(droppedFrom, change.index);
       for (const index of blocks.keys()) if (index >= change.index) blocks.delete(index);

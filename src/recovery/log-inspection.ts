@@ -2,7 +2,7 @@
 import { ArchipelagoError, type Epoch, type Generation, type PageRef, type VolumeId } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from '../cluster/recovery-messages.ts';
-import { PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
+import { objectsOf, PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../objects/index.ts';
 
 /** The number of concurrent block object lookups. */
@@ -75,8 +75,8 @@ class Inspection {
     this.journal = journal;
     this.report.hasCheckpoint = journal.checkpoint !== null;
     if (journal.isOfTable) this.report.content = 'table';
-    for (const [block, names] of journal.blocks)
-      for (const { generation, index } of names) this.visit(generation, index, block);
+    for (const [block, entry] of journal.blocks)
+      for (const { generation, index } of objectsOf(entry)) this.visit(generation, index, block);
     return journal.checkpoint === null ? initialRoot : journal.checkpoint.root;
   }
 
@@ -121,7 +121,7 @@ class Inspection {
 
   private visit(generation: Generation, index: number, block: number): void {
     this.report.blocks = Math.max(this.report.blocks, block + 1);
-    if (generation > 0) this.pending.push({ generation, index, block });
+    this.pending.push({ generation, index, block });
   }
 
   private async lookUpBlocks(): Promise<void> {

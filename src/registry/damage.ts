@@ -12,7 +12,7 @@ import type { State } from './state.ts';
 /** At this limit, a new entry replaces one of a healed block. If there is none, the block is not recorded. */
 export const MAX_DAMAGE_ENTRIES = 10_000;
 /** An entry keeps its latest samples, which are those of at least two healings. */
-const MAX_SAMPLES = 256;
+const MAX_SAMPLES = 4096;
 
 const name = z.strictObject({ generation, index: counter });
 

@@ -24,6 +24,8 @@ export interface CheckMonitor {
 /** A block object, and the index of the block that refers to it. */
 interface Reference extends ObjectName {
   readonly block: number;
+  /** False for a base. Each block has one own object. */
+  readonly isOwn: boolean;
 }
 
 /** A map and the constraints that it must satisfy. */
@@ -52,12 +54,12 @@ export async function checkMap(store: BlockStore, map: CheckedMap, monitor?: Che
   const advance = (count: number): void => {
     checked += count;
     monitor?.signal.throwIfAborted();
-    monitor?.progress(Math.min(checked, totalBlocks), totalBlocks);
+    monitor?.progress(checked, totalBlocks);
   };
   const walk = new PageWalk({
     page: () => pages++,
     object: (generation: Generation, index: number, block: number) => {
-      if (generation > 0) objects.push({ generation, index, block });
+      objects.push({ generation, index, block, isOwn: objects.at(-1)?.block !== block });
       const writer = writtenElsewhere.get(generation);
       if (writer !== undefined)
         note(`block ${block}: its object of generation ${generation} may be changed by volume '${writer}'`);
@@ -74,6 +76,7 @@ export async function checkMap(store: BlockStore, map: CheckedMap, monitor?: Che
       if (failure.code === 'not-found') walk.skip();
       else if (failure.code !== 'corrupt') throw failure;
       note(`${place}: ${failure.message}`);
+      advance(page.blocks);
     }
     await checkObjects(store, objects, Math.ceil(sizeBytes / blockSizeBytes), note, advance);
     objects = [];
@@ -121,11 +124,11 @@ async function checkObjects(
   for (let at = 0; at < objects.length; at += PARALLEL) {
     const some = objects.slice(at, at + PARALLEL);
     const found = await Promise.all(some.map((name) => store.objectExists(name)));
-    some.forEach(({ generation, index, block }, place) => {
+    some.forEach(({ generation, index, block, isOwn }, place) => {
       const object = index === block ? 'object' : `object ${index}`;
       if (!found[place]) note(`block ${block}: its ${object} of generation ${generation} is missing`);
-      if (block >= endIndex) note(`block ${block}: beyond the end of the volume`);
+      if (isOwn && block >= endIndex) note(`block ${block}: beyond the end of the volume`);
     });
-    advance(some.length);
+    advance(some.filter(({ isOwn }) => isOwn).length);
   }
 }

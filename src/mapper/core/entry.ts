@@ -66,7 +66,8 @@ export function sameEntry(a: BlockEntry, b: BlockEntry): boolean {
 }
 
 /** Returns the block objects that the entry refers to, its own one first. */
-export function objectsOf({ sources }: BlockEntry): BlockId[] {
+export function objectsOf(entry: BlockEntry | null): BlockId[] {
+  const sources = entry?.sources ?? [];
   return sources.filter(({ generation }) => generation !== 0).map(({ generation, index }) => ({ generation, index }));
 }
 

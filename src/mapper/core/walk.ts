@@ -4,6 +4,7 @@
  * any order.
  */
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
+import type { BlockEntry } from './entry.ts';
 import { IdSet } from './id-set.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
 import type { MissingPage } from './lookup.ts';
@@ -17,6 +18,8 @@ export interface WalkVisitor {
    * the block object, and `block` is the index of the entry that refers to it.
    */
   object(generation: Generation, index: number, block: number): void;
+  /** Called for each partial entry, after its block objects. */
+  readonly partial?: (entry: BlockEntry, block: number) => void;
 }
 
 export class PageWalk {
@@ -57,7 +60,11 @@ export class PageWalk {
     if (page.level === null) expectRoot(page, decoded);
     else expectPosition(page, decoded, page.level, page.first);
     if (decoded instanceof Leaf) {
-      visitLeaf(decoded, (generation, index, block) => this.visitor.object(generation, index, block));
+      visitLeaf(
+        decoded,
+        (generation, index, block) => this.visitor.object(generation, index, block),
+        this.visitor.partial,
+      );
       return;
     }
     for (const [slot, child] of decoded.children.entries())
@@ -82,7 +89,7 @@ export class PageWalk {
   }
 }
 
-export function visitLeaf(leaf: Leaf, visit: WalkVisitor['object']): void {
+export function visitLeaf(leaf: Leaf, visit: WalkVisitor['object'], visitPartial?: WalkVisitor['partial']): void {
   for (let slot = leaf.next(0); slot < LEAF_FANOUT; slot = leaf.next(slot + 1)) {
     const block = leaf.first + slot;
     const value = leaf.get(slot);
@@ -90,7 +97,8 @@ export function visitLeaf(leaf: Leaf, visit: WalkVisitor['object']): void {
       visit(value as Generation, leaf.objectIndex(slot), block);
       continue;
     }
-    for (const { generation, index } of leaf.partial(slot).sources)
-      if (generation !== 0) visit(generation, index, block);
+    const entry = leaf.partial(slot);
+    for (const { generation, index } of entry.sources) if (generation !== 0) visit(generation, index, block);
+    visitPartial?.(entry, block);
   }
 }

@@ -16,7 +16,7 @@
  * time, even if the collector was paused, another collector has run since, or a power failure undoes the removal:
  *
  * - A volume's map changes only through records. A record references block objects of the volume's naming generation,
- *   which is open or newer than k, and as a base only an object that the entry referenced before. So every later state
+ *   which is open or newer than k, and as bases only objects that the entry referenced before. So every later state
  *   of a map holds only such objects and those that its log held when it was read.
  * - A power failure may undo records, and so restore entries that they had dropped. That is why every reference in the
  *   journal counts. It cannot undo the header: the result of `readLog` is durable.

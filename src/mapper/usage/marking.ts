@@ -16,6 +16,7 @@ import {
 import type { BlockStore, CollectedKind, SpaceMeter } from '../../blocker/index.ts';
 import { logEpochOf, logOf, openGenerationsOf } from '../../registry/generations.ts';
 import { expectedLog, type VolumeRecord } from '../../registry/index.ts';
+import { objectsOf } from '../core/entry.ts';
 import { decodeHeader } from '../core/header.ts';
 import { visitJournalReferences } from '../core/journal-references.ts';
 import { Leaf } from '../core/leaf.ts';
@@ -171,8 +172,7 @@ export class UsageMarking {
     else if (root !== null) tree = await this.subtreeOf(root);
     if (log !== null) inventory.addLog(id, own);
     if (replayed !== null) {
-      for (const { generation, index } of [...replayed.blocks.values()].flat())
-        if (generation > 0) addBlock(generation, index);
+      for (const { generation, index } of [...replayed.blocks.values()].flatMap(objectsOf)) addBlock(generation, index);
     } else if (log !== null) {
       const visitKeys = isTable ? (bytes: Uint8Array) => visitKeyChanges(bytes, addBlock) : undefined;
       visitJournalReferences(log.segments, id, header?.segment ?? 0, addBlock, visitKeys);

@@ -145,8 +145,9 @@ export class Healer {
     if (bytes === null || blockHash(bytes) !== sha256) return false;
     const report = hashedReport(block, sha256);
     const damaged = await this.read(block);
+    const samples = damaged === null ? [] : sampleDamage(damaged, bytes, this.record.countSamples());
     // After a crash, only the entry shows that nodes may still have the damaged bytes in their caches.
-    await this.record.addSampled(report, damaged === null ? [] : sampleDamage(damaged, bytes));
+    await this.record.addSampled(report, samples);
     await this.options.blockStore.restoreBlock(block, withoutTrailingZeros(bytes));
     await this.record.markHealed([report]);
     this.log.warn({ ...nameOf(block), sha256 }, 'a damaged block was healed');

@@ -74,6 +74,10 @@ export class DamageRecord {
     return [...this.entries.values()].filter(({ samples }) => samples !== undefined);
   }
 
+  countSamples(): number {
+    return this.sampled().reduce((count, { samples }) => count + samples!.length, 0);
+  }
+
   /** Returns the damaged blocks whose hash or failed digest is `digest`. */
   withDigest(digest: string): DamageEntry[] {
     return [...(this.byDigest.get(digest) ?? [])];

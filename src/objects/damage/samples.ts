@@ -1,16 +1,18 @@
 /**
- * A guest's first write to a sub-block copies the rest of it from the base, with any damage. Healing the base does not
- * reach that copy, so the scrub looks for it by samples of the damaged sectors.
+ * A guest's first write to a part of a unit copies the rest of it from a base, with any damage; below feature level 5,
+ * the rest of a sub-block. Healing the base does not reach that copy, so the scrub looks for it by samples of the
+ * damaged sectors.
  */
 import { hash } from 'node:crypto';
 import { isZero, SECTOR_BYTES } from '../../base/index.ts';
-import { SUB_BLOCKS } from '../../mapper/index.ts';
+import { type BlockEntry, extentsOf, SUB_BLOCKS, sourceAt, UNITS, UNITS_PER_SUB_BLOCK } from '../../mapper/index.ts';
 import type { DamageEntry, DamageReport, VolumeRecord } from '../../registry/index.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
 
-/** Enough for the first and the last damaged sector of each sub-block. A write that covers both leaves no damage. */
-const MAX_SAMPLES = 2 * SUB_BLOCKS;
-const SUB_BLOCK_BYTES = BLOCK_BYTES / SUB_BLOCKS;
+/** The samples that the damaged parts of a block share, unless two for each part are more. */
+const SHARED_SAMPLES = 2 * SUB_BLOCKS;
+/** Once the damage record has this many samples, 2 MiB in the registry, sub-blocks are sampled instead of units. */
+const MAX_FINE_SAMPLES = 64 * 2 * UNITS;
 const DIGEST_RANGE = 2 ** 32;
 const COPIED = 'copied damaged data';
 
@@ -21,14 +23,18 @@ const offsetOf = (sample: number) => Math.floor(sample / DIGEST_RANGE) * SECTOR_
 const sampleAt = (block: Uint8Array, offset: number) =>
   (offset / SECTOR_BYTES) * DIGEST_RANGE + hash('sha256', sectorAt(block, offset), 'buffer').readUInt32BE();
 
-/** Gives each damaged sub-block an equal share of the samples. */
-export function sampleDamage(damaged: Uint8Array, right: Uint8Array): Samples {
+/**
+ * Samples at least the first and the last damaged sector of each unit: a write that covers both leaves no damage.
+ * `recorded` is the number of samples in the damage record.
+ */
+export function sampleDamage(damaged: Uint8Array, right: Uint8Array, recorded: number): Samples {
   const offsets: number[] = [];
   for (let offset = 0; offset < BLOCK_BYTES; offset += SECTOR_BYTES)
     if (Buffer.compare(sectorAt(damaged, offset), sectorAt(right, offset)) !== 0) offsets.push(offset);
-  const subBlocks = [...Map.groupBy(offsets, (offset) => Math.floor(offset / SUB_BLOCK_BYTES)).values()];
-  const share = Math.floor(MAX_SAMPLES / subBlocks.length);
-  return subBlocks.flatMap((each) => pickEvenly(each, share)).map((offset) => sampleAt(damaged, offset));
+  const partBytes = BLOCK_BYTES / (recorded < MAX_FINE_SAMPLES ? UNITS : SUB_BLOCKS);
+  const parts = [...Map.groupBy(offsets, (offset) => Math.floor(offset / partBytes)).values()];
+  const share = Math.max(2, Math.floor(SHARED_SAMPLES / parts.length));
+  return parts.flatMap((each) => pickEvenly(each, share)).map((offset) => sampleAt(damaged, offset));
 }
 
 /** The result includes the first and the last item. */
@@ -37,17 +43,37 @@ function pickEvenly(items: readonly number[], count: number): readonly number[] 
   return Array.from({ length: count }, (_, place) => items[Math.round((place * (items.length - 1)) / (count - 1))]!);
 }
 
-/** `own` is the object of a partial block over `base`, at byte `start` of `user`. Returns null if it has no sample. */
-export function describeCopiedDamage(own: Uint8Array, base: DamageEntry, user: VolumeRecord, start: number) {
-  const offsets = (base.samples ?? []).filter((sample) => sampleAt(own, offsetOf(sample)) === sample).map(offsetOf);
-  const certain = offsets.find((offset) => !isZero(sectorAt(own, offset)));
+/** A source of a partial block that is newer than a healed base. */
+interface PossibleCopy {
+  readonly entry: BlockEntry;
+  /** The position of the source in the entry. */
+  readonly source: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Returns null unless `user` reads a sample of the damage of `base` from the copy. */
+export function describeCopiedDamage({ entry, source, bytes }: PossibleCopy, base: DamageEntry, user: VolumeRecord) {
+  const start = entry.sources[0].index * user.blockSizeBytes;
+  const unitBytes = user.blockSizeBytes / UNITS;
+  const unitAt = (offset: number) => Math.floor(offset / unitBytes);
+  const isRead = (offset: number) => offset < user.blockSizeBytes && sourceAt(entry, unitAt(offset)) === source;
+  const offsets = (base.samples ?? [])
+    .filter((sample) => isRead(offsetOf(sample)) && sampleAt(bytes, offsetOf(sample)) === sample)
+    .map(offsetOf);
+  const certain = offsets.find((offset) => !isZero(sectorAt(bytes, offset)));
   if (certain !== undefined) return `a write has ${COPIED} to byte ${start + certain}`;
-  // Guests write zeros too. They count only in a sub-block with data, of a volume that existed before the healing.
+  // Guests write zeros too. They count only next to data, in a volume that existed before the healing.
   const volumeId = user.kind === 'snapshot' ? (user.originId ?? user.id) : user.id;
   if (volumeId >= (base.nextVolumeId ?? Number.POSITIVE_INFINITY)) return null;
   const possible = offsets.find((offset) => {
-    const first = offset - (offset % SUB_BLOCK_BYTES);
-    return !isZero(own.subarray(first, first + SUB_BLOCK_BYTES));
+    const unit = unitAt(offset);
+    const first = unit - (unit % UNITS_PER_SUB_BLOCK);
+    const end = first + UNITS_PER_SUB_BLOCK;
+    // A sub-block was not copied as a whole if an older source still holds a part of it.
+    const [from, to] = extentsOf(entry, first, end).some((each) => each.source > source)
+      ? [unit, unit + 1]
+      : [first, end];
+    return !isZero(bytes.subarray(from * unitBytes, to * unitBytes));
   });
   return possible === undefined ? null : `a write may have ${COPIED} (zeros) to byte ${start + possible}`;
 }

@@ -55,6 +55,6 @@ export async function examineRange(
       return [hashedReport(block, sha256)];
   }
   if (entries.flat().some((name) => record.isDamaged(name) && record.entryOf(name)?.sha256)) return [];
-  // A base is left out: its other users would be named for damage that may well be in this snapshot's own object.
+  // Bases are left out: their other users would be named for damage that may well be in this snapshot's own object.
   return entries.map(([own]) => ({ ...own!, sha256: null, failedDigest: range.sha256 }));
 }

@@ -4,7 +4,7 @@
  */
 import { abbreviate, BoundedMap, type Log, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
-import { type BlockSearch, searchFor } from '../../mapper/index.ts';
+import { type BlockEntry, searchFor } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
 import {
   type DamageEntry,
@@ -158,13 +158,14 @@ export class Scrub {
     const search = searchFor(this.options.blockStore, wanted, () => this.pace(0));
     const hiddenMaps = new Map<string, string>();
     for await (const record of this.remainingVolumes()) {
-      const found = await search(record.root, record.kind === 'snapshot' ? null : logOf(record));
+      const partials: BlockEntry[] = [];
+      const found = await search(record.root, record.kind === 'snapshot' ? null : logOf(record), partials);
       const uses = found.uses.filter(({ name }) => !damage.entryOf(name)?.isHealed);
       // An unreadable map may use any block.
       await damage.keep(this.unrecorded(found.isComplete ? uses.map(({ name }) => name) : blocks));
       const problem = uses[0]
         ? this.describeUse(uses[0].name, uses[0].block * record.blockSizeBytes)
-        : await this.findCopiedDamage(record, found);
+        : await this.findCopiedDamage(record, partials);
       if (problem && isHidden(record.name) && record.kind === 'snapshot')
         hiddenMaps.set(hashmapPrefix(record), problem);
       else if (problem && !this.isNamed(record)) await this.addVolumeDamage(record, problem);
@@ -174,14 +175,20 @@ export class Scrub {
     if (hiddenMaps.size > 0) await this.findSnapshotCopies(hiddenMaps);
   }
 
-  private async findCopiedDamage(user: VolumeRecord, { partials }: BlockSearch): Promise<string | null> {
+  /** Any source that is newer than a healed one may have copied from it. */
+  private async findCopiedDamage(user: VolumeRecord, partials: readonly BlockEntry[]): Promise<string | null> {
     const { healer } = this.options;
-    for (const { base, own } of partials) {
-      await this.pace(BLOCK_BYTES);
-      const bytes = await healer.read(own);
-      const entry = healer.record.entryOf(base);
-      const problem = bytes && entry && describeCopiedDamage(bytes, entry, user, own.index * BLOCK_BYTES);
-      if (problem) return problem;
+    for (const entry of partials) {
+      for (const [source, object] of entry.sources.entries()) {
+        const bases = entry.sources.slice(source + 1).flatMap((base) => healer.record.entryOf(base) ?? []);
+        if (bases.length === 0) break;
+        await this.pace(BLOCK_BYTES);
+        const bytes = await healer.read(object);
+        for (const base of bases) {
+          const problem = bytes && describeCopiedDamage({ entry, source, bytes }, base, user);
+          if (problem) return problem;
+        }
+      }
     }
     return null;
   }
