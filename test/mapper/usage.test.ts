@@ -3,9 +3,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { SpaceMeter } from '../../src/blocker/index.ts';
-import { type SpaceReport, scanSpace } from '../../src/mapper/index.ts';
+import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
 import type { SpaceScanOptions } from '../../src/mapper/usage/scan.ts';
 import { SEED } from '../support/seed.ts';
+import { partial } from './core/support.ts';
 import { GcFixture } from './gc/fixture.ts';
 
 /** Each block object has another size, and nothing else takes space, so sums identify sets of objects. */
@@ -48,8 +49,8 @@ function scan(fixture: GcFixture, options: Partial<SpaceScanOptions> = {}): Prom
 
 const usageOf = ({ volumes }: SpaceReport, id: VolumeId) => volumes.find((volume) => volume.id === id);
 
-/** The generations of a block's object and of its base. */
-type Entry = readonly [own: number, base?: number];
+/** The generations of a block's sources, the oldest first. */
+type Entry = readonly Generation[];
 
 /** Applies each operation to the real maps and to plain copies of their entries. */
 class Model {
@@ -103,18 +104,13 @@ class Model {
     const created = this.created.get(id) ?? new Set();
     if (!created.has(`${generation}/${index}`)) await this.fixture.createObject(id, index);
     this.created.set(id, created.add(`${generation}/${index}`));
-    const [own, oldBase] = this.entries.get(id)!.get(index) ?? [];
-    const base = (isPartial ? (oldBase ?? (own === generation ? undefined : own)) : undefined) as
-      | Generation
-      | undefined;
-    const partial = { baseIndex: index, presenceLow: 1, presenceHigh: 0 };
-    await this.fixture.record(
-      id,
-      base === undefined
-        ? { kind: 'plain', index, generation }
-        : { kind: 'partial', index, generation, base, ...partial },
-    );
-    this.entries.get(id)!.set(index, base === undefined ? [generation] : [generation, base]);
+    const before = (isPartial && this.entries.get(id)!.get(index)) || [];
+    const sources = [...before.filter((each) => each !== generation).slice(-7), generation];
+    let entry = plainEntry({ generation: sources[0]!, index });
+    for (const [first, each] of sources.entries())
+      entry = withUnits(entry, { generation: each, index }, [{ first, end: first + 1 }]);
+    await this.fixture.record(id, entryChange(index, entry));
+    this.entries.get(id)!.set(index, sources);
   }
 
   private async release(id: VolumeId): Promise<void> {
@@ -300,8 +296,7 @@ describe('a map', () => {
     await fixture.write(id, 0);
     await fixture.snapshot(id, 'snapshot');
     await fixture.write(id, 1);
-    const partial = { kind: 'partial', index: 0, generation: map.naming, base, baseIndex: 0, presenceHigh: 0 } as const;
-    for (const presenceLow of [1, 3]) await map.recordChange({ ...partial, presenceLow });
+    for (const presence of [1, 3]) await map.recordChange(partial(0, map.naming, base, presence));
     await map.recordChange({ kind: 'absent', index: 9 });
     expect(map.pages.hasDroppedBlocks).toBe(false);
     await map.recordChange({ kind: 'plain', index: 0, generation: map.naming });

@@ -6,6 +6,8 @@ import { LoadedPages } from '../../../src/mapper/core/loaded-pages.ts';
 import { INDEX_LIMIT } from '../../../src/mapper/core/page.ts';
 import {
   absent,
+  aged,
+  anyWrites,
   type Change,
   codeOf,
   generation,
@@ -338,6 +340,7 @@ const changes: fc.Arbitrary<Change> = fc.oneof(
       .tuple(indexes, fc.nat(9), fc.nat(3))
       .map(([index, base, presence]) => partial(index, 9, base, presence)),
   },
+  { weight: 3, arbitrary: fc.tuple(indexes, anyWrites).map(([index, writes]) => aged(index, writes)) },
   { weight: 3, arbitrary: indexes.map(absent) },
   { weight: 1, arbitrary: indexes.map(truncate) },
 );

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, crc32, type PageRef, viewOf } from '../../../src/base/index.ts';
 import { Leaf } from '../../../src/mapper/core/leaf.ts';
 import { decodePage, encodeInner, encodeLeaf, Inner } from '../../../src/mapper/core/page.ts';
-import { codeOf, generation, partialEntry } from './support.ts';
+import { agedEntry, codeOf, generation, partialEntry } from './support.ts';
 
 const refOf = (bytes: Uint8Array, blocks: number): PageRef => ({
   generation: generation(1),
@@ -23,7 +23,13 @@ function leafOf(entries: Record<number, number>, partial: number[] = [], first =
 function placedLeaf(): Leaf {
   const leaf = leafOf({ 1: 6 });
   leaf.set(2, 7, 0);
-  leaf.setPartial(9, partialEntry(0x2_0000_0001, 5, 4));
+  leaf.setPartial(9, partialEntry(9, 5, 4, 1, 0, 0x2_0000_0001));
+  return leaf;
+}
+
+function agedLeaf(): Leaf {
+  const leaf = placedLeaf();
+  leaf.setPartial(4, agedEntry(4, [[1], [1023]], 300));
   return leaf;
 }
 
@@ -65,6 +71,34 @@ describe('a page', () => {
     expect(encodeLeaf(leaf)).toEqual(encodeLeaf(leafOf({ 1: 6, 2: 7, 9: 5 })));
   });
 
+  it('has version 3 only while an entry needs the extent form', () => {
+    const leaf = agedLeaf();
+    expect(hex(encodeLeaf(leaf))).toBe(
+      ['41725067', '0003', '00', '01', '0000000000000000', '0004', '0001', '0002', '0001'].join('') +
+        ['0001', '0000000000000006', '0002', '8000000000000007'].join('') +
+        ['0004', '400000000000ffff', '0009', 'c000000000000000'].join('') +
+        ['0000000000000005', '0000000000000004', '00000000', '00000001'].join('') +
+        ['0000000000000000', '0000000200000001'].join('') +
+        ['03', '04', '04', '0301', '0201', '01ac028008', '0002', '0011', '0022', '3ff0'].join(''),
+    );
+    leaf.set(4, 0);
+    expect(encodeLeaf(leaf)).toEqual(encodeLeaf(placedLeaf()));
+  });
+
+  it('rejects extents that do not match its header or its length', () => {
+    const bytes = encodeLeaf(agedLeaf());
+    const damages = [
+      changed(bytes, 4, 2, 2),
+      changed(bytes, 22, 2, 0),
+      changed(bytes, 22, 2, 2),
+      changed(bytes, 46, 1, 0),
+      changed(bytes, 46, 1, 0xc0),
+      Uint8Array.of(...bytes, 0),
+      ...Array.from(bytes, (_, length) => bytes.subarray(0, length)),
+    ];
+    for (const page of damages) expect(codeOf(() => decodePage(refOf(page, 4), page))).toBe('corrupt');
+  });
+
   it('rejects object indexes that do not match its placed entries', () => {
     const bytes = encodeLeaf(placedLeaf());
     const damages = [
@@ -93,7 +127,7 @@ describe('a page', () => {
     const bytes = encodeLeaf(leafOf({ 1: 1, 3: 3 }, [2]));
     const decode = (of: Uint8Array, blocks = 3) => codeOf(() => decodePage(refOf(of, blocks), of));
     expect(codeOf(() => decodePage(refOf(bytes, 3), changed(bytes, 30, 1, 77)))).toBe('corrupt');
-    expect(decode(changed(bytes, 4, 2, 3))).toBe('unsupported-version');
+    expect(decode(changed(bytes, 4, 2, 4))).toBe('unsupported-version');
     expect(decode(changed(bytes, 4, 2, 0))).toBe('corrupt');
     expect(decode(changed(bytes, 0, 4, 1))).toBe('corrupt');
     expect(decode(changed(bytes, 6, 1, 5))).toBe('corrupt');
@@ -126,9 +160,13 @@ describe('a page', () => {
     fc.assert(
       fc.property(slots, fc.nat(1000), fc.nat(3), fc.maxSafeNat(), (entries, place, placedOfThree, objectIndex) => {
         const indexOf = (slot: number) => (slot % 3 < placedOfThree ? objectIndex : place * 1024 + slot);
+        const entryOf = (slot: number) =>
+          slot % 2 === 0
+            ? partialEntry(place * 1024 + slot, slot + 1, slot, slot * 7, slot, indexOf(slot))
+            : agedEntry(place * 1024 + slot, [[slot], [7]], indexOf(slot));
         const leaf = new Leaf(place * 1024);
         for (const [slot, value] of entries) {
-          if (value === 0) leaf.setPartial(slot, partialEntry(indexOf(slot), slot + 1, slot, slot * 7, slot));
+          if (value === 0) leaf.setPartial(slot, entryOf(slot));
           else leaf.set(slot, value, indexOf(slot));
         }
         const bytes = encodeLeaf(leaf);
@@ -136,8 +174,7 @@ describe('a page', () => {
         expect(back.first).toBe(place * 1024);
         expect(back.count).toBe(entries.length);
         for (const [slot, value] of entries) {
-          if (value === 0)
-            expect(back.partial(slot)).toEqual(partialEntry(indexOf(slot), slot + 1, slot, slot * 7, slot));
+          if (value === 0) expect(back.partial(slot)).toEqual(entryOf(slot));
           else expect([back.get(slot), back.objectIndex(slot)]).toEqual([value, indexOf(slot)]);
         }
         expect(encodeLeaf(back)).toEqual(bytes);
@@ -153,6 +190,7 @@ describe('a page', () => {
     const samples = [
       { bytes: encodeLeaf(leafOf({ 1: 1, 3: 3, 1000: 9 }, [2, 700])), blocks: 5 },
       { bytes: encodeLeaf(placedLeaf()), blocks: 3 },
+      { bytes: encodeLeaf(agedLeaf()), blocks: 4 },
       { bytes: encodeInner(inner), blocks: 12 },
     ];
     for (const { bytes, blocks } of samples) {

@@ -5,7 +5,7 @@ import { concatBytes, type Epoch, type VolumeId } from '../../../src/base/index.
 import { FrameWriter, type JournalTail, type SegmentIdentity } from '../../../src/mapper/core/journal.ts';
 import { decodeSegments, type Replay } from '../../../src/mapper/core/replay.ts';
 import type { MapChange } from '../../../src/mapper/core/types.ts';
-import { absent, generation, partial, placedPartial, plain, truncate } from './support.ts';
+import { absent, aged, anyWrites, generation, partial, placedPartial, plain, truncate } from './support.ts';
 
 export const volume = 7 as VolumeId;
 export const naming = (value: number, closeOthers: boolean): MapChange => ({
@@ -76,6 +76,7 @@ export const anyChange: fc.Arbitrary<MapChange> = fc.oneof(
     .tuple(index, fc.integer({ min: 1, max: 99 }), fc.nat(99), fc.nat())
     .map(([at, value, base, presence]) => partial(at, value, base, presence)),
   fc.tuple(index, fc.nat(99), fc.maxSafeNat()).map(([at, base, baseIndex]) => placedPartial(at, 7, base, baseIndex)),
+  fc.tuple(index, anyWrites, fc.option(fc.maxSafeNat())).map(([at, writes, base]) => aged(at, writes, base ?? at)),
   index.map(absent),
   index.map(truncate),
   fc.tuple(fc.integer({ min: 1, max: 99 }), fc.boolean()).map(([value, closeOthers]) => naming(value, closeOthers)),

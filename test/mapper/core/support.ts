@@ -1,15 +1,18 @@
 /** A page store and shorthands for map changes, for the map tests. */
+import fc from 'fast-check';
 import { expect } from 'vitest';
 import { ArchipelagoError, type ErrorCode, type Generation, type PageRef } from '../../../src/base/index.ts';
 import { type BlockMap, END, MISSING, type MissingPage, PARTIAL } from '../../../src/mapper/core/block-map.ts';
 import type { Checkpoint } from '../../../src/mapper/core/checkpoint.ts';
+import { type BlockEntry, plainEntry, withUnits } from '../../../src/mapper/core/entry.ts';
+import { fromBitmapForm } from '../../../src/mapper/core/entry-codec.ts';
 import type { BlockId } from '../../../src/mapper/core/id-set.ts';
-import type { EntryChange, PartialEntry } from '../../../src/mapper/core/types.ts';
+import { type EntryChange, entryChange, recordedEntry } from '../../../src/mapper/core/types.ts';
 
 /** A journal record, or a placed entry. */
 export type Change = EntryChange | { readonly kind: 'placed'; readonly index: number; readonly object: BlockId };
 /** The generation of a plain entry, the block object of a placed one, or a partial entry. */
-export type Entry = number | BlockId | PartialEntry;
+export type Entry = number | BlockId | BlockEntry;
 
 export const generation = (value: number): Generation => value as Generation;
 export const plain = (index: number, value: number): EntryChange => ({
@@ -26,22 +29,45 @@ export function placed(index: number, value: number, objectIndex: number): Chang
 
 /** A partial entry whose base has any index. */
 export function placedPartial(index: number, value: number, base: number, baseIndex: number, low = 1): EntryChange {
-  return { kind: 'partial', index, ...partialEntry(baseIndex, value, base, low) };
+  return { kind: 'partial', index, entry: partialEntry(index, value, base, low, 0, baseIndex) };
 }
 
 export function partialEntry(
-  baseIndex: number,
+  index: number,
   value: number,
   base: number,
   presenceLow = 1,
   presenceHigh = 0,
-): PartialEntry {
-  return { generation: generation(value), base: generation(base), baseIndex, presenceLow, presenceHigh };
+  baseIndex = index,
+): BlockEntry {
+  const form = { generation: generation(value), base: generation(base), baseIndex, presenceLow, presenceHigh };
+  return fromBitmapForm(index, form);
 }
 
 export function partial(index: number, value: number, base: number, presenceLow = 1, presenceHigh = 0): EntryChange {
-  return { kind: 'partial', index, ...partialEntry(index, value, base, presenceLow, presenceHigh) };
+  return { kind: 'partial', index, entry: partialEntry(index, value, base, presenceLow, presenceHigh) };
 }
+
+/** An entry over a base of generation 1. Generations 2, 3 and so on have each written one list of units. */
+export function agedEntry(index: number, writes: readonly (readonly number[])[], baseIndex = index): BlockEntry {
+  let entry = plainEntry({ generation: generation(1), index: baseIndex });
+  for (const [at, units] of writes.entries()) {
+    const ranges = units.map((first) => ({ first, end: first + 1 }));
+    entry = withUnits(entry, { generation: generation(2 + at), index }, ranges);
+  }
+  return entry;
+}
+
+export const aged: (...entry: Parameters<typeof agedEntry>) => EntryChange = (index, ...rest) =>
+  entryChange(index, agedEntry(index, ...rest));
+
+/** The `writes` of `agedEntry`, sparse or dense enough for each form of a layout. */
+export const anyWrites = fc.array(
+  fc
+    .tuple(fc.nat(1023), fc.constantFrom(1, 3, 37), fc.constantFrom(1, 2, 16, 32, 200))
+    .map(([first, stride, length]) => Array.from({ length }, (_, at) => (first + at * stride) % 1024)),
+  { minLength: 1, maxLength: 7 },
+);
 
 export class PageStore {
   readonly pages = new Map<string, Uint8Array>();
@@ -89,7 +115,7 @@ export class PageStore {
   get(map: BlockMap, index: number): Entry {
     for (;;) {
       const value = map.generationOf(index);
-      if (value === PARTIAL) return map.partial(index);
+      if (value === PARTIAL) return map.entryOf(index)!;
       if (value > 0 && map.objectIndexOf(index) !== index)
         return { generation: generation(value), index: map.objectIndexOf(index) };
       if (value !== MISSING) return value;
@@ -123,10 +149,8 @@ export class NaiveMap {
     else if (change.kind === 'plain') this.entries.set(change.index, change.generation);
     else if (change.kind === 'placed')
       this.entries.set(change.index, change.object.index === change.index ? change.object.generation : change.object);
-    else if (change.kind === 'partial') {
-      const { generation, base, baseIndex, presenceLow, presenceHigh } = change;
-      this.entries.set(change.index, { generation, base, baseIndex, presenceLow, presenceHigh });
-    } else if (change.kind === 'truncate') {
+    else if (change.kind === 'partial') this.entries.set(change.index, recordedEntry(change));
+    else if (change.kind === 'truncate') {
       for (const index of this.entries.keys()) if (index >= change.index) this.entries.delete(index);
     }
   }

@@ -4,10 +4,12 @@ import { describe, expect, it } from 'vitest';
 import type { PageRef } from '../../../src/base/index.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { type DiffRange, diffMaps } from '../../../src/mapper/core/diff.ts';
-import { SUB_BLOCKS } from '../../../src/mapper/core/types.ts';
+import { SUB_BLOCKS, sourceAt } from '../../../src/mapper/core/entry.ts';
 import { PageWalk } from '../../../src/mapper/core/walk.ts';
 import {
   absent,
+  aged,
+  anyWrites,
   type Change,
   codeOf,
   type Entry,
@@ -54,14 +56,18 @@ function walk(
   return { pages, objects, walk: walked };
 }
 
-/** Returns the block object that holds a sub-block, or null for none. */
+/** Returns the block object that holds a sub-block, or those of its units if they differ, or null for none. */
 function sourceOf(index: number, entry: Entry | undefined, sub: number): string | null {
   if (entry === undefined) return null;
   if (typeof entry === 'number') return `${entry}.${index}`;
   if ('index' in entry) return `${entry.generation}.${entry.index}`;
-  const word = sub < 32 ? entry.presenceLow : entry.presenceHigh;
-  if (((word >>> (sub & 31)) & 1) === 1) return `${entry.generation}.${index}`;
-  return entry.base === 0 ? null : `${entry.base}.${entry.baseIndex}`;
+  const sources = Array.from({ length: 16 }, (_, unit) => entry.sources[sourceAt(entry, sub * 16 + unit)]!);
+  if (sources[0]!.generation === 0) return null;
+  const isMixed = sources.some((source) => source !== sources[0]);
+  return sources
+    .slice(0, isMixed ? 16 : 1)
+    .map(({ generation, index }) => `${generation}.${index}`)
+    .join();
 }
 
 const subBlocksOf = ({ first, end, zero }: DiffRange) =>
@@ -88,6 +94,7 @@ const change: fc.Arbitrary<Change> = fc.oneof(
       .tuple(indexes, fc.nat(2), fc.nat(2))
       .map(([index, base, presence]) => partial(index, 9, base, presence)),
   },
+  { weight: 3, arbitrary: fc.tuple(fc.nat(2), anyWrites, fc.nat(2)).map((entry) => aged(...entry)) },
   { weight: 2, arbitrary: indexes.map(absent) },
   { weight: 1, arbitrary: indexes.map(truncate) },
 );
@@ -194,10 +201,9 @@ describe('a walk', () => {
           for (const [index, entry] of entries) {
             if (typeof entry === 'number') expected.add(`${entry}.${index}`);
             else if ('index' in entry) expected.add(`${entry.generation}.${entry.index}`);
-            else {
-              expected.add(`${entry.generation}.${index}`);
-              if (entry.base !== 0) expected.add(`${entry.base}.${entry.baseIndex}`);
-            }
+            else
+              for (const { generation, index } of entry.sources)
+                if (generation > 0) expected.add(`${generation}.${index}`);
           }
         }
         expect(objects).toEqual(expected);

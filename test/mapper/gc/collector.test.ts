@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import { ID_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
-import { placedPartial } from '../core/support.ts';
+import { aged, partial, placedPartial } from '../core/support.ts';
 import { GcFixture } from './fixture.ts';
 
 /**
@@ -204,19 +204,28 @@ describe('a cycle', () => {
     expect(await fixture.store.readLog(disk)).toBeNull();
   });
 
+  it('keeps all sources of a block, and frees the one that has lost its last unit', async () => {
+    const { fixture, disk, base } = await sharedDisk();
+    await fixture.createObject(disk, 3);
+    await fixture.record(disk, aged(3, [[5]]));
+    const second = await fixture.snapshot(disk, 'second');
+    await fixture.createObject(disk, 3);
+    await fixture.record(disk, aged(3, [[5], [6]]));
+    for (const id of [base, second]) fixture.remove(id);
+    await fixture.map(disk).checkpoint();
+    await fixture.collect();
+    expect(await fixture.stored()).toEqual(['1/1', '1/3', '2/2', '2/3', '3/3']);
+    await fixture.record(disk, aged(3, [[5], [5, 6]]));
+    expect(fixture.map(disk).pages.hasDroppedBlocks).toBe(true);
+    await fixture.map(disk).checkpoint();
+    await fixture.collect();
+    expect(await fixture.stored()).toEqual(['1/1', '1/3', '2/2', '3/3']);
+  });
+
   it('keeps both objects of a partial block, in the tree and in the journal', async () => {
     const { fixture, disk, base } = await sharedDisk();
     await fixture.createObject(disk, 3);
-    const entry = {
-      kind: 'partial',
-      index: 3,
-      generation: 2 as Generation,
-      base: 1 as Generation,
-      baseIndex: 3,
-      presenceLow: 1,
-      presenceHigh: 0,
-    } as const;
-    await fixture.record(disk, entry);
+    await fixture.record(disk, partial(3, 2, 1));
     fixture.remove(base);
     await fixture.collect();
     await fixture.map(disk).checkpoint();

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { MAX_REMOVALS } from '../../../src/registry/removals.ts';
 import { NOON } from '../../registry/harness.ts';
+import { aged, partial } from '../core/support.ts';
 import { ScopedFixture } from './scoped-fixture.ts';
 
 /** Volume `base` with blocks 0 and 1 in generation 1, and its snapshot. */
@@ -95,14 +96,33 @@ it('keeps the base of a partial block, and what only a journal mentions', async 
   const clone = fixture.clone(snapshot, 'clone');
   const { naming: generation } = await fixture.open(clone);
   await fixture.createObject(clone, 0);
-  const partial = { index: 0, generation, base: fixture.generation(1), baseIndex: 0, presenceLow: 1, presenceHigh: 0 };
-  await fixture.record(clone, { kind: 'partial', ...partial });
+  await fixture.record(clone, partial(0, generation, 1));
   await fixture.write(clone, 1);
   await fixture.map(clone).checkpoint();
   await fixture.record(clone, { kind: 'absent', index: 0 });
   for (const id of [base, snapshot]) fixture.remove(id);
   await fixture.collectRemovals();
   expect(await fixture.stored()).toEqual(['1/0', '3/0', '3/1']);
+});
+
+it('frees a source with the last snapshot that reads a unit from it', async () => {
+  const fixture = new ScopedFixture(5);
+  const disk = fixture.create('disk');
+  await fixture.open(disk);
+  await fixture.write(disk, 0);
+  const snapshots: VolumeId[] = [];
+  for (const count of [1, 2, 3]) {
+    snapshots.push(await fixture.snapshot(disk, `s${count}`));
+    await fixture.createObject(disk, 0);
+    await fixture.record(disk, aged(0, [[5], [6], [5]].slice(0, count)));
+  }
+  await fixture.release(disk);
+  for (const id of snapshots) {
+    expect(await fixture.stored()).toEqual(['1/0', '2/0', '3/0', '4/0']);
+    fixture.remove(id);
+    await fixture.collectRemovals();
+  }
+  expect(await fixture.stored()).toEqual(['1/0', '3/0', '4/0']);
 });
 
 it('waits for a snapshot in progress, which names blocks that its volume has dropped', async () => {

@@ -3,10 +3,12 @@ import { beforeEach, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type VolumeId } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
+import { sampleDamage } from '../../../src/objects/damage/samples.ts';
 import { damageWarnings } from '../../../src/services/volumes/damage-warnings.ts';
 import { MIB, StoreFixture } from '../scrub/store.ts';
 
 const SUB_BLOCK = 64 << 10;
+const UNIT = 4096;
 const IMAGE = Buffer.alloc(MIB, 'image');
 const changed = (value: string | 0, start: number, end: number, from = IMAGE) =>
   Buffer.from(from).fill(value, start, end);
@@ -19,12 +21,20 @@ beforeEach(async () => {
   base = (await fixture.blocks('image'))[0]!;
 });
 
-/** Adds the snapshot of a new clone that has written 4 KiB while its base had the content `seen`. */
-async function writeClone(name: string, seen: typeof IMAGE, offset: number, value: string | 0 = 'guest') {
-  const subBlock = Math.floor(offset / SUB_BLOCK);
-  const own = changed(value, offset, offset + 4096, seen).fill(0, 0, subBlock * SUB_BLOCK);
-  const text = own.toString('latin1', 0, (subBlock + 1) * SUB_BLOCK);
-  await fixture.snapshot(name, MIB, BLOCK_BYTES, { 0: { base, subBlock, text } });
+/** Returns the source that a write creates over the content `seen`, if it copies in steps of `stepBytes`. */
+function write(seen: typeof IMAGE, offset: number, length: number, value: string | 0 = 'guest', stepBytes = UNIT) {
+  const [start, end] = [offset - (offset % stepBytes), Math.ceil((offset + length) / stepBytes) * stepBytes];
+  const own = changed(value, offset, offset + length, seen).fill(0, 0, start);
+  return { first: start / UNIT, end: end / UNIT, text: own.toString('latin1', 0, end) };
+}
+
+/** Adds a clone that has written 4 KiB below feature level 5. */
+const writeClone = (name: string, seen: typeof IMAGE, offset: number, value: string | 0 = 'guest') =>
+  addClone(name, write(seen, offset, UNIT, value, SUB_BLOCK));
+
+/** Adds the snapshot of a new clone, which had another snapshot between any two writes. */
+async function addClone(name: string, ...writes: ReturnType<typeof write>[]) {
+  await fixture.snapshot(name, MIB, BLOCK_BYTES, { 0: { base, writes } });
   const originId: VolumeId = fixture.harness.create(name).id;
   fixture.records.push({ ...fixture.records.pop()!, originId });
 }
@@ -46,6 +56,26 @@ it.each([
   await writeClone('during', damaged, offset);
   await damageAndHeal(damaged);
   expect(await names()).toEqual(['during']);
+});
+
+it.each(['x', 0] as const)('names an unaligned write into wide damage of %j, in any source', async (value) => {
+  const damaged = changed(value, 512, MIB);
+  const unaligned = write(damaged, 37 * UNIT, 512);
+  await addClone('aligned', write(damaged, 37 * UNIT, UNIT));
+  await addClone('head', unaligned);
+  await addClone('tail', write(damaged, 37 * UNIT + 512, UNIT - 512));
+  await addClone('buried', write(damaged, 0, UNIT), unaligned, write(damaged, UNIT, UNIT));
+  await addClone('overwritten', write(damaged, 36 * UNIT, UNIT + 512), write(damaged, 37 * UNIT, UNIT));
+  await addClone('zeroed', write(changed(0, 0, MIB), 36 * UNIT, UNIT, 'guest', 2 * UNIT));
+  await damageAndHeal(damaged);
+  expect(await names()).toEqual(['head', 'tail', 'buried']);
+});
+
+it('records samples of each unit of a wholly damaged block, and fewer once the record has many', async () => {
+  const [damaged, right] = [Buffer.alloc(BLOCK_BYTES, 'x'), Buffer.alloc(BLOCK_BYTES)];
+  await damageAndHeal(damaged);
+  expect(fixture.registry.damageEntries()![0]!.samples).toHaveLength(2048);
+  expect(sampleDamage(damaged, right, 64 * 2048)).toHaveLength(128);
 });
 
 it('takes neither a discarded sub-block nor the zeros of a later clone for damage', async () => {

@@ -5,7 +5,7 @@ import type { ObjectName } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { FIRST_PAGE_SEQUENCE } from '../../../src/mapper/core/live.ts';
-import { PageCache } from '../../../src/mapper/index.ts';
+import { entryChange, PageCache, plainEntry, type UnitRange, withUnits } from '../../../src/mapper/index.ts';
 import { runsOf } from '../../../src/objects/core/pieces.ts';
 import { Healer } from '../../../src/objects/damage/healer.ts';
 import { type DamageCommand, DamageRecord } from '../../../src/objects/damage/record.ts';
@@ -22,8 +22,8 @@ const tokens = await signedIn();
 export const MIB = 1 << 20;
 export const keyOf = (name: string) => ({ account: 'demo', container: 'box', name });
 
-/** A block's text, a shared block object, or a partial block that has one of the first 31 sub-blocks. */
-type BlockContent = string | ObjectName | { base: ObjectName; subBlock: number; text: string };
+/** A block's text, a shared block object, or a partial block with one more source for each write. */
+type BlockContent = string | ObjectName | { base: ObjectName; writes: (UnitRange & { text: string })[] };
 
 export class StoreFixture {
   isAtLevel4 = true;
@@ -128,10 +128,13 @@ export class StoreFixture {
         await this.store.writeBlock(generation, index, Buffer.from(content));
         map.place(index, { generation, index });
       } else if ('base' in content) {
-        const { base, subBlock, text } = content;
-        await this.store.writeBlock(generation, index, Buffer.from(text));
-        const presence = { presenceLow: 1 << subBlock, presenceHigh: 0 };
-        map.apply({ kind: 'partial', index, generation, base: base.generation, baseIndex: base.index, ...presence });
+        let entry = plainEntry(content.base);
+        for (const [at, write] of content.writes.entries()) {
+          const own = { generation: at === 0 ? generation : (++this.lastId as Generation), index };
+          await this.store.writeBlock(own.generation, index, Buffer.from(write.text));
+          entry = withUnits(entry, own, [write]);
+        }
+        map.apply(entryChange(index, entry));
       } else map.place(index, content);
     }
     const { pages, root } = map.checkpoint(generation, FIRST_PAGE_SEQUENCE);
