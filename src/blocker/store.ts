@@ -16,7 +16,7 @@
  *
  * Calling convention: data-path calls allocate no promise and no closure. They return true if the operation has
  * succeeded synchronously. Otherwise they return false and report the result through the caller's `StoreWaiter`, never
- * before the call has returned.
+ * before the call has returned. Operations that are in flight together may take effect in any order.
  *
  * Every driver must pass the suites in `test/contract`.
  */
@@ -356,8 +356,9 @@ export interface BlockStore {
   /**
    * Returns a read-only handle to a block object that no owner will ever write or fence again. The driver may keep its
    * data or its descriptor for all later handles of this process.
+   * @param reader the volume that the reads serve. A driver may use it to share its throughput between volumes.
    */
-  immutableObject(generation: Generation, index: number): BlockObject;
+  immutableObject(generation: Generation, index: number, reader?: VolumeId): BlockObject;
   /** Drops this process's cached data or descriptor of an immutable object, so that reads reach the store. */
   evict?(name: ObjectName): void;
   /** Like `evict`, for all objects. */

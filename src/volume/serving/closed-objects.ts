@@ -33,7 +33,8 @@ export class ClosedObjects {
 
   /** Returns null while another owner may still change the object. */
   openShared(generation: Generation, index: number): BlockObject | null {
-    return this.isImmutable(generation) ? this.blockStore.immutableObject(generation, index) : null;
+    if (!this.isImmutable(generation)) return null;
+    return this.blockStore.immutableObject(generation, index, this.map.store.volume);
   }
 
   private isImmutable(generation: Generation): boolean {
