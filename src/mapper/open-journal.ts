@@ -222,9 +222,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   /**
-   * Handles a failed append. The frame may have reached the disk anyway, so the journal is truncated before the failure
-   * is reported and no replay can find it. If the truncation fails too, only a takeover can determine the state, so the
-   * volume stops.
+   * Handles a failed append. Its waiters treat their changes as not made, and may erase the block objects of those
+   * changes. The volume therefore continues only if no replay can find the frame.
    */
   private async appendFailed(error: ArchipelagoError): Promise<void> {
     const batch = this.appending;
@@ -239,14 +238,31 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       return;
     }
     try {
-      await storeCall((waiter) =>
-        this.store.appendJournal(this.writer.identity.segment, this.writer.start, EMPTY, waiter, true),
-      );
+      await this.withdrawFrame(error);
       this.beginSegment();
-    } catch (truncateError) {
-      this.fail(ArchipelagoError.from(truncateError, 'truncate the journal after a failed append'));
+    } catch (failure) {
+      this.fail(ArchipelagoError.from(failure, 'truncate the journal after a failed append'));
     }
     this.appendEnded(batch, 0, this.failure ?? error);
+  }
+
+  /**
+   * Truncates the frame of a failed append, which may be complete whatever the error: a file system can report a lack
+   * of space after it has accepted the bytes. Rejects if a successor may have read the frame.
+   */
+  private async withdrawFrame(error: ArchipelagoError): Promise<void> {
+    const { store, writer } = this;
+    await storeCall((waiter) => store.appendJournal(writer.identity.segment, writer.start, EMPTY, waiter, true));
+    // An exact store refuses the truncation after a takeover.
+    if (store.isExact) return;
+    // After any other error the write may still land, for example if a file server has timed out.
+    if (error.code !== 'no-space') throw error;
+    if (await store.isUnsealed()) return;
+    throw new ArchipelagoError(
+      'io-error',
+      `an append to the journal of volume ${store.volume} failed, and its log is sealed or unreadable`,
+      { cause: error, hint: 'the next owner determines whether the change took effect' },
+    );
   }
 
   /**

@@ -51,7 +51,10 @@ export interface LogContent<Change extends ContentChange> {
 
 export type ContentChange = EntryChange | KeysChange;
 
-/** Notified once a change is in both the journal and the content. After an error it is in neither. */
+/**
+ * Notified once a change is in both the journal and the content. After an error it is in neither, unless the log has
+ * `failed`: a successor may then have the change, so its data must stay intact.
+ */
 export interface RecordWaiter {
   recorded(error: ArchipelagoError | null): void;
 }

@@ -60,6 +60,19 @@ export async function sealLog(parts: FileStoreParts, volume: VolumeId, below: Ep
   }
 }
 
+/** Rejects unless the server has the directory `marker`. */
+async function probeMarker({ promises }: FileSystem, marker: string): Promise<void> {
+  const probe = `${marker}/probe.${++probes}`;
+  try {
+    await promises.writeFile(probe, '', { mode: 0o600 });
+    await unlessGone(promises.unlink(probe));
+  } catch (error) {
+    if (ArchipelagoError.from(error, probe).code !== 'no-space') throw error;
+    // A server resolves the directory before it allocates a file. Opening the directory covers one that does not.
+    await promises.readdir(marker);
+  }
+}
+
 /** Implements `VolumeStore.isUnsealed`. */
 export async function isUnsealed(parts: LogParts, volume: VolumeId, epoch: Epoch, log: string): Promise<boolean> {
   const { files, isShared } = parts;
@@ -68,9 +81,7 @@ export async function isUnsealed(parts: LogParts, volume: VolumeId, epoch: Epoch
   try {
     // On a local file system these listings are cached, and must not queue behind syncs in libuv's thread pool.
     if (!isShared) return files.readdirSync(log).includes(UNSEALED) && hasNoSuccessor(files.readdirSync(directory));
-    const probe = `${log}/${UNSEALED}/probe.${++probes}`;
-    await files.promises.writeFile(probe, '', { mode: 0o600 });
-    await unlessGone(files.promises.unlink(probe));
+    await probeMarker(files, `${log}/${UNSEALED}`);
     return hasNoSuccessor(await files.promises.readdir(directory));
   } catch {
     // A missing or unreadable log counts as sealed.
