@@ -25,9 +25,24 @@ export class OpenMap extends OpenLog<EntryChange> {
 
   /** Replays the header and journal that the takeover found. Fails with `corrupt` rather than guess. */
   static async open(options: OpenMapOptions): Promise<OpenMap> {
-    const found = findLog(options);
-    const map = new OpenMap(options, found);
-    await map.begin(found);
-    return map;
+    let map: OpenMap | null = null;
+    try {
+      const found = findLog(options);
+      map = new OpenMap(options, found);
+      await map.begin(found);
+      return map;
+    } catch (error) {
+      (map?.pages ?? options.warm)?.close();
+      throw error;
+    }
+  }
+
+  /** Also releases the pages, because the cache cannot evict dirty ones. */
+  override async close(): Promise<void> {
+    try {
+      await super.close();
+    } finally {
+      this.pages.close();
+    }
   }
 }

@@ -7,10 +7,17 @@ import { BoundedMap, crc32, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { LoadedPages } from './core/loaded-pages.ts';
 
-/** Memory limit for decoded pages. Changes that are not checkpointed yet may exceed it. */
-const LOADED_BYTES = 64 << 20;
-/** Memory limit for encoded pages: enough for the maps of at least 16 TiB in 4 MiB blocks. */
-const STORED_BYTES = 32 << 20;
+export interface PageLimits {
+  /** Memory for decoded pages. Unwritten pages may exceed it. */
+  readonly limits: PageLimits;
+  readonly loadedBytes: number;
+  /** Memory for encoded pages. */
+  readonly storedBytes: number;
+}
+
+const DEFAULT_LIMITS: PageLimits = { loadedBytes: 64 << 20, storedBytes: 32 << 20 };
+/** The share of `loadedBytes` that unwritten pages never take from clean ones, which every lookup needs. */
+const CLEAN_SHARE = 1 / 4;
 
 export class PageCache {
   readonly loaded = new LoadedPages();
@@ -18,8 +25,9 @@ export class PageCache {
   private readonly stored: BoundedMap<string, Uint8Array>;
   private readonly inFlight = new Map<string, Promise<Uint8Array>>();
 
-  constructor(storedLimitBytes = STORED_BYTES) {
-    this.stored = new BoundedMap(storedLimitBytes, (page) => page.byteLength);
+  constructor(limits: Partial<PageLimits> = {}) {
+    this.limits = { ...DEFAULT_LIMITS, ...limits };
+    this.stored = new BoundedMap(this.limits.storedBytes, (page) => page.byteLength);
   }
 
   /** Size of the cached encoded pages. */
@@ -56,6 +64,7 @@ export class PageCache {
 
   /** Evicts decoded pages above the limit, as far as possible. */
   shrink(): void {
-    if (this.loaded.bytes > LOADED_BYTES) this.loaded.evict(LOADED_BYTES);
+    const { loaded, limits } = this;
+    loaded.evict(Math.max(limits.loadedBytes, loaded.unwrittenBytes + limits.loadedBytes * CLEAN_SHARE));
   }
 }

@@ -1,4 +1,7 @@
-/** A map tree whose pages are read from the store on demand. Concurrent requests for a page share one read. */
+/**
+ * A map tree whose pages are read from the store on demand. Concurrent requests for a page share one read. The cache
+ * shrinks only when a lookup has ended: otherwise concurrent lookups could evict each other's paths forever.
+ */
 import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
@@ -44,6 +47,7 @@ export class PagedTree implements LogContent<EntryChange> {
   private readonly loads = new Map<string, Promise<void>>();
   /** The number of changes that have dropped a block object: so far, at the last checkpoint, and at the stored one. */
   private readonly drops = { applied: 0, captured: 0, stored: 0 };
+  private isClosed = false;
 
   /** `cache` is shared by all trees of the process. */
   constructor(store: BlockStore, root: PageRef | null, cache: PageCache) {
@@ -63,8 +67,9 @@ export class PagedTree implements LogContent<EntryChange> {
     return new PagedTree(this.store, root, this.cache);
   }
 
-  /** Releases all pages. The results of reads in flight are discarded. */
+  /** Releases all pages. Lookups fail from now on, including those in flight. */
   close(): void {
+    this.isClosed = true;
     this.tree.close();
   }
 
@@ -112,15 +117,15 @@ export class PagedTree implements LogContent<EntryChange> {
   /** Loads the pages on the path to `index`. Fails with `corrupt` if a page is damaged or missing. */
   async load(index: number): Promise<void> {
     while (this.tree.generationOf(index) === MISSING) await this.loadPage(this.tree.missing(index));
+    this.cache.shrink();
   }
 
   /** Returns the next entry at or after `index` that is not absent, or `END`. */
   async nextAllocated(index: number): Promise<number> {
-    for (;;) {
-      const next = this.tree.nextAllocated(index);
-      if (next !== MISSING) return next;
-      await this.loadPage(this.tree.nextMissing(index));
-    }
+    let next = this.tree.nextAllocated(index);
+    for (; next === MISSING; next = this.tree.nextAllocated(index)) await this.loadPage(this.tree.nextMissing(index));
+    this.cache.shrink();
+    return next;
   }
 
   /** Returns the next partial block at or after `index`, `END`, or `MISSING` (then call `loadNextPartial` first). */
@@ -128,9 +133,15 @@ export class PagedTree implements LogContent<EntryChange> {
     return this.tree.nextPartial(index);
   }
 
-  /** Loads one page on the path to the next partial block. */
-  async loadNextPartial(index: number): Promise<void> {
-    if (this.tree.nextPartial(index) === MISSING) await this.loadPage(this.tree.nextMissing(index, true));
+  /**
+   * Loads the next leaf that may have a partial block. Resolves to the index at which the search must continue, because
+   * the leaves before it may not all fit into the cache.
+   */
+  async loadNextPartial(index: number): Promise<number> {
+    if (this.tree.nextPartial(index) !== MISSING) return index;
+    const next = Math.max(index, this.tree.nextMissing(index, true).first);
+    await this.load(next);
+    return next;
   }
 
   takes(change: ContentChange): change is EntryChange {
@@ -150,12 +161,14 @@ export class PagedTree implements LogContent<EntryChange> {
   written(checkpoint: Checkpoint): void {
     this.drops.stored = this.drops.captured;
     this.tree.written(checkpoint);
+    this.cache.shrink();
   }
 
   /** Applies a change, loading the pages that it needs. */
   async apply(change: EntryChange): Promise<void> {
     for (let missing = this.applyToTree(change); missing !== null; missing = this.applyToTree(change))
       await this.loadPage(missing);
+    this.cache.shrink();
   }
 
   private applyToTree(change: EntryChange): MissingPage | null {
@@ -176,15 +189,13 @@ export class PagedTree implements LogContent<EntryChange> {
   }
 
   private loadPage(ref: MissingPage): Promise<void> {
+    if (this.isClosed) return Promise.reject(new ArchipelagoError('stale-epoch', 'the map is no longer open here'));
     const key = `${ref.generation}/${ref.sequence}`;
     const under = this.loads.get(key);
     if (under !== undefined) return under;
     const load = this.cache
       .read(this.store, ref)
-      .then((bytes) => {
-        this.tree.install(ref, bytes);
-        this.cache.shrink();
-      }, missingAsCorrupt)
+      .then((bytes) => this.tree.install(ref, bytes), missingAsCorrupt)
       .finally(() => this.loads.delete(key));
     this.loads.set(key, load);
     return load;

@@ -25,8 +25,9 @@ export async function openMap(
   const beganMs = context.clock.nowMs();
   const takeover = await context.blockStore.takeOver(logOf(record), epoch, clean);
   handedOver?.adoptInto(takeover.store);
+  let map: OpenMap | null = null;
   try {
-    const map = await openOwnedLog(context, record, OpenMap.open, {
+    map = await openOwnedLog(context, record, OpenMap.open, {
       blockStore: context.blockStore,
       takeover,
       volume: logOf(record),
@@ -42,15 +43,13 @@ export async function openMap(
       cache: context.pageCache,
       log,
     });
-    if (takeover.lost && (await recordLoss(context, recordNow(), epoch, takeover.lost.epoch))) {
-      await map.close();
+    if (takeover.lost && (await recordLoss(context, recordNow(), epoch, takeover.lost.epoch)))
       throw new ArchipelagoError('unavailable', 'writes were lost, and the loss must reach all nodes first');
-    }
     const openMs = Math.round((context.clock.nowMs() - beganMs) * 10) / 10;
     log.info({ epoch, clean, blocks: map.pages.blocks, openMs }, 'serving');
     return map;
   } catch (error) {
-    await takeover.store.close();
+    await (map ?? takeover.store).close();
     throw error;
   }
 }

@@ -78,7 +78,7 @@ describe('the page cache', () => {
 
   it('stays within its size limit and evicts the least recently used pages', async () => {
     const store = new CountingStore();
-    const cache = new PageCache(1000);
+    const cache = new PageCache({ storedBytes: 1000 });
     const [first, second, third, large] = [page(1, 400), page(2, 400), page(3, 300), page(4, 1001)];
     for (const { ref, bytes } of [first, second, third, large]) store.pages.set(ref.sequence, bytes);
     for (const { ref } of [first, second, first, third]) await cache.read(store, ref);

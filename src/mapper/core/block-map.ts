@@ -2,7 +2,7 @@
  * A volume's map in memory: immutable pages, loaded on demand, plus the changes since the last checkpoint. All calls
  * are synchronous. A call that needs an unloaded page reports it; the caller reads the page, installs it and retries.
  */
-import { assert, type PageRef, unreachable } from '../../base/index.ts';
+import { assert, type Generation, type PageRef, unreachable } from '../../base/index.ts';
 import { type Checkpoint, checkpointTree } from './checkpoint.ts';
 import type { BlockEntry } from './entry.ts';
 import type { BlockId } from './id-set.ts';
@@ -15,6 +15,7 @@ import { type EntryChange, recordedEntry } from './types.ts';
 export { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
 
 export class BlockMap implements PageHolder {
+  unwrittenBytes = 0;
   private readonly cache: LoadedPages;
   /** The loaded root. `rootRef` is valid only while this is null. If both are null, the map is empty. */
   private root: CachedPage | null = null;
@@ -170,7 +171,7 @@ export class BlockMap implements PageHolder {
    * The caller writes the pages in any order, then the reference to the root, and calls `written` once the pages can be
    * read. Until then they are pinned in memory. After a failure the caller writes the same pages again.
    */
-  checkpoint(generation: PageRef['generation'], firstSequence: number): Checkpoint {
+  checkpoint(generation: Generation, firstSequence: number): Checkpoint {
     const before = this.root;
     const tree = checkpointTree(before, this.rootRef, generation, firstSequence, (page) => this.drop(page));
     this.root = tree.root;
@@ -204,12 +205,11 @@ export class BlockMap implements PageHolder {
     return this.cache.evict(targetBytes);
   }
 
-  /** Releases all pages, including dirty ones. The map cannot be used afterwards. */
+  /** Releases all pages, including dirty ones. Every later lookup is `MISSING`, so that no block seems absent. */
   close(): void {
+    this.rootRef = { generation: 0 as Generation, sequence: 0, checksum: 0, blocks: this.blocks };
     if (this.root !== null) this.drop(this.root);
     this.root = null;
-    this.rootRef = null;
-    this.checkpointRoot = null;
   }
 
   /** Called by the cache to evict a clean page without loaded children. */

@@ -13,6 +13,8 @@ const CHILD_REF_BYTES = 72;
 
 /** The map that holds a page and must drop it on eviction. */
 export interface PageHolder {
+  /** The holder's share of `LoadedPages.unwrittenBytes`, which the cache maintains. */
+  unwrittenBytes: number;
   forget(page: CachedPage): void;
 }
 
@@ -39,6 +41,8 @@ export class CachedPage {
   pins = 0;
   /** The size that `LoadedPages` has accounted for this page. */
   countedBytes = 0;
+  /** The part of it that is accounted as unwritten: all or nothing. */
+  unwrittenBytes = 0;
   listed = false;
   older: CachedPage | null = null;
   newer: CachedPage | null = null;
@@ -67,6 +71,7 @@ export class CachedPage {
 
 export class LoadedPages {
   private total = 0;
+  private unwritten = 0;
   private oldest: CachedPage | null = null;
   private newest: CachedPage | null = null;
 
@@ -75,18 +80,25 @@ export class LoadedPages {
     return this.total;
   }
 
+  /** Memory in use by the pages that only a checkpoint can free: dirty and pinned ones. */
+  get unwrittenBytes(): number {
+    return this.unwritten;
+  }
+
   /** Updates the accounted size of a page after it was loaded or changed. Returns the increase. */
   recount(page: CachedPage): number {
     const bytes = page.measure();
     const growth = bytes - page.countedBytes;
     page.countedBytes = bytes;
     this.total += growth;
+    this.recountUnwritten(page);
     return growth;
   }
 
   /** Makes the page the most recently used if it can be evicted; otherwise removes it from the LRU list. */
   update(page: CachedPage): void {
     this.unlink(page);
+    this.recountUnwritten(page);
     if (page.dirty || page.pins > 0 || page.loadedCount > 0) return;
     page.listed = true;
     page.older = this.newest;
@@ -105,6 +117,7 @@ export class LoadedPages {
     this.unlink(page);
     this.total -= page.countedBytes;
     page.countedBytes = 0;
+    this.recountUnwritten(page);
     assert(this.total >= 0, 'the size of the cached pages is not negative');
   }
 
@@ -119,6 +132,13 @@ export class LoadedPages {
       assert(!page.listed, 'an evicted page is not in the LRU list');
     }
     return this.total;
+  }
+
+  private recountUnwritten(page: CachedPage): void {
+    const growth = (page.dirty || page.pins > 0 ? page.countedBytes : 0) - page.unwrittenBytes;
+    page.unwrittenBytes += growth;
+    page.holder.unwrittenBytes += growth;
+    this.unwritten += growth;
   }
 
   private unlink(page: CachedPage): void {

@@ -57,7 +57,7 @@ export class PrunedTable {
     const readPage = async (generation: Generation, sequence: number) =>
       (generation === options.generation && this.replacements.get(sequence)?.bytes) ||
       options.store.readPage(generation, sequence);
-    this.tree = new KeyTree({ readPage }, new PageCache(CACHE_BYTES), null);
+    this.tree = new KeyTree({ readPage }, new PageCache({ storedBytes: CACHE_BYTES }), null);
   }
 
   /** Fails on any error that does not prove a page missing or corrupt, such as a timeout or an I/O error. */

@@ -16,7 +16,7 @@ it.each(['has written', 'has read'])(
       reads++;
       return pages.get(sequence)!;
     };
-    const empty = () => new KeyTree({ readPage }, new PageCache(0), null);
+    const empty = () => new KeyTree({ readPage }, new PageCache({ storedBytes: 0 }), null);
     const writer = empty();
     const changes = new SortedMap<string | null>();
     for (const name of NAMES) changes.set(name, name);

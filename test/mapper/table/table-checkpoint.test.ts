@@ -19,7 +19,7 @@ class Subject {
   readonly model = new Map<string, string>();
   readonly pages = new Map<number, Uint8Array>();
   leafReads = 0;
-  tree = new KeyTree({ readPage: async (_, sequence) => this.read(sequence) }, new PageCache(0), null);
+  tree = new KeyTree({ readPage: async (_, sequence) => this.read(sequence) }, new PageCache({ storedBytes: 0 }), null);
   private nextSequence = 0;
 
   private read(sequence: number): Uint8Array {
