@@ -27,6 +27,9 @@ export interface JournalUser<Change> {
   /** Applies a journaled change. Returns false if that needs an unloaded page; `apply` is then called instead. */
   applyNow(change: Change): boolean;
   apply(change: Change): Promise<void>;
+  /** Returns false if the change must wait for a `checkpoint`. */
+  admits(change: Change): boolean;
+  checkpoint(): Promise<unknown>;
   /** Called when the journal is long enough for a checkpoint. */
   hasGrown(): void;
   /** Called when every later replay will reach `end`, even after a power failure. */
@@ -89,7 +92,9 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
    * would otherwise always be in flight.
    */
   private held = false;
-  private boundaryWaiters: (() => void)[] = [];
+  /** Set while appends wait for a checkpoint that frees memory. It never rejects. */
+  private stall: Promise<void> | null = null;
+  private readonly boundaryWaiters: (() => void)[] = [];
 
   constructor(
     options: OpenLogOptions,
@@ -119,7 +124,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   get isIdle(): boolean {
-    return this.appending === null && !this.scheduled && this.flushes.inFlight === null;
+    return this.appending === null && !this.scheduled && this.stall === null && this.flushes.inFlight === null;
   }
 
   /**
@@ -133,12 +138,30 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   private schedule(): void {
-    if (this.scheduled || this.appending || this.held) return;
+    if (this.scheduled || this.appending || this.held || this.stall) return;
+    if (this.pending.changes.length === 0 && this.pending.syncMarker === null) return;
     this.scheduled = true;
     queueMicrotask(() => {
       this.scheduled = false;
-      this.append();
+      if (this.failure || this.pending.changes.every(this.user.admits)) this.append();
+      else this.beginStall();
     });
+  }
+
+  private beginStall(): void {
+    this.stall = this.user.checkpoint().then(
+      () => this.endStall(null),
+      (error: unknown) => this.endStall(ArchipelagoError.from(error, 'checkpoint')),
+    );
+    this.notifyBoundary();
+  }
+
+  /** The changes that still do not fit fail with the checkpoint's error. The others are appended. */
+  private endStall(error: ArchipelagoError | null): void {
+    const refused = error === null ? [] : this.filterPending(this.user.admits);
+    this.stall = null;
+    this.schedule();
+    for (const waiter of refused) waiter?.recorded(error);
   }
 
   private append(): void {
@@ -271,31 +294,31 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   private appendEnded(batch: Batch<Change>, from: number, error: ArchipelagoError | null): void {
     this.appending = null;
     if (error) {
-      const following = this.rules.isOrdered ? this.takeBackFollowing() : [];
+      const following = this.rules.isOrdered ? this.filterPending(changesGenerations) : [];
       for (let i = from; i < batch.waiters.length; i++) batch.waiters[i]?.recorded(error);
       for (const waiter of following) waiter?.recorded(error);
     }
     batch.syncMarker?.waiter.recorded(error);
-    if (this.boundaryWaiters.length > 0) {
-      const waiters = this.boundaryWaiters;
-      this.boundaryWaiters = [];
-      for (const waiter of waiters) waiter();
-    }
-    if (this.pending.changes.length > 0 || this.pending.syncMarker !== null) this.schedule();
+    this.notifyBoundary();
+    this.schedule();
     if (this.writer.length > this.rules.checkpointAfterBytes) this.user.hasGrown();
   }
 
-  /** Removes the content changes from the pending batch, and returns their waiters. */
-  private takeBackFollowing(): (RecordWaiter | null)[] {
+  private notifyBoundary(): void {
+    if (this.boundaryWaiters.length > 0) for (const waiter of this.boundaryWaiters.splice(0)) waiter();
+  }
+
+  /** Removes the changes that are not kept from the pending batch, and returns their waiters. */
+  private filterPending(isKept: (change: Change | GenerationChange) => boolean): (RecordWaiter | null)[] {
     const { changes, waiters, syncMarker } = this.pending;
     this.pending = { ...newBatch<Change>(), syncMarker };
-    const following: (RecordWaiter | null)[] = [];
+    const removed: (RecordWaiter | null)[] = [];
     changes.forEach((change, place) => {
       const waiter = waiters[place] ?? null;
-      if (changesGenerations(change)) this.record(change, waiter);
-      else following.push(waiter);
+      if (isKept(change)) this.record(change, waiter);
+      else removed.push(waiter);
     });
-    return following;
+    return removed;
   }
 
   /** Starts a new segment, whose header records the valid length of the previous one. */
@@ -407,7 +430,7 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       return step(this.writer.identity.segment);
     } finally {
       this.held = false;
-      if (this.pending.changes.length > 0 || this.pending.syncMarker !== null) this.schedule();
+      this.schedule();
     }
   }
 
@@ -430,6 +453,6 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   async drain(): Promise<void> {
     // The caller of `flush` gets the error; only completion matters here.
     await this.flushes.inFlight?.catch(() => undefined);
-    while (this.appending || this.scheduled) await this.boundary();
+    while (this.appending || this.scheduled || this.stall) await (this.stall ?? this.boundary());
   }
 }

@@ -40,6 +40,8 @@ export interface LogContent<Change extends ContentChange> {
   readonly isSelfContained: boolean;
   /** Returns true if a replayed change belongs to this kind of content. */
   takes(change: ContentChange): change is Change;
+  /** Returns false if memory has no space for the change. Must return true after a checkpoint. */
+  admits?(change: Change): boolean;
   /** Returns false if a page is not loaded; `apply` is then called instead. */
   applyNow(change: Change): boolean;
   apply(change: Change): Promise<void>;

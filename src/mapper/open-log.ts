@@ -82,6 +82,8 @@ export class OpenLog<Change extends ContentChange> {
   private droppable: number | null = null;
   private hasHeader: boolean;
   private checkpointWanted = false;
+  /** Nothing was recorded since a drain, so the next owner may be using the next page ids. */
+  private isDrained = false;
   /** Set before the append, because a successor can read a record even if its append fails. */
   private hasRecordedRegions = false;
 
@@ -97,6 +99,8 @@ export class OpenLog<Change extends ContentChange> {
     this.journal = new OpenJournal(options, found, content, {
       applyNow: (change) => this.applyNow(change),
       apply: (change) => this.apply(change),
+      admits: (change) => changesGenerations(change) || (content.admits?.(change) ?? true),
+      checkpoint: () => this.checkpoint(),
       hasGrown: () => this.scheduleCheckpoint(),
       flushed: (end) => this.durableEnd.advance(end),
     });
@@ -113,7 +117,7 @@ export class OpenLog<Change extends ContentChange> {
     if ('generation' in naming) await this.takeOver(naming.generation, found);
     else this.continueFromHandOver(naming.nextPageSequence);
     this.lowestStoredLive ??= this.live.liveGenerations[0];
-    if (!this.journal.isSmall) this.scheduleCheckpoint();
+    if (!this.hasFewChanges) this.scheduleCheckpoint();
   }
 
   /**
@@ -226,6 +230,7 @@ export class OpenLog<Change extends ContentChange> {
   /** Records a change whose data is in the store. The waiter is never notified before this call returns. */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
     this.hasRecordedRegions ||= changesRegions(change);
+    this.isDrained = false;
     this.journal.record(change, waiter);
   }
 
@@ -274,7 +279,17 @@ export class OpenLog<Change extends ContentChange> {
     return this.durableEnd.record();
   }
 
-  private scheduleCheckpoint(): void {
+  /** True if the changes since the last checkpoint would delay neither a snapshot point nor the next owner. */
+  protected get hasFewChanges(): boolean {
+    return this.journal.isSmall;
+  }
+
+  /** True if a background checkpoint is allowed, and none is pending. */
+  protected get mayStartCheckpoint(): boolean {
+    return !this.isDrained && !this.failed && !this.checkpointWanted && this.unfinishedCheckpoint === null;
+  }
+
+  scheduleCheckpoint(): void {
     if (this.checkpointWanted || this.failed) return;
     this.checkpointWanted = true;
     this.checkpoint().catch((error: unknown) => {
@@ -291,9 +306,15 @@ export class OpenLog<Change extends ContentChange> {
    */
   checkpoint(): Promise<PageRef | null> {
     return this.maintenance.run(async () => {
-      this.checkpointWanted = false;
-      await this.finishCheckpoint();
-      const captured = await this.journal.betweenSegments((segment) => this.capture(segment, null));
+      let captured: UnfinishedCheckpoint;
+      // The capture includes the appends that end until then, so they must not request another checkpoint.
+      this.checkpointWanted = true;
+      try {
+        await this.finishCheckpoint();
+        captured = await this.journal.betweenSegments((segment) => this.capture(segment, null));
+      } finally {
+        this.checkpointWanted = false;
+      }
       this.unfinishedCheckpoint = captured;
       await this.finishCheckpoint();
       await this.dropCheckpointed();
@@ -307,7 +328,7 @@ export class OpenLog<Change extends ContentChange> {
    */
   async shortenJournal(): Promise<void> {
     await this.maintenance.end;
-    if (!this.journal.isSmall || this.unfinishedCheckpoint) await this.checkpoint();
+    if (!this.hasFewChanges || this.unfinishedCheckpoint) await this.checkpoint();
   }
 
   /** Like `shortenJournal`, but also ensures that a header exists, which the next owner requires after a handover. */
@@ -378,7 +399,7 @@ export class OpenLog<Change extends ContentChange> {
 
   private async writePages(pages: LogCheckpoint['pages']): Promise<void> {
     const write = (batch: readonly CheckpointPage[]) =>
-      Promise.all(batch.map(({ generation, sequence, bytes }) => this.store.writePage(generation, sequence, bytes)));
+      settleAll(batch.map(({ generation, sequence, bytes }) => this.store.writePage(generation, sequence, bytes)));
     let batch: CheckpointPage[] = [];
     for await (const page of pages) {
       if (page.isBarrier) await write(batch.splice(0));
@@ -407,8 +428,9 @@ export class OpenLog<Change extends ContentChange> {
       const { end } = this.maintenance;
       await end;
       await this.journal.drain();
-      if (end === this.maintenance.end && this.journal.isIdle) return;
+      if (end === this.maintenance.end && this.journal.isIdle) break;
     }
+    this.isDrained = true;
   }
 
   /** Closes the log without an implicit sync. */

@@ -1,10 +1,14 @@
 /** The map of a volume that this node owns, from block index to block object. A log records its changes. */
 import type { BlockStore } from '../blocker/index.ts';
 import type { EntryChange } from './core/types.ts';
+import type { BudgetedMap, DirtyBudget } from './dirty-budget.ts';
 import { findLog, OpenLog } from './open-log.ts';
 import type { OpenLogOptions, RecoveredLog } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 import { type PagedTree, warmTree } from './paged-tree.ts';
+
+/** A snapshot point encodes this much while I/O is paused, and the next owner loads it for replay. */
+const FEW_DIRTY_BYTES = 1 << 20;
 
 export interface OpenMapOptions extends OpenLogOptions {
   readonly blockStore: BlockStore;
@@ -14,13 +18,15 @@ export interface OpenMapOptions extends OpenLogOptions {
   readonly cache: PageCache;
 }
 
-export class OpenMap extends OpenLog<EntryChange> {
+export class OpenMap extends OpenLog<EntryChange> implements BudgetedMap {
   readonly pages: PagedTree;
+  private readonly budget: DirtyBudget;
 
   private constructor(options: OpenMapOptions, found: RecoveredLog) {
     const pages = warmTree(options, found.header.root);
     super(options, found, pages);
     this.pages = pages;
+    this.budget = options.cache.dirty;
   }
 
   /** Replays the header and journal that the takeover found. Fails with `corrupt` rather than guess. */
@@ -30,6 +36,7 @@ export class OpenMap extends OpenLog<EntryChange> {
       const found = findLog(options);
       map = new OpenMap(options, found);
       await map.begin(found);
+      map.budget.maps.add(map);
       return map;
     } catch (error) {
       (map?.pages ?? options.warm)?.close();
@@ -37,8 +44,17 @@ export class OpenMap extends OpenLog<EntryChange> {
     }
   }
 
+  get reclaimableBytes(): number {
+    return this.mayStartCheckpoint ? this.pages.tree.unwrittenBytes : 0;
+  }
+
+  protected override get hasFewChanges(): boolean {
+    return super.hasFewChanges && this.pages.tree.unwrittenBytes <= FEW_DIRTY_BYTES;
+  }
+
   /** Also releases the pages, because the cache cannot evict dirty ones. */
   override async close(): Promise<void> {
+    this.budget.maps.delete(this);
     try {
       await super.close();
     } finally {

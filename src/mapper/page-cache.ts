@@ -6,27 +6,32 @@
 import { BoundedMap, crc32, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { LoadedPages } from './core/loaded-pages.ts';
+import { DirtyBudget } from './dirty-budget.ts';
 
 export interface PageLimits {
   /** Memory for decoded pages. Unwritten pages may exceed it. */
   readonly limits: PageLimits;
   readonly loadedBytes: number;
+  /** Memory for unwritten pages; see `DirtyBudget`. */
+  readonly dirtyBytes: number;
   /** Memory for encoded pages. */
   readonly storedBytes: number;
 }
 
-const DEFAULT_LIMITS: PageLimits = { loadedBytes: 64 << 20, storedBytes: 32 << 20 };
+const DEFAULT_LIMITS: PageLimits = { loadedBytes: 64 << 20, dirtyBytes: 96 << 20, storedBytes: 32 << 20 };
 /** The share of `loadedBytes` that unwritten pages never take from clean ones, which every lookup needs. */
 const CLEAN_SHARE = 1 / 4;
 
 export class PageCache {
   readonly loaded = new LoadedPages();
+  readonly dirty: DirtyBudget;
   /** Encoded pages. */
   private readonly stored: BoundedMap<string, Uint8Array>;
   private readonly inFlight = new Map<string, Promise<Uint8Array>>();
 
   constructor(limits: Partial<PageLimits> = {}) {
     this.limits = { ...DEFAULT_LIMITS, ...limits };
+    this.dirty = new DirtyBudget(this.loaded, this.limits.dirtyBytes);
     this.stored = new BoundedMap(this.limits.storedBytes, (page) => page.byteLength);
   }
 

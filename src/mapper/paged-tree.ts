@@ -148,6 +148,10 @@ export class PagedTree implements LogContent<EntryChange> {
     return change.kind !== 'keys';
   }
 
+  admits(change: EntryChange): boolean {
+    return this.cache.dirty.admits(change, this.tree.unwrittenBytes);
+  }
+
   /** Returns false if a page is not loaded; the caller then uses `apply`. */
   applyNow(change: EntryChange): boolean {
     return this.applyToTree(change) === null;
@@ -176,6 +180,7 @@ export class PagedTree implements LogContent<EntryChange> {
     const replaces = this.replacesObject(change);
     const missing = this.tree.apply(change);
     if (missing === null && (replaces || this.tree.blocks < blocks)) this.drops.applied++;
+    this.cache.dirty.reclaim();
     return missing;
   }
 
