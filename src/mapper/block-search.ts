@@ -2,7 +2,7 @@
 import { ArchipelagoError, type Generation, type PageRef, type VolumeId } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import { type BlockEntry, objectsOf } from './core/entry.ts';
-import { spanOf } from './core/page.ts';
+import { spanOf } from './core/levels.ts';
 import { PageWalk } from './core/walk.ts';
 import { storedJournal } from './stored-map.ts';
 

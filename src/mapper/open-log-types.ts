@@ -5,7 +5,7 @@ import type { ExpectedLog } from '../registry/index.ts';
 import type { CheckpointPage } from './core/checkpoint.ts';
 import type { FrameWriter } from './core/journal.ts';
 import type { Replay } from './core/replay.ts';
-import type { EntryChange, GenerationChange, KeysChange, VolumeHeader } from './core/types.ts';
+import type { EntryChange, GenerationChange, KeysChange, LoggedChange, VolumeHeader } from './core/types.ts';
 import type { EndRecorder } from './durable-end.ts';
 
 export interface LogPage extends CheckpointPage {
@@ -40,6 +40,8 @@ export interface LogContent<Change extends ContentChange> {
   readonly isSelfContained: boolean;
   /** Returns true if a replayed change belongs to this kind of content. */
   takes(change: ContentChange): change is Change;
+  /** Concurrently loads the pages that the replay of these changes will need. Never rejects. */
+  prefetch?(changes: readonly LoggedChange[]): Promise<void>;
   /** Returns false if memory has no space for the change. Must return true after a checkpoint. */
   admits?(change: Change): boolean;
   /** Returns false if a page is not loaded; `apply` is then called instead. */

@@ -32,6 +32,9 @@ import type {
   UnfinishedCheckpoint,
 } from './open-log-types.ts';
 
+/** The changes whose pages a replay loads together; few enough that the cache keeps them. */
+const PREFETCHED = 128;
+
 /** Decodes the log that a takeover found. Fails with `corrupt` rather than guess. */
 export function findLog(options: OpenLogOptions, isSelfContained = false): RecoveredLog {
   const { takeover, naming, volume, epoch, bootId, initialRoot, log } = options;
@@ -110,7 +113,8 @@ export class OpenLog<Change extends ContentChange> {
   protected async begin(found: RecoveredLog): Promise<void> {
     const { naming } = this.options;
     const { replay } = found;
-    for (const change of replay.changes) {
+    for (const [place, change] of replay.changes.entries()) {
+      if (place % PREFETCHED === 0) await this.content.prefetch?.(replay.changes.slice(place, place + PREFETCHED));
       await this.replay(change);
       this.lowestStoredLive ??= this.live.liveGenerations[0];
     }

@@ -6,6 +6,7 @@
 import { BoundedMap, crc32, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { LoadedPages } from './core/loaded-pages.ts';
+import { LEAF_LIMIT_BYTES } from './core/page.ts';
 import { DirtyBudget } from './dirty-budget.ts';
 
 export interface PageLimits {
@@ -16,9 +17,16 @@ export interface PageLimits {
   readonly dirtyBytes: number;
   /** Memory for encoded pages. */
   readonly storedBytes: number;
+  /** The encoded size above which a checkpoint splits a leaf. */
+  readonly leafBytes: number;
 }
 
-const DEFAULT_LIMITS: PageLimits = { loadedBytes: 64 << 20, dirtyBytes: 96 << 20, storedBytes: 32 << 20 };
+const DEFAULT_LIMITS: PageLimits = {
+  loadedBytes: 64 << 20,
+  dirtyBytes: 96 << 20,
+  storedBytes: 32 << 20,
+  leafBytes: LEAF_LIMIT_BYTES,
+};
 /** The share of `loadedBytes` that unwritten pages never take from clean ones, which every lookup needs. */
 const CLEAN_SHARE = 1 / 4;
 

@@ -2,22 +2,28 @@
  * A map tree whose pages are read from the store on demand. Concurrent requests for a page share one read. The cache
  * shrinks only when a lookup has ended: otherwise concurrent lookups could evict each other's paths forever.
  */
-import { ArchipelagoError, type Generation, type PageRef } from '../base/index.ts';
+import { ArchipelagoError, forEachBounded, type Generation, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
 import type { Checkpoint } from './core/checkpoint.ts';
 import { type BlockEntry, refersTo } from './core/entry.ts';
 import { type BitmapForm, toBitmapForm } from './core/entry-codec.ts';
 import { LEAF_FANOUT } from './core/leaf.ts';
+import { spanOf } from './core/levels.ts';
 import { samePage } from './core/page.ts';
-import { type EntryChange, recordedEntry } from './core/types.ts';
+import { type EntryChange, type LoggedChange, recordedEntry } from './core/types.ts';
 import type { ContentChange, LogContent } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 
-/** Covers a 2 TiB volume with 4 MiB blocks, in a few megabytes. */
+/** Covers a 2 TiB volume with 4 MiB blocks. */
 const MAX_PRELOADED = 512;
+const MAX_PRELOADED_BYTES = 16 << 20;
 /** Concurrent page reads during a preload; few, so that other I/O is not delayed. */
 const PRELOADS = 2;
+/** Concurrent page reads for a replay, which guests wait for. */
+const REPLAY_LOADS = 16;
+/** Blocks that one part of a split leaf covers. */
+const PART_BLOCKS = spanOf(-1);
 
 /**
  * Returns the preloaded tree if it has this root: pages are immutable, so it matches the store. Otherwise closes it and
@@ -73,16 +79,30 @@ export class PagedTree implements LogContent<EntryChange> {
     this.tree.close();
   }
 
-  /**
-   * Loads the pages for the first `blocks` blocks, up to `MAX_PRELOADED` leaves. Stops early if a page cannot be read.
-   */
-  async preload(blocks: number): Promise<void> {
-    const leaves = Math.min(Math.ceil(blocks / LEAF_FANOUT), MAX_PRELOADED);
-    let next = 0;
-    const work = async (): Promise<void> => {
-      while (next < leaves) await this.load(next++ * LEAF_FANOUT);
-    };
-    await Promise.all(Array.from({ length: PRELOADS }, work));
+  /** Loads the pages for the first `blocks` blocks, within limits. Stops early if a page cannot be read. */
+  preload(blocks: number): Promise<void> {
+    const length = Math.min(Math.ceil(blocks / LEAF_FANOUT), MAX_PRELOADED);
+    const starts = Array.from({ length }, (_, leaf) => leaf * LEAF_FANOUT);
+    let loads = 0;
+    return forEachBounded(starts, PRELOADS, async (start) => {
+      for (let index = start; index < start + LEAF_FANOUT; index += PART_BLOCKS) {
+        if (this.tree.generationOf(index) !== MISSING) continue;
+        if (++loads > MAX_PRELOADED || this.tree.bytes >= MAX_PRELOADED_BYTES) return;
+        await this.load(index);
+      }
+    });
+  }
+
+  async prefetch(changes: readonly LoggedChange[]): Promise<void> {
+    const missing = new Map<number, number>();
+    for (const change of changes) {
+      if (change.kind !== 'plain' && change.kind !== 'partial' && change.kind !== 'absent') continue;
+      const { index } = change;
+      if (this.tree.generationOf(index) === MISSING) missing.set(Math.floor(index / PART_BLOCKS), index);
+    }
+    if (missing.size < 2) return;
+    // The replay reports the error if it needs the page. After a truncation it may not.
+    await forEachBounded(missing.values(), REPLAY_LOADS, (index) => this.load(index)).catch(() => undefined);
   }
 
   /** Number of entries that are not absent. */
@@ -159,7 +179,7 @@ export class PagedTree implements LogContent<EntryChange> {
 
   checkpoint(generation: Generation, firstSequence: number): Checkpoint {
     this.drops.captured = this.drops.applied;
-    return this.tree.checkpoint(generation, firstSequence);
+    return this.tree.checkpoint(generation, firstSequence, this.cache.limits.leafBytes);
   }
 
   written(checkpoint: Checkpoint): void {

@@ -7,9 +7,19 @@ import { type Checkpoint, checkpointTree } from './checkpoint.ts';
 import type { BlockEntry } from './entry.ts';
 import type { BlockId } from './id-set.ts';
 import { LEAF_FANOUT, Leaf } from './leaf.ts';
+import { MAX_LEVEL, spanOf } from './levels.ts';
 import { CachedPage, LoadedPages, type PageHolder } from './loaded-pages.ts';
 import { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
-import { decodePage, expectPosition, expectRoot, INDEX_LIMIT, Inner, MAX_LEVEL, samePage, spanOf } from './page.ts';
+import {
+  decodePage,
+  expectPosition,
+  expectRoot,
+  INDEX_LIMIT,
+  Inner,
+  isOversized,
+  LEAF_LIMIT_BYTES,
+  samePage,
+} from './page.ts';
 import { type EntryChange, recordedEntry } from './types.ts';
 
 export { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
@@ -62,7 +72,7 @@ export class BlockMap implements PageHolder {
   /** Returns a plain entry's generation, `ABSENT`, `PARTIAL`, or `MISSING` (then see `missing`). */
   generationOf(index: number): number {
     const last = this.lastLeaf;
-    if (last !== null && index >= last.first && index < last.first + LEAF_FANOUT) {
+    if (last !== null && index >= last.first && index < last.first + (last.leaf as Leaf).span) {
       this.cache.touch(last);
       return (last.leaf as Leaf).get(index - last.first);
     }
@@ -131,10 +141,11 @@ export class BlockMap implements PageHolder {
       return;
     }
     let parent = this.root;
-    while (parent !== null && parent.level > decoded.level + 1) parent = this.childAt(parent, decoded.first);
-    if (parent === null || parent.level !== decoded.level + 1 || decoded.first >= parent.first + spanOf(parent.level))
+    while (parent?.inner && parent.level > decoded.level + 1) parent = this.childAt(parent, decoded.first);
+    // A new leaf may have taken the place of a split one that was dropped during the read.
+    if (!parent?.inner || parent.level !== decoded.level + 1 || decoded.first >= parent.first + spanOf(parent.level))
       return;
-    const inner = parent.inner as Inner;
+    const { inner } = parent;
     const slot = inner.slotOf(decoded.first);
     const ref = inner.children[slot] as PageRef | null;
     if (ref === null || !samePage(ref, missing) || parent.loaded[slot] !== null) return;
@@ -171,7 +182,8 @@ export class BlockMap implements PageHolder {
    * The caller writes the pages in any order, then the reference to the root, and calls `written` once the pages can be
    * read. Until then they are pinned in memory. After a failure the caller writes the same pages again.
    */
-  checkpoint(generation: Generation, firstSequence: number): Checkpoint {
+  checkpoint(generation: Generation, firstSequence: number, leafLimitBytes = LEAF_LIMIT_BYTES): Checkpoint {
+    this.splitOversized(this.root, leafLimitBytes);
     const before = this.root;
     const tree = checkpointTree(before, this.rootRef, generation, firstSequence, (page) => this.drop(page));
     this.root = tree.root;
@@ -183,6 +195,26 @@ export class BlockMap implements PageHolder {
     }
     this.unwritten.set(tree.checkpoint, tree.written);
     return tree.checkpoint;
+  }
+
+  private splitOversized(page: CachedPage | null, limitBytes: number): void {
+    if (!page?.dirty) return;
+    const { loaded } = page.leaf !== null && isOversized(page.leaf, limitBytes) ? this.split(page, page.leaf) : page;
+    for (const child of loaded) this.splitOversized(child, limitBytes);
+  }
+
+  /** Replaces a dirty leaf with an inner page above its parts, and returns that page. */
+  private split(page: CachedPage, leaf: Leaf): CachedPage {
+    const inner = new Inner(leaf.level, leaf.first);
+    this.detach(page);
+    const above = this.adopt(inner, null, page.parent);
+    above.blocks = leaf.count;
+    this.root ??= above;
+    for (const slot of inner.children.keys()) {
+      const part = leaf.part(inner.firstOf(slot));
+      if (part !== null) this.adopt(part, null, above).blocks = part.count;
+    }
+    return above;
   }
 
   /** Unpins the pages of a checkpoint once all of them can be read from the store. */
@@ -215,6 +247,10 @@ export class BlockMap implements PageHolder {
   /** Called by the cache to evict a clean page without loaded children. */
   forget(page: CachedPage): void {
     assert(!page.dirty && page.pins === 0 && page.loadedCount === 0, 'only a clean page is evicted');
+    this.detach(page);
+  }
+
+  private detach(page: CachedPage): void {
     const parent = page.parent;
     if (parent === null) {
       assert(this.root === page, 'a page without a parent is the root');
@@ -446,5 +482,5 @@ export class BlockMap implements PageHolder {
 }
 
 function newPage(level: number, first: number): Leaf | Inner {
-  return level === 0 ? new Leaf(first) : new Inner(level, first);
+  return level <= 0 ? new Leaf(first, 0, level) : new Inner(level, first);
 }

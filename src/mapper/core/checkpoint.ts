@@ -67,7 +67,7 @@ function lowerRoot(
   drop: (page: CachedPage) => void,
 ): { root: CachedPage | null; ref: PageRef | null } {
   let top = root;
-  while (top.inner !== null && top.blocks > 0 && onlyFirstChild(top)) {
+  while (top.inner !== null && top.level > 0 && top.blocks > 0 && onlyFirstChild(top)) {
     const child: CachedPage | null = top.loaded[0] ?? null;
     const ref = top.inner.children[0] ?? null;
     top.loaded[0] = null;

@@ -6,8 +6,9 @@
 import { assert, type PageRef } from '../../base/index.ts';
 import { changedSubBlocks, SUB_BLOCKS } from './entry.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
+import { spanOf } from './levels.ts';
 import type { MissingPage } from './lookup.ts';
-import { decodePage, expectPosition, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
+import { decodePage, expectPosition, expectRoot, Inner, type Page, samePage } from './page.ts';
 
 /** A request for a page. The caller reads it and passes its bytes to the generator's `next`. */
 interface PageStep {
@@ -26,6 +27,8 @@ export interface DiffRange {
 
 export type DiffStep = PageStep | DiffRange;
 type Diff<Result = void> = Generator<DiffStep, Result, Uint8Array | undefined>;
+/** A stored page, or a part of a loaded leaf. */
+type Child = PageRef | Leaf | null;
 
 /** Joins adjacent ranges of the same kind. */
 class RangeJoiner {
@@ -104,7 +107,7 @@ function* diffRoots(
   }
   for (let slot = 1; slot < higher.children.length; slot++) {
     const child = higher.children[slot] ?? null;
-    yield* diffRefs(
+    yield* diffChildren(
       higher === from ? child : null,
       higher === to ? child : null,
       higher.level - 1,
@@ -114,31 +117,27 @@ function* diffRoots(
   }
 }
 
-function* diffRefs(
-  fromRef: PageRef | null,
-  toRef: PageRef | null,
-  level: number,
-  first: number,
-  ranges: RangeJoiner,
-): Diff {
-  if (samePage(fromRef, toRef) || (first + spanOf(level)) * SUB_BLOCKS <= ranges.start) return;
-  const from = fromRef === null ? null : yield* load(fromRef, level, first);
-  const to = toRef === null ? null : yield* load(toRef, level, first);
+function* diffChildren(older: Child, newer: Child, level: number, first: number, ranges: RangeJoiner): Diff {
+  if ((first + spanOf(level)) * SUB_BLOCKS <= ranges.start) return;
+  if (!(older instanceof Leaf || newer instanceof Leaf) && samePage(older, newer)) return;
+  const from = older === null || older instanceof Leaf ? older : yield* load(older, level, first);
+  const to = newer === null || newer instanceof Leaf ? newer : yield* load(newer, level, first);
   yield* diffPages(from, to, ranges);
 }
 
 /** Compares two pages at the same position. Either may be null. */
 function* diffPages(from: Page | null, to: Page | null, ranges: RangeJoiner): Diff {
-  const one = from ?? to;
-  if (one === null) return;
-  if (one instanceof Leaf) {
-    for (const range of diffLeaves(from as Leaf | null, to as Leaf | null, one.first, ranges)) yield range;
+  const inner = from instanceof Inner ? from : to instanceof Inner ? to : null;
+  if (inner === null) {
+    const first = (from ?? to)?.first ?? 0;
+    for (const range of diffLeaves(from as Leaf | null, to as Leaf | null, first, ranges)) yield range;
     return;
   }
-  for (let slot = 0; slot < one.children.length; slot++) {
-    const fromChild = (from as Inner | null)?.children[slot] ?? null;
-    const toChild = (to as Inner | null)?.children[slot] ?? null;
-    yield* diffRefs(fromChild, toChild, one.level - 1, one.first + slot * spanOf(one.level - 1), ranges);
+  for (const slot of inner.children.keys()) {
+    const first = inner.firstOf(slot);
+    // If only one map has split this leaf, the other one's is compared in parts.
+    const childOf = (page: Page | null) => (page instanceof Leaf ? page.part(first) : (page?.children[slot] ?? null));
+    yield* diffChildren(childOf(from), childOf(to), inner.level - 1, first, ranges);
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The entries of one leaf page in memory: 1024 slots, each of which is absent, a plain generation, or a row in the
+ * The entries of one leaf page in memory: one slot per block, which is absent, a plain generation, or a row in the
  * table of partial entries. A sparse leaf holds sorted (slot, value) pairs, because scattered writes to a huge volume
  * touch many leaves and fill none. A dense leaf is an array.
  *
@@ -8,9 +8,10 @@
  */
 import { assert, type Generation } from '../../base/index.ts';
 import { type BlockEntry, entryMemoryBytes, plainEntry, sameEntry } from './entry.ts';
+import { spanOf } from './levels.ts';
 
-/** Blocks that one leaf page covers. */
-export const LEAF_FANOUT = 1024;
+/** Blocks that a leaf covers at most. */
+export const LEAF_FANOUT = spanOf(0);
 /** The result of `get` for a partial copy-on-write block; `partial` returns the entry. */
 export const PARTIAL = -1;
 
@@ -23,7 +24,9 @@ const LEAF_BYTES = 760;
 const ROW_BYTES = 8;
 
 export class Leaf {
-  readonly level = 0;
+  readonly level: number;
+  /** Number of slots. */
+  readonly span: number;
   /** Block index of slot 0. */
   readonly first: number;
   /** Number of entries that are not absent. */
@@ -40,8 +43,10 @@ export class Leaf {
   private placements: Float64Array | null = null;
 
   /** `expected` is the number of entries to come. It only sets the initial capacity. */
-  constructor(first: number, expected = 0) {
-    assert(first % LEAF_FANOUT === 0, `a leaf starts at a multiple of its fan-out: ${first}`);
+  constructor(first: number, expected = 0, level = 0) {
+    this.level = level;
+    this.span = spanOf(level);
+    assert(level <= 0 && first % this.span === 0, `no leaf of level ${level} starts at ${first}`);
     this.first = first;
     let capacity = PAIRS_MIN;
     while (capacity < expected) capacity *= 2;
@@ -153,10 +158,22 @@ export class Leaf {
     this.count = kept;
   }
 
+  /** Returns a leaf of the level below with the entries from block `first` on, or null if it would be empty. */
+  part(first: number): Leaf | null {
+    const part = new Leaf(first, 0, this.level - 1);
+    const offset = first - this.first;
+    for (let slot = this.next(offset); slot < offset + part.span; slot = this.next(slot + 1)) {
+      const value = this.get(slot);
+      if (value === PARTIAL) part.setPartial(slot - offset, this.partial(slot));
+      else part.set(slot - offset, value, this.objectIndex(slot));
+    }
+    return part.count === 0 ? null : part;
+  }
+
   /** Returns false if the slot already has this object index. */
   private place(slot: number, objectIndex: number): boolean {
     if (this.objectIndex(slot) === objectIndex) return false;
-    this.placements ??= new Float64Array(LEAF_FANOUT);
+    this.placements ??= new Float64Array(this.span);
     this.placements[slot] = objectIndex === this.first + slot ? 0 : objectIndex + 1;
     return true;
   }

@@ -4,11 +4,12 @@
  * dirty page are dirty, so they are not in the list either.
  */
 import { assert, type PageRef } from '../../base/index.ts';
-import type { Leaf } from './leaf.ts';
-import { INNER_FANOUT, type Inner } from './page.ts';
+import { Leaf } from './leaf.ts';
+import type { Inner } from './page.ts';
 
 /** Estimated memory of an inner page: two arrays of its fan-out, and its references. */
-const INNER_BYTES = 4608;
+const INNER_BYTES = 512;
+const SLOT_BYTES = 16;
 const CHILD_REF_BYTES = 72;
 
 /** The map that holds a page and must drop it on eviction. */
@@ -49,11 +50,11 @@ export class CachedPage {
 
   constructor(holder: PageHolder, page: Leaf | Inner) {
     this.holder = holder;
-    this.leaf = page.level === 0 ? (page as Leaf) : null;
-    this.inner = page.level === 0 ? null : (page as Inner);
+    this.leaf = page instanceof Leaf ? page : null;
+    this.inner = page instanceof Leaf ? null : page;
     this.first = page.first;
     this.level = page.level;
-    this.loaded = this.inner === null ? [] : new Array<CachedPage | null>(INNER_FANOUT).fill(null);
+    this.loaded = this.inner === null ? [] : new Array<CachedPage | null>(this.inner.children.length).fill(null);
   }
 
   get dirty(): boolean {
@@ -65,7 +66,7 @@ export class CachedPage {
     if (this.leaf !== null) return this.leaf.bytes;
     let references = 0;
     for (const child of (this.inner as Inner).children) if (child !== null) references++;
-    return INNER_BYTES + references * CHILD_REF_BYTES;
+    return INNER_BYTES + this.loaded.length * SLOT_BYTES + references * CHILD_REF_BYTES;
   }
 }
 

@@ -1,16 +1,12 @@
 /**
- * Codec of map pages. The map is a radix tree: a leaf page (level 0) covers 1024 blocks, and an inner page of level n
- * has up to 256 children of level n - 1. The root may have any level, so the tree is only as high as its largest index
- * requires. It grows by adding a new root above the old one. Inner pages have a smaller fan-out than leaves because a
- * child takes 30 bytes and each checkpoint rewrites the whole path: this way a full inner page is no larger than a full
- * leaf.
+ * Codec of map pages. `levels.ts` describes the tree that they form.
  *
  * A page, version 1, 2 or 3, all integers big-endian:
  *
  *      0  4  magic 'ArPg'
  *      4  2  version
- *      6  1  level
- *      7  1  form: 0 all slots in order (leaves only), 1 pairs in ascending slot order
+ *      6  1  level, signed
+ *      7  1  form: 0 all slots in order (leaves only), 1 pairs in ascending slot order, 2 a split leaf
  *      8  8  index of the first block that the page covers
  *     16  2  number of entries that are not absent
  *     18  2  number of rows: partial entries in bitmap form (leaves only)
@@ -29,7 +25,8 @@
  * They follow the object indexes in slot order. A leaf has the lowest version that can express its entries.
  *
  * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children
- * without allocated blocks are omitted.
+ * without allocated blocks are omitted. Above level 0 it has form 1. An inner page of form 2, and every page below
+ * level 0, has version 3.
  *
  * A page's checksum is stored in the reference to it: in its parent, or for the root in the volume header or the
  * registry. This also detects an intact page that was written under the wrong id.
@@ -54,18 +51,16 @@ import {
   writeExtentForm,
 } from './entry-codec.ts';
 import { LEAF_FANOUT, Leaf, PARTIAL } from './leaf.ts';
+import { MAX_LEVEL, MIN_LEVEL, spanOf } from './levels.ts';
 
 const BASIC_VERSION = 1;
 const PLACED_VERSION = 2;
 const EXTENTS_VERSION = 3;
 const PAGE_VERSION = EXTENTS_VERSION;
-export const INNER_FANOUT = 256;
-/** Level 4 reaches 2^42 blocks: 2^64 bytes in blocks of 4 MiB, 256 PiB in blocks of 64 KiB. */
-export const MAX_LEVEL = 4;
-/** Blocks covered by a page of each level. */
-const SPANS = [LEAF_FANOUT, 2 ** 18, 2 ** 26, 2 ** 34, 2 ** 42] as const;
+/** The encoded size above which a leaf with an entry in extent form is split. */
+export const LEAF_LIMIT_BYTES = 32 << 10;
 /** Exclusive upper bound of block indexes. */
-export const INDEX_LIMIT = 2 ** 42;
+export const INDEX_LIMIT = spanOf(MAX_LEVEL);
 
 const MAGIC = 0x41725067;
 const HEADER_BYTES = 24;
@@ -78,24 +73,12 @@ const INDEX_BYTES = 8;
 const CHILD_BYTES = 30;
 const FORM_ALL = 0;
 const FORM_PAIRS = 1;
+const FORM_SPLIT = 2;
 /** The kind bits, in the high word of a value. */
 const PARTIAL_BIT = 0x4000_0000;
 const PLACED_BIT = 0x8000_0000;
 const KIND_BITS = PARTIAL_BIT + PLACED_BIT;
 const TWO_TO_32 = 0x1_0000_0000;
-
-assert(
-  SPANS.length === MAX_LEVEL + 1 && SPANS[MAX_LEVEL] === INDEX_LIMIT,
-  'the highest level reaches the largest index',
-);
-assert(SPANS[1] === LEAF_FANOUT * INNER_FANOUT && SPANS[2] === SPANS[1] * INNER_FANOUT, 'a level covers its children');
-
-/** Returns the number of blocks that a page of `level` covers. */
-export function spanOf(level: number): number {
-  const span = SPANS[level];
-  assert(span !== undefined, `no page has level ${level}`);
-  return span;
-}
 
 /** An inner page: references to its children. */
 export class Inner {
@@ -106,11 +89,11 @@ export class Inner {
   readonly children: (PageRef | null)[];
 
   constructor(level: number, first: number) {
-    assert(level > 0 && first % spanOf(level) === 0, `no inner page of level ${level} starts at ${first}`);
+    assert(level > MIN_LEVEL && first % spanOf(level) === 0, `no inner page of level ${level} starts at ${first}`);
     this.level = level;
     this.first = first;
     this.childSpan = spanOf(level - 1);
-    this.children = new Array<PageRef | null>(INNER_FANOUT).fill(null);
+    this.children = new Array<PageRef | null>(spanOf(level) / this.childSpan).fill(null);
   }
 
   slotOf(index: number): number {
@@ -135,6 +118,18 @@ function pageName(ref: PageRef): string {
   return `map page ${ref.generation.toString(16)}.${ref.sequence.toString(16)}`;
 }
 
+/**
+ * Returns true if the leaf must be split. An entry in extent form proves that the feature level allows that. A leaf
+ * without one must stay readable for older versions, and takes at most 41 KiB.
+ */
+export function isOversized(leaf: Leaf, limitBytes: number): boolean {
+  if (leaf.level === MIN_LEVEL || leaf.partialCount === 0) return false;
+  const { rows, placed, extentBytes } = measureLeaf(leaf);
+  const valueBytes = Math.min(LEAF_FANOUT * VALUE_BYTES, leaf.count * PAIR_BYTES);
+  const bytes = HEADER_BYTES + valueBytes + rows * ROW_BYTES + placed * INDEX_BYTES + extentBytes;
+  return extentBytes > 0 && bytes > limitBytes;
+}
+
 export function encodeLeaf(leaf: Leaf): Uint8Array {
   const { rows, placed, extentBytes } = measureLeaf(leaf);
   const all = leaf.count * PAIR_BYTES >= LEAF_FANOUT * VALUE_BYTES;
@@ -143,8 +138,8 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
   let extentsAt = indexAt + placed * INDEX_BYTES;
   const bytes = new Uint8Array(extentsAt + extentBytes);
   const view = viewOf(bytes);
-  writeHeader(view, 0, all ? FORM_ALL : FORM_PAIRS, leaf.first, leaf.count, rows);
-  view.setUint16(4, extentBytes > 0 ? EXTENTS_VERSION : placed > 0 ? PLACED_VERSION : BASIC_VERSION);
+  writeHeader(view, leaf.level, all ? FORM_ALL : FORM_PAIRS, leaf.first, leaf.count, rows);
+  view.setUint16(4, extentBytes > 0 || leaf.level < 0 ? EXTENTS_VERSION : placed > 0 ? PLACED_VERSION : BASIC_VERSION);
   view.setUint16(20, placed);
   view.setUint16(22, leaf.partialCount - rows);
   let row = 0;
@@ -194,15 +189,20 @@ function measureLeaf(leaf: Leaf): { rows: number; placed: number; extentBytes: n
   return size;
 }
 
+function innerFormOf(level: number): number {
+  return level > 0 ? FORM_PAIRS : FORM_SPLIT;
+}
+
 /** `inner.children` must hold the references of all children, and no child may be empty. */
 export function encodeInner(inner: Inner): Uint8Array {
   let count = 0;
   for (const child of inner.children) if (child !== null) count++;
   const bytes = new Uint8Array(HEADER_BYTES + count * CHILD_BYTES);
   const view = viewOf(bytes);
-  writeHeader(view, inner.level, FORM_PAIRS, inner.first, count, 0);
+  writeHeader(view, inner.level, innerFormOf(inner.level), inner.first, count, 0);
+  if (inner.level <= 0) view.setUint16(4, EXTENTS_VERSION);
   let at = HEADER_BYTES;
-  for (let slot = 0; slot < INNER_FANOUT; slot++) {
+  for (let slot = 0; slot < inner.children.length; slot++) {
     const child = inner.children[slot] as PageRef | null;
     if (child === null) continue;
     assert(child.blocks > 0, 'a child page is not empty');
@@ -227,11 +227,14 @@ export function decodePage(ref: PageRef, bytes: Uint8Array): Page {
   const version = view.getUint16(4);
   if (version > PAGE_VERSION) throw newer(ref, `has version ${version}`);
   if (version === 0) throw damaged(ref, 'has version 0');
-  const level = view.getUint8(6);
-  if (level > MAX_LEVEL) throw damaged(ref, `has level ${level}`);
+  const level = view.getInt8(6);
+  const allowsSplits = version >= EXTENTS_VERSION;
+  const isInner = level > 0 || (allowsSplits && view.getUint8(7) === FORM_SPLIT);
+  if (level > MAX_LEVEL || level < (allowsSplits ? MIN_LEVEL : 0) + (isInner ? 1 : 0))
+    throw damaged(ref, `has level ${level}`);
   const first = counterAt(ref, view, 8);
   if (first % spanOf(level) !== 0 || first >= INDEX_LIMIT) throw damaged(ref, `starts at block ${first}`);
-  return level === 0 ? decodeLeaf(ref, view, first) : decodeInner(ref, view, level, first);
+  return isInner ? decodeInner(ref, view, level, first) : decodeLeaf(ref, view, level, first);
 }
 
 /** Throws unless the page's level and first block match its slot in the parent. */
@@ -246,9 +249,10 @@ export function expectPosition(ref: PageRef, page: Page, level: number, first: n
 /** Throws unless the page can be a root. */
 export function expectRoot(ref: PageRef, page: Page): void {
   if (page.first !== 0) throw damaged(ref, `is a root that starts at block ${page.first}`);
+  if (page.level < 0) throw damaged(ref, `is a root of level ${page.level}`);
 }
 
-function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
+function decodeLeaf(ref: PageRef, view: DataView, level: number, first: number): Leaf {
   const form = view.getUint8(7);
   const count = view.getUint16(16);
   const rows = view.getUint16(18);
@@ -263,14 +267,14 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
   if (extentEntries > 0 ? view.byteLength < indexesEnd : view.byteLength !== indexesEnd)
     throw damaged(ref, `is ${view.byteLength} bytes long`);
   if (count !== ref.blocks) throw damaged(ref, `has ${count} entries, but its parent expects ${ref.blocks}`);
-  const leaf = new Leaf(first, count);
+  const leaf = new Leaf(first, count, level);
   const steps = form === FORM_ALL ? LEAF_FANOUT : count;
   let row = 0;
   let last = -1;
   for (let step = 0; step < steps; step++) {
     const slot = form === FORM_ALL ? step : view.getUint16(HEADER_BYTES + step * PAIR_BYTES);
     const at = form === FORM_ALL ? HEADER_BYTES + step * VALUE_BYTES : HEADER_BYTES + step * PAIR_BYTES + 2;
-    if (slot <= last || slot >= LEAF_FANOUT) throw damaged(ref, `has slot ${slot} after ${last}`);
+    if (slot <= last || slot >= leaf.span) throw damaged(ref, `has slot ${slot} after ${last}`);
     last = slot;
     const high = view.getUint32(at);
     let objectIndex = first + slot;
@@ -302,15 +306,15 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
 
 function decodeInner(ref: PageRef, view: DataView, level: number, first: number): Inner {
   const count = view.getUint16(16);
-  if (view.getUint8(7) !== FORM_PAIRS || view.getUint16(18) !== 0) throw newer(ref, 'has an unknown form');
-  if (count === 0 || count > INNER_FANOUT) throw damaged(ref, `has ${count} children`);
-  if (view.byteLength !== HEADER_BYTES + count * CHILD_BYTES) throw damaged(ref, `is ${view.byteLength} bytes long`);
+  if (view.getUint8(7) !== innerFormOf(level) || view.getUint16(18) !== 0) throw newer(ref, 'has an unknown form');
   const inner = new Inner(level, first);
+  if (count === 0 || count > inner.children.length) throw damaged(ref, `has ${count} children`);
+  if (view.byteLength !== HEADER_BYTES + count * CHILD_BYTES) throw damaged(ref, `is ${view.byteLength} bytes long`);
   let last = -1;
   let blocks = 0;
   for (let at = HEADER_BYTES; at < view.byteLength; at += CHILD_BYTES) {
     const slot = view.getUint16(at);
-    if (slot <= last || slot >= INNER_FANOUT) throw damaged(ref, `has child ${slot} after ${last}`);
+    if (slot <= last || slot >= inner.children.length) throw damaged(ref, `has child ${slot} after ${last}`);
     last = slot;
     const child: PageRef = {
       generation: counterAt(ref, view, at + 2) as Generation,
@@ -330,7 +334,7 @@ function decodeInner(ref: PageRef, view: DataView, level: number, first: number)
 function writeHeader(view: DataView, level: number, form: number, first: number, count: number, rows: number): void {
   view.setUint32(0, MAGIC);
   view.setUint16(4, BASIC_VERSION);
-  view.setUint8(6, level);
+  view.setInt8(6, level);
   view.setUint8(7, form);
   writeCounter(view, 8, first);
   view.setUint16(16, count);
