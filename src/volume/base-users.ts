@@ -4,11 +4,12 @@
  * may be stale or incomplete, which can only cost space: GC alone decides what is deleted.
  */
 import { ArchipelagoError, type PageRef, type VolumeId } from '../base/index.ts';
-import { decodeHeader, MISSING, PARTIAL, PagedTree } from '../mapper/index.ts';
+import { decodeHeader, MISSING, PagedTree, refersTo } from '../mapper/index.ts';
 import { logOf, pendingReservation } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
-import { type MergeCandidate, type MergeRateLimiter, PAGE_BYTES } from './serving/merge.ts';
+import { type MergeRateLimiter, PAGE_BYTES } from './serving/merge.ts';
+import { type MergeCandidate, type MergeSource, withoutSources } from './serving/merge-candidates.ts';
 
 /** The cost of opening another map, for the rate limiter. At the default rate a node opens 128 a second at most. */
 const MAP_BYTES = 128 << 10;
@@ -35,23 +36,27 @@ export class BaseUsers {
     return this.users.delete(log);
   }
 
-  /** Returns the candidates whose base no other map uses. */
+  /** Reduces the candidates to the sources that no other map uses, and mostly dead ones of the volume's snapshots. */
   async findUnshared(candidates: readonly MergeCandidate[]): Promise<readonly MergeCandidate[]> {
     const volume = this.records.get(this.id);
     if (volume === undefined) return [];
     if (pendingReservation(volume) !== null)
       throw new ArchipelagoError('unavailable', `a snapshot of volume '${volume.name}' is not recorded yet`);
     const ancestor = this.oldestAncestor(volume);
-    let unshared = candidates.filter((candidate) => !mayBelongToObject(candidate, ancestor));
+    let unshared = withoutSources(candidates, (source, index) => mayBelongToObject(source, index, ancestor));
     if (unshared.length === 0) return unshared;
     for (const id of this.relatives(volume, ancestor)) {
       const other = this.records.get(id);
       if (other === undefined) continue;
-      const isOwnSnapshot = other.kind === 'snapshot' && other.originId === this.id;
-      const affected = isOwnSnapshot ? unshared.filter(({ isHalfWritten }) => !isHalfWritten) : unshared;
+      const affected = unshared
+        .map((candidate) => ({
+          ...candidate,
+          sources: candidate.sources.filter((each) => mayKeep(other, each, volume)),
+        }))
+        .filter(({ sources }) => sources.length > 0);
       if (affected.length === 0) continue;
       const shared = await this.findShared(other, affected);
-      unshared = unshared.filter((candidate) => !shared.has(candidate));
+      unshared = withoutSources(unshared, (source) => shared.has(source));
       if (unshared.length === 0) break;
     }
     return unshared;
@@ -89,22 +94,23 @@ export class BaseUsers {
     }
   }
 
-  /** Returns the candidates whose base the map of `other` refers to. */
-  private async findShared(other: VolumeRecord, candidates: readonly MergeCandidate[]): Promise<Set<MergeCandidate>> {
+  /** Returns the sources that the map of `other` refers to. */
+  private async findShared(other: VolumeRecord, candidates: readonly MergeCandidate[]): Promise<Set<MergeSource>> {
     const log = logOf(other);
     const wasUser = this.users.has(log);
     // The map counts as a user before it is read, so that its removal meanwhile causes another scan.
     this.users.set(log, other.id);
     await this.rateLimiter.take(MAP_BYTES);
     const pages = new PagedTree(this.context.blockStore, await this.rootOf(other), this.context.pageCache);
-    const shared = new Set<MergeCandidate>();
+    const shared = new Set<MergeSource>();
     try {
       for (const candidate of candidates) {
         while (pages.generationOf(candidate.index) === MISSING) {
           await this.rateLimiter.take(PAGE_BYTES);
           await pages.load(candidate.index);
         }
-        if (refersToBase(pages, candidate)) shared.add(candidate);
+        const entry = pages.entryOf(candidate.index);
+        for (const source of candidate.sources) if (entry !== null && refersTo(entry, source)) shared.add(source);
       }
     } finally {
       pages.close();
@@ -131,13 +137,18 @@ function isFounder({ kind, originId }: VolumeRecord): boolean {
  * Returns true if the base may be a block of a stored object. The object index has no lookup by block, so such a base
  * always counts as shared. A founder has a root if it was cloned from an object, or reverted.
  */
-function mayBelongToObject({ index, entry }: MergeCandidate, ancestor: VolumeRecord): boolean {
-  if (entry.baseIndex !== index) return true;
-  return isFounder(ancestor) && ancestor.root !== null && entry.base <= ancestor.root.generation;
+function mayBelongToObject(source: MergeSource, index: number, ancestor: VolumeRecord): boolean {
+  return source.index !== index || (isFounder(ancestor) && mayInherit(ancestor, source));
 }
 
-/** The page of the block must be loaded. */
-function refersToBase(pages: PagedTree, { index, entry }: MergeCandidate): boolean {
-  const generation = pages.generationOf(index);
-  return (generation === PARTIAL ? pages.partial(index).base : generation) === entry.base;
+/** Returns true if the first map of the volume or snapshot is recent enough to refer to the source. */
+function mayInherit({ root }: VolumeRecord, source: MergeSource): boolean {
+  return root !== null && source.generation <= root.generation;
+}
+
+/** Returns true if the map of `other` may prevent the merge of a source of `volume`, and must therefore be read. */
+function mayKeep(other: VolumeRecord, source: MergeSource, volume: VolumeRecord): boolean {
+  if (source.isMostlyDead && other.kind === 'snapshot' && other.originId === volume.id) return false;
+  // What a clone has written itself cannot be in the maps of its siblings.
+  return mayInherit(volume, source) || mayInherit(other, source);
 }

@@ -2,7 +2,8 @@
 import type { VolumeId } from '../base/index.ts';
 import { BaseUsers, type VolumeRecords } from './base-users.ts';
 import type { VolumeContext } from './context.ts';
-import type { MergeCandidate, MergePolicy } from './serving/merge.ts';
+import type { MergePolicy } from './serving/merge.ts';
+import { type MergeSource, withoutSources } from './serving/merge-candidates.ts';
 
 /** Merges leave a tenth of the store free, or this much if that is less. */
 const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
@@ -18,11 +19,10 @@ export function createMergePolicy(
   if (rateLimiter === null) return null;
   const users = new BaseUsers(context, rateLimiter, records, id);
   // A merge would copy the damage, and drop the reference through which the scrub finds the volume.
-  const hasSoundBase = ({ entry }: MergeCandidate) =>
-    !context.isOnDamageRecord?.({ generation: entry.base, index: entry.baseIndex });
+  const isDamaged = (source: MergeSource) => context.isOnDamageRecord?.(source) === true;
   return {
     rateLimiter,
-    select: (candidates) => users.findUnshared(candidates.filter(hasSoundBase)),
+    select: (candidates) => users.findUnshared(withoutSources(candidates, isDamaged)),
     forgetUser: (log) => users.forget(log),
     async hasSpaceFor(bytes) {
       const { usedBytes, availableBytes } = await blockStore.status();

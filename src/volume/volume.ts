@@ -421,6 +421,8 @@ export class Volume {
       owned,
       sizeBytes,
       blockSizeBytes,
+      allowsExtents: () => supports(context.level(), 'extents'),
+      isOnDamageRecord: context.isOnDamageRecord,
       mergePolicy: createMergePolicy(context, this.records, this.record.id, checkpoint),
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,

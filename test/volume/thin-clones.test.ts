@@ -13,7 +13,7 @@ import { type Command, LATEST_LEVEL, type VolumeRecord } from '../../src/registr
 import { IO_READ, IO_ZERO } from '../../src/volume/device.ts';
 import { ClockedMergeRateLimiter, type Device, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
-import { dataRuns } from '../../src/volume/serving/partial-blocks.ts';
+import { withoutZeros } from '../../src/volume/serving/own-object.ts';
 import { KIB, MIB, NOON, RegistryHarness } from '../registry/harness.ts';
 
 const BLOCK = 256 * KIB;
@@ -33,9 +33,9 @@ class Host {
   damagedIndex: number | null = null;
   private readonly devices = new Map<string, Device>();
 
-  constructor() {
+  constructor(level: number = LATEST_LEVEL) {
     const { harness } = this;
-    harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+    harness.do({ type: 'raiseLevel', level });
     const livenessEpoch = harness.startNode('a');
     const lease = new Lease(this.clock);
     lease.extend(Number.POSITIVE_INFINITY);
@@ -70,8 +70,8 @@ class Host {
   }
 
   /** Returns a host with the volume 'source', which is full of ones, and its snapshot 'image'. */
-  static async withImage(blocks = BLOCKS): Promise<Host> {
-    const host = new Host();
+  static async withImage(blocks = BLOCKS, level?: number): Promise<Host> {
+    const host = new Host(level);
     host.harness.create('source', { sizeBytes: blocks * BLOCK, blockSizeBytes: BLOCK });
     await host.write('source', 0, 1, blocks * BLOCK);
     await host.snapshot('source', 'image');
@@ -148,7 +148,7 @@ class Host {
       const object = this.store.immutableObject(generation, index);
       await storeCall((waiter) => object.read(0, bytes, waiter));
       object.release();
-      for (const { data } of dataRuns(bytes, SUB)) used += data.byteLength;
+      for (const run of withoutZeros({ offset: 0, bytes }, SUB)) used += run.bytes.byteLength;
     }
     return used;
   }
@@ -275,8 +275,11 @@ test('a revert of the last other user lets a base be freed', async () => {
   expect(await host.collect()).toBe(BLOCKS);
 });
 
-test('nightly snapshots copy only the own sub-blocks, until a block is half written', async () => {
-  const host = await Host.withImage();
+test.each([
+  [4, [4, 8, 12, 16, 20, 24, 28, 32, 64, 4]],
+  [5, [4, 4, 4, 4, 4, 4, 4, 20, 4, 4]],
+])('at level %i, the writes between nightly snapshots take %j sub-blocks', async (level, expected) => {
+  const host = await Host.withImage(BLOCKS, level);
   host.clone('image', 'vm');
   const copied: number[] = [];
   for (let night = 0; night < 10; night++) {
@@ -286,7 +289,7 @@ test('nightly snapshots copy only the own sub-blocks, until a block is half writ
     copied.push(((await host.usedBytes()) - before) / SUB);
     await host.snapshot('vm', `night-${night}`);
   }
-  expect(copied).toEqual([4, 8, 12, 16, 20, 24, 28, 32, 64, 4]);
+  expect(copied).toEqual(expected);
   expect(await host.changed('vm')).toEqual([...Array(40).keys()]);
   expect(await host.changed('night-1')).toEqual([...Array(8).keys()]);
 });
@@ -301,6 +304,46 @@ test("a half-written block is merged if only the volume's snapshots use its base
   expect(await host.growth()).toBe(0);
   // Only the second block still has two objects.
   expect(await host.collect()).toBe(BLOCKS + 1);
+});
+
+test('removing the snapshots of a clone frees what it has overwritten, and copies nothing of its image', async () => {
+  const host = await Host.withImage();
+  host.clone('image', 'vm');
+  const nights = [0, 1, 2, 3];
+  for (const night of nights) {
+    await host.write('vm', 6 * night * SUB, 2, 8 * SUB);
+    await host.snapshot('vm', `night-${night}`);
+  }
+  await host.wait(1);
+  expect(await host.usedBytes()).toBe(BLOCKS * BLOCK + 32 * SUB);
+  await host.remove(...nights.map((night) => `night-${night}`));
+  await host.wait(1);
+  // The last night's object has no dead units, and stays.
+  expect(await host.collect()).toBe(BLOCKS + 2);
+  expect(await host.usedBytes()).toBe(BLOCKS * BLOCK + 26 * SUB);
+  expect(await host.changed('vm')).toEqual([...Array(26).keys()]);
+  host.pauses.mockClear();
+  await host.wait(10);
+  expect(host.pauses).not.toHaveBeenCalled();
+});
+
+test.each([
+  ['before', 1],
+  ['after', 0],
+])('a mostly dead source is merged %s the next snapshot, so a rotation frees it', async (_, idleMinutes) => {
+  const host = await Host.withImage();
+  host.clone('image', 'vm');
+  for (let night = 0; night < 6; night++) {
+    await host.write('vm', 0, 2, (24 - Math.min(night, 3)) * SUB);
+    await host.wait(idleMinutes);
+    await host.snapshot('vm', `night-${night}`);
+    if (night > 0) await host.remove(`night-${night - 1}`);
+    await host.wait(1);
+  }
+  await host.collect();
+  // Without merges, three objects would stay for one sub-block each, and the clone would take 90.
+  expect((await host.usedBytes()) - BLOCKS * BLOCK).toBeLessThanOrEqual(48 * SUB);
+  expect(await host.changed('vm')).toEqual([...Array(24).keys()]);
 });
 
 test('a clone of an object never merges the blocks of the object', async () => {

@@ -1,7 +1,7 @@
 /**
  * Bounds the blocks whose state the volumes of a process cache, at about 1 KiB each. A few large volumes may cache many
  * blocks, and hundreds of volumes together stay within the total plus a small minimum each. A volume evicts only its
- * own blocks.
+ * own blocks. Towards the total, a block counts once for each of its sources.
  */
 
 export interface BlockLimits {

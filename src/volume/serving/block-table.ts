@@ -1,7 +1,13 @@
 /** The cached blocks of a served volume: loads their map entries, opens and fences their objects, evicts them. */
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
-import { type BlockObject, type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
-import { MISSING, type OpenMap, PARTIAL, type PagedTree } from '../../mapper/index.ts';
+import {
+  type BlockObject,
+  type BlockStore,
+  type ObjectName,
+  storeCall,
+  type WritableBlockObject,
+} from '../../blocker/index.ts';
+import { MISSING, type OpenMap, type PagedTree } from '../../mapper/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 import { Block } from './block.ts';
@@ -9,6 +15,21 @@ import type { BlockBudget } from './block-budget.ts';
 import { ClosedObjects } from './closed-objects.ts';
 import type { BlockFencer } from './fencing.ts';
 import type { Responses } from './responses.ts';
+
+/** The source of generation 0. */
+const ZEROS: BlockObject = {
+  generation: 0 as Generation,
+  index: 0,
+  release: () => undefined,
+  read(_offset, into) {
+    into.fill(0);
+    return true;
+  },
+  readRanges(ranges) {
+    for (const { bytes } of ranges) bytes.fill(0);
+    return true;
+  },
+};
 
 /** The part of the volume that its blocks use. */
 export interface BlockTableOwner {
@@ -46,11 +67,11 @@ export class BlockTable {
     if (this.budget.isExhaustedFor(this.blocks.size)) this.forgetUnused();
     const block = new Block(index);
     this.blocks.set(index, block);
-    this.budget.record(1);
+    this.budget.record(block.weight);
     if (generation === MISSING) {
       this.load(block);
     } else {
-      this.adoptEntry(block, generation);
+      this.adoptEntry(block);
     }
     return block;
   }
@@ -71,34 +92,32 @@ export class BlockTable {
       return;
     }
     block.exclusive = false;
-    this.adoptEntry(block, generation);
+    this.adoptEntry(block);
     this.volume.runQueue(block);
   }
 
   private loadFailed(block: Block, error: ArchipelagoError): void {
-    this.forget(block.index);
+    this.forget(block);
     for (let io = block.queue.shift(); io !== null; io = block.queue.shift()) this.volume.complete(io, error);
   }
 
-  private adoptEntry(block: Block, generation: number): void {
-    if (generation === 0) return;
-    const partial = generation === PARTIAL ? this.volume.pages.partial(block.index) : null;
-    const own = partial?.generation ?? (generation as Generation);
-    const objectIndex = this.volume.pages.objectIndexOf(block.index);
-    block.partial = partial;
-    if (partial) block.base = this.openClosed(partial.base, partial.baseIndex);
-    const { owned, fencer } = this.volume;
-    if (owned?.map.isLive(own)) {
-      assert(objectIndex === block.index, 'a placed entry is never live');
-      block.writable = owned.map.store.object(own, block.index);
-      block.object = block.writable;
-      if (fencer !== null && owned.map.isUnclean(own) && !fencer.has(block.index)) this.fence(block, block.writable);
-    } else {
-      block.object = this.openClosed(own, objectIndex);
-    }
+  private adoptEntry(block: Block): void {
+    const { owned, fencer, pages } = this.volume;
+    const entry = pages.entryOf(block.index);
+    if (entry === null) return;
+    const { generation, index } = entry.sources[0];
+    const writable = owned?.map.isLive(generation) ? owned.map.store.object(generation, index) : null;
+    assert(writable === null || index === block.index, 'a placed entry is never live');
+    const sources = entry.sources.map((source, at) => (at === 0 && writable ? writable : this.openClosed(source)));
+    block.open(entry, sources, writable);
+    // A cached block gains at most one more source, because a snapshot point empties the table.
+    this.budget.record(sources.length - block.weight);
+    block.weight = sources.length;
+    if (writable && fencer && owned?.map.isUnclean(generation) && !fencer.has(index)) this.fence(block, writable);
   }
 
-  private openClosed(generation: Generation, index: number): BlockObject {
+  private openClosed({ generation, index }: ObjectName): BlockObject {
+    if (generation === ZEROS.generation) return ZEROS;
     return this.closed?.open(generation, index) ?? this.blockStore.immutableObject(generation, index);
   }
 
@@ -128,16 +147,16 @@ export class BlockTable {
     this.responses.ended();
   }
 
-  private forget(index: number): void {
-    if (this.blocks.delete(index)) this.budget.record(-1);
+  private forget({ index, weight }: Block): void {
+    if (this.blocks.delete(index)) this.budget.record(-weight);
   }
 
   /** Second-chance eviction: blocks used since the last pass stay for one more. */
   private forgetUnused(): void {
-    for (const [index, block] of this.blocks) {
+    for (const block of this.blocks.values()) {
       if (block.idle && !block.used) {
         block.releaseObjects();
-        this.forget(index);
+        this.forget(block);
       }
       block.used = false;
     }
@@ -148,8 +167,7 @@ export class BlockTable {
     for (const block of this.blocks.values()) {
       assert(block.idle, 'cached blocks are dropped only after a drain');
       block.releaseObjects();
+      this.forget(block);
     }
-    this.budget.record(-this.blocks.size);
-    this.blocks.clear();
   }
 }

@@ -1,45 +1,42 @@
 /**
- * One copy-on-write change: writes whole sub-blocks to the block's own object, and adds them to the presence bitmap.
- * It locks only its own range, widened to the sub-blocks that it copies, until its journal record is appended. Other
- * I/O and other copies of the block continue meanwhile. Queued writes that would wait for the lock join the change.
+ * One copy-on-write change: writes whole granules to the block's own object, and adds them to the entry. It locks only
+ * its own range, widened to the granules that it copies, until its journal record is appended. Other I/O and other
+ * copies of the block continue meanwhile. Queued writes that would wait for the lock join the change.
+ *
+ * A failed change or a stale owner may have left data in the units that the entry does not assign to the own object.
+ * A change therefore writes or zeroes every byte of the units that it adds, unless it has just created the object.
  */
 import { EMPTY, settleAll } from '../../base/index.ts';
-import { type BlockObject, storeCall } from '../../blocker/index.ts';
-import { type OpenMap, SUB_BLOCKS } from '../../mapper/index.ts';
-import { BufferPool } from '../buffer-pool.ts';
+import { type ObjectRange, storeCall } from '../../blocker/index.ts';
+import { type OpenMap, SUB_BLOCKS, type UnitRange } from '../../mapper/index.ts';
 import { IO_WRITE, type VolumeIo } from '../device.ts';
 import type { Block, BlockTask } from './block.ts';
+import { copyBuffers, readComposed } from './composed-reads.ts';
+import type { CopyRules } from './copy-rules.ts';
+import { NO_FOLD, readFold } from './fold.ts';
 import { GrowingObject } from './growing-object.ts';
-import type { BlockChange } from './own-object.ts';
-import { hasSubBlock, isPresent, withoutWritten } from './partial-blocks.ts';
-
-/** Shared by all volumes. A new buffer for each copy would cause frequent full garbage collections. */
-const buffers = new BufferPool();
+import { type BlockChange, writeRanges } from './own-object.ts';
+import { withoutWritten } from './zeroed-sub-blocks.ts';
 
 /** The part of the volume that a copy uses. */
 export interface CopyingVolume {
   readonly map: OpenMap;
   readonly blockSizeBytes: number;
+  readonly rules: CopyRules;
   /** Starts the queued I/O of the block that no longer has to wait. */
   runQueue(block: Block): void;
 }
 
-/** Returns true if the range touches a sub-block that only the base holds. The block must have an object. */
-export function needsCopy(block: Block, start: number, length: number, blockSizeBytes: number): boolean {
-  return block.partial === null ? block.writable === null : !isPresent(block.partial, start, length, blockSizeBytes);
-}
-
 /** Returns true if no operation in flight overlaps the range that the change would lock. */
-export function mayCopy(block: Block, { start, length }: BlockChange, blockSizeBytes: number): boolean {
-  const from = widen(block, start, blockSizeBytes, Math.floor);
-  return !block.conflicts(from, widen(block, start + length, blockSizeBytes), true);
+export function mayCopy(rules: CopyRules, block: Block, { start, length }: BlockChange): boolean {
+  return !block.conflicts(widen(rules, block, start, Math.floor), widen(rules, block, start + length), true);
 }
 
-/** Rounds an offset to a boundary of its sub-block, unless the block's own object already holds that sub-block. */
-function widen({ partial }: Block, offset: number, blockSizeBytes: number, round = Math.ceil): number {
-  const subBlockBytes = blockSizeBytes / SUB_BLOCKS;
-  if (partial !== null && hasSubBlock(partial, Math.floor(offset / subBlockBytes))) return offset;
-  return round(offset / subBlockBytes) * subBlockBytes;
+/** Rounds an offset to a boundary of its granule, unless the block's own object already holds that granule. */
+function widen(rules: CopyRules, block: Block, offset: number, round = Math.ceil): number {
+  const granuleBytes = rules.granuleBytes(block.entry);
+  if (offset % granuleBytes === 0 || block.owns(offset, 1, rules.unitBytes)) return offset;
+  return round(offset / granuleBytes) * granuleBytes;
 }
 
 export class CopyOnWrite implements BlockTask {
@@ -51,67 +48,85 @@ export class CopyOnWrite implements BlockTask {
   private readonly data: Uint8Array | null;
   /** The later writes that share this change, in submission order. */
   private readonly joined: VolumeIo[];
-  /** The range that the new data covers without a gap. The rest of the locked range is read from the base. */
+  /** The range that the new data covers without a gap. The rest of the locked range is copied. */
   private readonly dataStart: number;
   private dataEnd: number;
+  /** The content of the locked range, unless `data` is all of it. */
   private buffer: Uint8Array = EMPTY;
+  private fold = NO_FOLD;
   private readonly volume: CopyingVolume;
   private readonly block: Block;
-  private readonly subBlockBytes: number;
 
   constructor(volume: CopyingVolume, block: Block, { start, length, data }: BlockChange, joined: VolumeIo[]) {
     this.volume = volume;
     this.block = block;
-    this.subBlockBytes = volume.blockSizeBytes / SUB_BLOCKS;
     this.data = data;
     this.joined = joined;
     this.dataStart = start;
     this.dataEnd = start + length;
-    this.startBytes = widen(block, start, volume.blockSizeBytes, Math.floor);
-    this.endBytes = widen(block, this.dataEnd, volume.blockSizeBytes);
+    this.startBytes = widen(volume.rules, block, start, Math.floor);
+    this.endBytes = widen(volume.rules, block, this.dataEnd);
   }
 
-  /** The change must be registered as a task of the block meanwhile, which is its lock. */
+  /**
+   * The change must be registered as a task of the block meanwhile, which is its lock. If it needs a fold, it must have
+   * exclusive access instead.
+   */
   async run(): Promise<void> {
-    const { volume, data, subBlockBytes } = this;
-    const growing = GrowingObject.acquire(volume.map, this.block, volume.blockSizeBytes);
+    const { volume, block, data } = this;
+    const needsFold = volume.rules.needsFold(block);
+    const growing = GrowingObject.acquire(volume, block);
     try {
-      await (data !== null ? this.writeData(growing, data) : this.writeZeros(growing));
-      await growing.record(Math.floor(this.startBytes / subBlockBytes), Math.ceil(this.endBytes / subBlockBytes) - 1);
+      // The requests that the client has sent together are submitted before this function continues.
+      await null;
+      if (data !== null) this.joinQueued(true);
+      const needsBuffer = this.joined.length > 0 || this.startBytes < this.dataStart || this.dataEnd < this.endBytes;
+      const edges = needsBuffer ? this.readEdges() : null;
+      await (needsFold ? settleAll([edges, this.readFold()]) : edges);
+      await this.write(growing, data === null ? this.edges() : [this.withEdges(data)]);
+      await growing.record([this.units, ...this.fold.units]);
     } finally {
       growing.release();
-      buffers.release(this.buffer);
+      copyBuffers.release(this.buffer);
     }
   }
 
-  /** Writes the data together with its edges in one operation. */
-  private async writeData(growing: GrowingObject, data: Uint8Array): Promise<void> {
-    // The requests that the client has sent together are submitted before this function continues.
-    await null;
-    this.joinQueued(true);
-    const { joined, startBytes } = this;
-    let bytes = data;
-    if (joined.length > 0 || data.byteLength < this.endBytes - startBytes) {
-      bytes = await this.readEdges(growing.base);
-      this.joinQueued(false);
-      const offset = this.block.index * this.volume.blockSizeBytes + startBytes;
-      bytes.set(data, this.dataStart - startBytes);
-      for (const write of joined) bytes.set(write.data, write.offset - offset);
-    }
-    const { own, isNew } = await growing.open(startBytes, bytes);
-    if (!isNew) await storeCall((waiter) => own.write(startBytes, bytes, waiter));
+  private get units(): UnitRange {
+    const { unitBytes } = this.volume.rules;
+    return { first: Math.floor(this.startBytes / unitBytes), end: Math.ceil(this.endBytes / unitBytes) };
   }
 
-  /** Makes a hole between the edges, which also clears any remains of a failed change. */
-  private async writeZeros(growing: GrowingObject): Promise<void> {
-    const { startBytes, dataStart, dataEnd } = this;
-    const hasEdges = startBytes < dataStart || dataEnd < this.endBytes;
-    const bytes = hasEdges ? await this.readEdges(growing.base) : EMPTY;
-    const [head, tail] = [bytes.subarray(0, dataStart - startBytes), bytes.subarray(dataEnd - startBytes)];
-    const { own, isNew } = await growing.open(startBytes, head);
-    if (!isNew) await storeCall((waiter) => own.zero(dataStart, dataEnd - dataStart, waiter));
-    if (!isNew && head.byteLength > 0) await storeCall((waiter) => own.write(startBytes, head, waiter));
-    if (tail.byteLength > 0) await storeCall((waiter) => own.write(dataEnd, tail, waiter));
+  private async readFold(): Promise<void> {
+    this.fold = await readFold(this.volume.rules, this.block, this.units);
+  }
+
+  /** Writes the ranges. Zeroing makes a hole between them. A fold always creates the object. */
+  private async write(growing: GrowingObject, ranges: readonly ObjectRange[]): Promise<void> {
+    const { own, isNew } = await growing.open([...ranges, ...this.fold.data].sort((a, b) => a.offset - b.offset));
+    if (isNew) return;
+    if (this.data === null)
+      await storeCall((waiter) => own.zero(this.dataStart, this.dataEnd - this.dataStart, waiter));
+    await writeRanges(own, ranges);
+  }
+
+  /** Returns the new content of the locked range, so that one operation writes it. */
+  private withEdges(data: Uint8Array): ObjectRange {
+    const { buffer, startBytes } = this;
+    if (buffer === EMPTY) return { offset: startBytes, bytes: data };
+    this.joinQueued(false);
+    const offset = this.block.index * this.volume.blockSizeBytes + startBytes;
+    buffer.set(data, this.dataStart - startBytes);
+    for (const write of this.joined) buffer.set(write.data, write.offset - offset);
+    return { offset: startBytes, bytes: buffer };
+  }
+
+  /** Returns the parts of the buffer before and after the new data, unless they are empty. */
+  private edges(): ObjectRange[] {
+    const { buffer, startBytes, dataStart, dataEnd } = this;
+    return [
+      { offset: startBytes, bytes: buffer.subarray(0, dataStart - startBytes) },
+      { offset: dataEnd, bytes: buffer.subarray(dataEnd - startBytes) },
+    ].filter(({ bytes }) => bytes.byteLength > 0);
   }
 
   /**
@@ -120,44 +135,36 @@ export class CopyOnWrite implements BlockTask {
    */
   private joinQueued(mayGrow: boolean): void {
     const { block, joined } = this;
-    const { blockSizeBytes } = this.volume;
+    const { blockSizeBytes, rules } = this.volume;
     const before = joined.length;
     for (let io = block.queue.first; io?.kind === IO_WRITE; io = block.queue.first) {
       const start = io.offset - block.index * blockSizeBytes;
       const end = start + io.length;
-      if (start < this.startBytes || !needsCopy(block, start, io.length, blockSizeBytes)) break;
+      if (start < this.startBytes || block.owns(start, io.length, rules.unitBytes)) break;
       if (end > this.endBytes) {
-        const endBytes = widen(block, end, blockSizeBytes);
+        const endBytes = widen(rules, block, end);
         if (!mayGrow || start !== this.dataEnd || block.conflicts(this.endBytes, endBytes, true)) break;
         this.endBytes = endBytes;
       }
       if (start === this.dataEnd) this.dataEnd = end;
-      if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
+      if (block.zeroed !== null)
+        block.zeroed = withoutWritten(block.zeroed, start, io.length, blockSizeBytes / SUB_BLOCKS);
       joined.push(io);
       block.queue.shift();
     }
     if (joined.length > before) this.volume.runQueue(block);
   }
 
-  /**
-   * Returns a buffer for the locked range, with the bytes before and after the new data read from the base. The bytes
-   * in between are arbitrary.
-   */
-  private async readEdges(base: BlockObject): Promise<Uint8Array> {
-    const { startBytes, dataStart, dataEnd, endBytes } = this;
-    const bytes = buffers.take(endBytes - startBytes);
-    this.buffer = bytes;
-    const read = (from: number, to: number): Promise<void> | null =>
-      from === to
-        ? null
-        : storeCall((waiter) => base.read(from, bytes.subarray(from - startBytes, to - startBytes), waiter));
+  /** Takes the buffer, and reads its edges. The bytes in between are arbitrary. */
+  private readEdges(): Promise<void> {
+    const { block, startBytes } = this;
+    const { rules } = this.volume;
+    this.buffer = copyBuffers.take(this.endBytes - startBytes);
+    const edges = this.edges();
     // One read for both edges costs less than two, unless much data lies between them.
-    if (startBytes < dataStart && dataEnd < endBytes && dataEnd - dataStart <= this.subBlockBytes) {
-      await read(startBytes, endBytes);
-      return bytes;
-    }
+    if (edges.length === 2 && this.dataEnd - this.dataStart <= rules.granuleBytes(block.entry))
+      return readComposed(block, startBytes, this.buffer, rules.unitBytes);
     // The lock must outlast both reads, even if one fails.
-    await settleAll([read(startBytes, dataStart), read(dataEnd, endBytes)]);
-    return bytes;
+    return settleAll(edges.map(({ offset, bytes }) => readComposed(block, offset, bytes, rules.unitBytes)));
   }
 }

@@ -1,17 +1,16 @@
 /**
  * Block changes that modify the map entry: the first write to an empty block, writes to a block shared with a snapshot,
- * and zeroing a whole block. A copy-on-write locks only its sub-blocks; the other changes hold the block exclusively.
+ * and zeroing a whole block. A copy-on-write locks only its range; a fold and the other changes hold the whole block.
  * The order is always: write the data to the store, append the journal record, acknowledge. A crash of this process
  * therefore loses no acknowledged write, and an unacknowledged one leaves data that no map references.
  */
 import { isZero } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
-import type { MapChange, OpenMap } from '../../mapper/index.ts';
+import { type MapChange, type OpenMap, plainEntry } from '../../mapper/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { Block } from './block.ts';
 import { type CopyingVolume, CopyOnWrite, mayCopy } from './copy-on-write.ts';
-import { type BlockChange, createObject, setPlain } from './own-object.ts';
-import { changeSharedPartial } from './shared-partial.ts';
+import { type BlockChange, createObject } from './own-object.ts';
 
 /** The part of the volume that a change uses. */
 export interface ChangingVolume extends CopyingVolume {
@@ -21,7 +20,8 @@ export interface ChangingVolume extends CopyingVolume {
 
 /** Returns true if no operation in flight holds what the change must lock. */
 export function mayChangeEntry(volume: ChangingVolume, block: Block, change: BlockChange): boolean {
-  return isCopyOnWrite(volume, block, change) ? mayCopy(block, change, volume.blockSizeBytes) : block.quiet;
+  const { rules } = volume;
+  return isCopyOnWrite(volume, block, change) && !rules.needsFold(block) ? mayCopy(rules, block, change) : block.quiet;
 }
 
 /**
@@ -37,34 +37,28 @@ export async function changeEntry(
   const { failed } = volume.map;
   if (failed) throw failed;
   const copy = isCopyOnWrite(volume, block, change) ? new CopyOnWrite(volume, block, change, joined) : null;
-  if (copy) block.begin(copy);
+  const lock = copy && !volume.rules.needsFold(block) ? copy : null;
+  if (lock) block.begin(lock);
   else block.exclusive = true;
   try {
-    await (copy ? copy.run() : changeExclusively(volume, block, change));
+    await (copy ? copy.run() : createOrDrop(volume, block, change));
   } catch (error) {
     block.merge = null;
     throw error;
   } finally {
-    if (copy) block.end(copy);
+    if (lock) block.end(lock);
     else block.exclusive = false;
   }
 }
 
 function isCopyOnWrite(volume: ChangingVolume, block: Block, { start, length, data }: BlockChange): boolean {
-  if (block.object === null || (block.partial !== null && block.writable === null)) return false;
-  return data !== null || !volume.emptiesBlock(block, start, length);
+  return block.object !== null && (data !== null || !volume.emptiesBlock(block, start, length));
 }
 
-async function changeExclusively(volume: ChangingVolume, block: Block, change: BlockChange): Promise<void> {
-  const { map } = volume;
-  if (block.object === null) {
-    if (change.data !== null && !isZero(change.data))
-      await firstWrite(map, block, change.start, change.data, volume.blockSizeBytes);
-  } else if (change.data === null && volume.emptiesBlock(block, change.start, change.length)) {
-    await dropBlock(map, block, volume.blockSizeBytes);
-  } else {
-    await changeSharedPartial(map, block, change, volume.blockSizeBytes);
-  }
+async function createOrDrop(volume: ChangingVolume, block: Block, { start, data }: BlockChange): Promise<void> {
+  const { map, blockSizeBytes } = volume;
+  if (block.object !== null) await dropBlock(map, block, blockSizeBytes);
+  else if (data !== null && !isZero(data)) await firstWrite(map, block, start, data, blockSizeBytes);
 }
 
 async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockObject): Promise<void> {
@@ -83,9 +77,9 @@ async function firstWrite(
   data: Uint8Array,
   blockSizeBytes: number,
 ): Promise<void> {
-  const object = await createObject(map, block.index, start, data, blockSizeBytes);
+  const object = await createObject(map, block.index, [{ offset: start, bytes: data }], blockSizeBytes);
   await recordOrRelease(map, { kind: 'plain', index: block.index, generation: object.generation }, object);
-  setPlain(block, object);
+  block.update(plainEntry(object), object);
 }
 
 /**
@@ -95,8 +89,8 @@ async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Pr
   const { writable } = block;
   if (writable !== null) {
     await storeCall((waiter) => writable.zero(0, blockSizeBytes, waiter));
-    // The block's own object now reads as zeros, but a partial entry would still expose its base.
+    // The block's own object now reads as zeros, but a partial entry would still expose its bases.
   }
   await map.recordChange({ kind: 'absent', index: block.index });
-  setPlain(block, null);
+  block.releaseObjects();
 }

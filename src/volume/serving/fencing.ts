@@ -8,16 +8,7 @@
  * volume's normal I/O path therefore handles ordering with guest I/O, drains and the loss of the ownership.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
-import {
-  countBlocks,
-  END,
-  hasBlock,
-  MISSING,
-  nextBlock,
-  type OpenMap,
-  PARTIAL,
-  type PagedTree,
-} from '../../mapper/index.ts';
+import { countBlocks, END, hasBlock, MISSING, nextBlock, type OpenMap, type PagedTree } from '../../mapper/index.ts';
 import { IO_READ, VolumeIo } from '../device.ts';
 import { FencePacer, type FenceTurn } from './fence-pacer.ts';
 
@@ -203,12 +194,10 @@ export class BlockFencer {
   private isNeeded(index: number): boolean {
     const { map, pages } = this.volume;
     if (this.has(index)) return false;
-    const generation = pages.generationOf(index);
     // The page was evicted. The fence I/O reloads it, and fences the block only if necessary.
-    if (generation === MISSING) return true;
-    return map.isUnclean(
-      generation === PARTIAL ? pages.partial(index).generation : (generation as Parameters<OpenMap['isUnclean']>[0]),
-    );
+    if (pages.generationOf(index) === MISSING) return true;
+    const entry = pages.entryOf(index);
+    return entry !== null && map.isUnclean(entry.sources[0].generation);
   }
 
   private async fenceAll(batch: readonly number[]): Promise<void> {

@@ -1,41 +1,38 @@
 /**
- * Completes partial copy-on-write blocks in the background where that lets GC free their base: copies the missing
- * sub-blocks into the block's own object, then records the entry as plain. The policy selects the blocks (ADR 19).
+ * Merges the sources of partial blocks in the background where that lets GC free them: copies their units into the
+ * block's own object, then records the entry without them. The policy selects the sources (ADR 19).
  *
- * A block is examined once it has gained no sub-block between two scans. The whole map is examined when the volume is
+ * A block is examined once it has gained no unit between two scans. The whole map is examined when the volume is
  * opened, and when a map that used a base has ended. An idle volume is therefore not scanned again, however many
  * partial blocks it keeps.
  *
- * The copy proceeds a few sub-blocks at a time, each step with exclusive access to the block. Guest I/O continues
- * between steps: a sub-block that the guest writes is no longer copied, or overwrites the copy. The copies of several
- * blocks are synced together and only then recorded, so a plain entry never survives a power failure without its data.
+ * The copy proceeds in steps, each with exclusive access to the block. Guest I/O continues between steps: a unit that
+ * the guest writes is no longer copied, or overwrites the copy. The copies of several blocks are synced together and
+ * only then recorded, so the new entry never survives a power failure without its data.
  */
-import { AssertionFailure, assert, EMPTY, type VolumeId } from '../../base/index.ts';
-import { storeCall, type WritableBlockObject } from '../../blocker/index.ts';
+import { AssertionFailure, settleAll, type VolumeId } from '../../base/index.ts';
+import type { ObjectName, WritableBlockObject } from '../../blocker/index.ts';
 import {
   END,
+  type Extent,
+  entryChange,
+  extentsOf,
   MISSING,
   type OpenMap,
   PARTIAL,
   type PagedTree,
-  type PartialEntry,
-  SUB_BLOCKS,
+  sameObject,
+  UNITS,
+  withUnits,
 } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
-import { createObject, setPlain } from './own-object.ts';
-import {
-  dataRuns,
-  hasSubBlock,
-  isComplete,
-  isHalf,
-  NO_SUB_BLOCKS,
-  type Presence,
-  readComposed,
-  withSubBlocks,
-} from './partial-blocks.ts';
+import { readExtents } from './composed-reads.ts';
+import type { CopyRules } from './copy-rules.ts';
+import { type MergeCandidate, toCandidate } from './merge-candidates.ts';
+import { createObject, writeSparse } from './own-object.ts';
 
-/** Sub-blocks copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
-const STEP_SUB_BLOCKS = 4;
+/** Units copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
+const STEP_UNITS = UNITS / 16;
 /** Blocks that share one sync. */
 const BATCH = 16;
 /** Blocks that the policy examines together. */
@@ -55,17 +52,10 @@ export interface MergeRateLimiter {
   pause(): Promise<void>;
 }
 
-export interface MergeCandidate {
-  readonly index: number;
-  readonly entry: PartialEntry;
-  /** The block has gained half of its sub-blocks, and no snapshot has its own object yet. */
-  readonly isHalfWritten: boolean;
-}
-
 /** Decides which blocks of one volume are merged. No decision can endanger data. */
 export interface MergePolicy {
   readonly rateLimiter: MergeRateLimiter;
-  /** Returns the candidates that are worth merging. */
+  /** Returns the candidates that are worth merging, each with some or all of its sources. */
   select(candidates: readonly MergeCandidate[]): Promise<readonly MergeCandidate[]>;
   /** Called when the map with this log has ended. Returns true if `select` has rejected a block because of it. */
   forgetUser(log: VolumeId): boolean;
@@ -75,9 +65,11 @@ export interface MergePolicy {
   releaseBases(isUrgent: boolean): Promise<void>;
 }
 
-/** The progress of one block's merge: the copied sub-blocks, which the entry does not show yet. */
+/** The progress of one block's merge, which the entry does not show yet. */
 export interface BlockMerge {
-  copied: Presence;
+  readonly sources: readonly ObjectName[];
+  /** The units that those sources hold below this one are copied. */
+  nextUnit: number;
 }
 
 /** The part of the volume that a merge uses. */
@@ -85,6 +77,7 @@ export interface MergedVolume {
   readonly map: OpenMap;
   readonly pages: PagedTree;
   readonly blockSizeBytes: number;
+  readonly rules: CopyRules;
   readonly admits: boolean;
   readonly revoked: boolean;
   /** Returns the block, adding it to the volume's cache. Its page must be loaded. */
@@ -211,14 +204,14 @@ export class Merger {
 
   /** Merges the blocks that the policy selects, except the `busy` ones. Returns false if it had to stop early. */
   private async mergeAll(indexes: Iterable<number> | AsyncIterable<number>, busy: Set<number>): Promise<boolean> {
-    const { map, pages } = this.volume;
+    const { map, pages, rules } = this.volume;
     const candidates: MergeCandidate[] = [];
     for await (const index of indexes) {
       if (busy.has(index)) continue;
       while (pages.generationOf(index) === MISSING) await pages.load(index);
-      if (pages.generationOf(index) !== PARTIAL) continue;
-      const entry = pages.partial(index);
-      candidates.push({ index, entry, isHalfWritten: map.isLive(entry.generation) && isHalf(entry) });
+      const entry = pages.entryOf(index);
+      if (entry === null || entry.sources.length === 1) continue;
+      candidates.push(toCandidate(index, entry, map.isLive(entry.sources[0].generation), rules.usesExtents(entry)));
       if (candidates.length === MAX_CANDIDATES && !(await this.mergeSelected(candidates.splice(0)))) return false;
     }
     return candidates.length === 0 || this.mergeSelected(candidates);
@@ -252,58 +245,48 @@ export class Merger {
     return true;
   }
 
-  /** Copies all sub-blocks that a block lacks. Returns null if the block is in use, or has changed too much. */
-  private async copy({ index, entry }: MergeCandidate): Promise<Copy | null> {
+  /** Copies the units of the candidate's sources. Returns null if the block is in use, or has changed too much. */
+  private async copy({ index, sources }: MergeCandidate): Promise<Copy | null> {
     const { volume } = this;
     // The page may have been evicted. The next scan loads it.
     if (volume.pages.generationOf(index) !== PARTIAL) return null;
-    const { generation, base } = volume.pages.partial(index);
-    if (generation !== entry.generation || base !== entry.base) return null;
     const block = volume.blockOf(index);
-    block.merge ??= { copied: NO_SUB_BLOCKS };
+    if (block.merge === null || !sameObjects(block.merge.sources, sources)) block.merge = { sources, nextUnit: 0 };
     const { merge } = block;
-    for (;;) {
-      if (block.merge !== merge || block.partial === null) return null;
-      if (isComplete(inTarget(block, merge))) return { block, merge };
-      await this.policy.rateLimiter.take((STEP_SUB_BLOCKS * volume.blockSizeBytes) / SUB_BLOCKS);
-      if (!(await volume.withBlock(block, () => this.copyStep(block, merge)))) return null;
+    while (block.merge === merge) {
+      const units = nextStep(block, merge).reduce((sum, { first, end }) => sum + end - first, 0);
+      if (units === 0) return { block, merge };
+      await this.policy.rateLimiter.take(units * volume.rules.unitBytes);
+      if (!(await volume.withBlock(block, () => this.copyStep(block, merge)))) break;
     }
+    return null;
   }
 
-  /** Copies the next missing sub-blocks. The caller has exclusive access to the block. */
+  /** Copies the next units. The caller has exclusive access to the block. */
   private async copyStep(block: Block, merge: BlockMerge): Promise<void> {
-    const { partial, base, object, writable } = block;
-    if (block.merge !== merge || partial === null) return;
-    assert(base !== null && object !== null, 'a partial block has both objects');
-    const { blockSizeBytes } = this.volume;
-    const subBlockBytes = blockSizeBytes / SUB_BLOCKS;
-    const run = missingRun(inTarget(block, merge));
-    if (run === null) return;
-    const start = run.first * subBlockBytes;
-    const bytes = new Uint8Array((run.last + 1) * subBlockBytes - start);
-    await readComposed(object, base, partial, start, bytes, blockSizeBytes);
-    const runs = dataRuns(bytes, subBlockBytes);
+    const extents = nextStep(block, merge);
+    if (block.merge !== merge || extents.length === 0) return;
+    const { rules } = this.volume;
+    const { writable, entry } = block;
+    const ranges = await readExtents(block, extents, rules.unitBytes);
     await this.volume.markHot(block);
     const target = writable ?? (await this.openNewObject(block, merge));
     try {
-      // Zeros are not copied, but a failed change may have left data in their place.
-      if (runs[0]?.data.byteLength !== bytes.byteLength)
-        await storeCall((waiter) => target.zero(start, bytes.byteLength, waiter));
-      for (const { start: at, data } of runs) await storeCall((waiter) => target.write(start + at, data, waiter));
+      await settleAll(ranges.map((range) => writeSparse(target, range, rules.granuleBytes(entry))));
     } finally {
       if (target !== writable) target.release();
     }
-    merge.copied = withSubBlocks(merge.copied, run.first, run.last);
+    merge.nextUnit = extents.at(-1)!.end;
   }
 
   /**
    * A block whose own object is immutable is merged into a new one. A guest's first write to the block takes the same
    * name, and therefore discards the merge.
    */
-  private async openNewObject({ index }: Block, { copied }: BlockMerge): Promise<WritableBlockObject> {
+  private async openNewObject({ index }: Block, { nextUnit }: BlockMerge): Promise<WritableBlockObject> {
     const { map, blockSizeBytes } = this.volume;
-    if (hasSubBlock(copied, 0)) return map.store.object(map.naming, index);
-    return createObject(map, index, 0, EMPTY, blockSizeBytes);
+    if (nextUnit > 0) return map.store.object(map.naming, index);
+    return createObject(map, index, [], blockSizeBytes);
   }
 
   /** Syncs the copies, then records the blocks whose merge was not invalidated meanwhile. */
@@ -315,33 +298,46 @@ export class Merger {
       return;
     }
     for (const { block, merge } of copies) {
-      await this.volume.withBlock(block, async () => {
-        if (block.merge !== merge || block.partial === null) return;
-        const generation = block.writable?.generation ?? map.naming;
-        await map.recordChange({ kind: 'plain', index: block.index, generation });
-        setPlain(block, block.writable ?? map.store.object(generation, block.index));
-        this.mergedBlocks++;
-      });
+      await this.volume.withBlock(block, () => this.recordBlock(block, merge));
+      // Sources that stay are examined again too, because the entry may have changed since the selection.
       if (block.partial !== null) this.retry(block.index);
     }
   }
+
+  /** The caller has exclusive access to the block. */
+  private async recordBlock(block: Block, merge: BlockMerge): Promise<void> {
+    const { map } = this.volume;
+    const { index, writable } = block;
+    const extents = extentsToMerge(block, merge, 0);
+    if (block.merge !== merge || extents.length === 0 || nextStep(block, merge).length > 0) return;
+    const generation = writable?.generation ?? map.naming;
+    const entry = withUnits(block.entry, { generation, index }, extents);
+    await map.recordChange(entryChange(index, entry));
+    block.update(entry, writable ?? map.store.object(generation, index));
+    block.merge = null;
+    this.mergedBlocks++;
+  }
 }
 
-/** Returns the sub-blocks that are in the object into which the block is merged. */
-function inTarget({ partial, writable }: Block, { copied }: BlockMerge): Presence {
-  if (partial === null || writable === null) return copied;
-  return {
-    presenceLow: (partial.presenceLow | copied.presenceLow) >>> 0,
-    presenceHigh: (partial.presenceHigh | copied.presenceHigh) >>> 0,
-  };
+function sameObjects(some: readonly ObjectName[], others: readonly ObjectName[]): boolean {
+  return some.length === others.length && some.every((name, at) => sameObject(name, others[at]!));
 }
 
-/** Returns the first run of sub-blocks that are not in the set, at most one step long. */
-function missingRun(presence: Presence): { first: number; last: number } | null {
-  let first = 0;
-  while (first < SUB_BLOCKS && hasSubBlock(presence, first)) first++;
-  if (first === SUB_BLOCKS) return null;
-  let last = first;
-  while (last + 1 < SUB_BLOCKS && last + 1 < first + STEP_SUB_BLOCKS && !hasSubBlock(presence, last + 1)) last++;
-  return { first, last };
+/** Returns the extents from unit `first` on that the merged sources hold now. */
+function extentsToMerge({ partial }: Block, { sources }: BlockMerge, first: number): Extent[] {
+  if (partial === null) return [];
+  const isMerged = partial.sources.map((source) => sources.some((merged) => sameObject(merged, source)));
+  return extentsOf(partial, first).filter(({ source }) => isMerged[source]);
+}
+
+function nextStep(block: Block, merge: BlockMerge): Extent[] {
+  const step: Extent[] = [];
+  let units = 0;
+  for (const extent of extentsToMerge(block, merge, merge.nextUnit)) {
+    if (units === STEP_UNITS) break;
+    const count = Math.min(extent.end - extent.first, STEP_UNITS - units);
+    step.push({ ...extent, end: extent.first + count });
+    units += count;
+  }
+  return step;
 }

@@ -1,8 +1,7 @@
-/** What all changes of a map entry share: creating a block's own object, and making it the block's only one. */
-import { ArchipelagoError } from '../../base/index.ts';
-import { storeCall, type WritableBlockObject } from '../../blocker/index.ts';
+/** What all changes of a map entry share: creating a block's own object, and copying data into it. */
+import { ArchipelagoError, EMPTY, isZero, settleAll } from '../../base/index.ts';
+import { type ObjectRange, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
-import type { Block } from './block.ts';
 
 /** A change to a range of one block, in bytes from the start of the block. */
 export interface BlockChange {
@@ -12,17 +11,16 @@ export interface BlockChange {
   readonly data: Uint8Array | null;
 }
 
-/** Creates the block's object in the current naming generation, with its initial data. */
+/** Creates the block's object in the current naming generation. The ranges must ascend, and none may be empty. */
 export async function createObject(
   map: OpenMap,
   index: number,
-  start: number,
-  data: Uint8Array,
+  ranges: readonly ObjectRange[],
   blockSizeBytes: number,
 ): Promise<WritableBlockObject> {
   const object = map.store.object(map.naming, index);
   try {
-    await createOrReuse(object, start, data, blockSizeBytes);
+    await createOrReuse(object, ranges, blockSizeBytes);
   } catch (error) {
     object.release();
     throw error;
@@ -32,28 +30,44 @@ export async function createObject(
 
 async function createOrReuse(
   object: WritableBlockObject,
-  start: number,
-  data: Uint8Array,
+  ranges: readonly ObjectRange[],
   blockSizeBytes: number,
 ): Promise<void> {
+  const { offset, bytes } = ranges[0] ?? { offset: 0, bytes: EMPTY };
   try {
-    await storeCall((waiter) => object.create(start, data, waiter));
+    await storeCall((waiter) =>
+      ranges.length > 1 ? object.createRanges(ranges, waiter) : object.create(offset, bytes, waiter),
+    );
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.code !== 'exists') throw error;
     // The object is left from a failed first write, or from a block that was dropped since. Only this owner uses the
     // id, and nothing references the content.
     await storeCall((waiter) => object.zero(0, blockSizeBytes, waiter));
-    await storeCall((waiter) => object.write(start, data, waiter));
+    await writeRanges(object, ranges);
   }
 }
 
-export function setPlain(block: Block, object: WritableBlockObject | null): void {
-  if (block.object !== object) block.object?.release();
-  block.base?.release();
-  block.base = null;
-  block.partial = null;
-  if (object === null) block.zeroed = null;
-  block.merge = null;
-  block.object = object;
-  block.writable = object;
+export function writeRanges(object: WritableBlockObject, ranges: readonly ObjectRange[]): Promise<void> {
+  const writes = ranges.map(({ offset, bytes }) => storeCall((waiter) => object.write(offset, bytes, waiter)));
+  return writes.length === 1 ? writes[0]! : settleAll(writes);
+}
+
+/** Writes copied data, with holes for its zeros. A failed change or a stale owner may have left data in their place. */
+export async function writeSparse(object: WritableBlockObject, range: ObjectRange, holeBytes: number): Promise<void> {
+  const { offset, bytes } = range;
+  const data = withoutZeros(range, holeBytes);
+  if (data[0]?.bytes.byteLength !== bytes.byteLength)
+    await storeCall((waiter) => object.zero(offset, bytes.byteLength, waiter));
+  await writeRanges(object, data);
+}
+
+/** Divides a range into pieces of `holeBytes`, and returns the runs of those that are not all zeros. */
+export function withoutZeros({ offset, bytes }: ObjectRange, holeBytes: number): ObjectRange[] {
+  const runs: ObjectRange[] = [];
+  for (let at = 0; at < bytes.byteLength; at += holeBytes) {
+    const start = at;
+    while (at < bytes.byteLength && !isZero(bytes.subarray(at, at + holeBytes))) at += holeBytes;
+    if (at > start) runs.push({ offset: offset + start, bytes: bytes.subarray(start, at) });
+  }
+  return runs;
 }

@@ -6,7 +6,7 @@
  * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
 import { ArchipelagoError, assert, type Epoch, isZero, type PageRef } from '../../base/index.ts';
-import type { BlockObject, BlockStore } from '../../blocker/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
 import { type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
 import { FreeSpaceQueue } from '../free-space.ts';
@@ -18,33 +18,26 @@ import { findExtents } from './allocation.ts';
 import type { Block } from './block.ts';
 import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
 import { BlockTable, type BlockTableOwner } from './block-table.ts';
-import { needsCopy } from './copy-on-write.ts';
+import { readComposed } from './composed-reads.ts';
+import { CopyAhead } from './copy-ahead.ts';
+import { type CopyOptions, CopyRules } from './copy-rules.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
 import { HotSet } from './hot-set.ts';
 import { type MergePolicy, Merger } from './merge.ts';
 import type { BlockChange } from './own-object.ts';
-import {
-  isComplete,
-  isInBase,
-  isPresent,
-  type Presence,
-  readComposed,
-  withoutWritten,
-  withZeroed,
-} from './partial-blocks.ts';
 import { Responses } from './responses.ts';
 import { SealedOwnerships } from './sealed-ownerships.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
+import { isComplete, withoutWritten, withZeroed } from './zeroed-sub-blocks.ts';
 
-export interface ServedVolumeOptions {
+export interface ServedVolumeOptions extends CopyOptions {
   readonly blockStore: BlockStore;
   readonly pages: PagedTree;
   /** Null for a snapshot, which is immutable and needs no lease. */
   readonly owned: { readonly map: OpenMap; readonly epoch: Epoch; readonly lease: ServingLease } | null;
   readonly sizeBytes: number;
-  readonly blockSizeBytes: number;
   /** Null disables the merging of partial blocks. */
   readonly mergePolicy?: MergePolicy | null;
   /** Needed for background fencing, cooling and waiting for free space. Without it, no I/O waits for free space. */
@@ -64,7 +57,9 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   readonly blockSizeBytes: number;
   sizeBytes: number;
   private readonly subBlockBytes: number;
+  readonly rules: CopyRules;
   private readonly blocks: BlockTable;
+  private readonly copyAhead: CopyAhead;
   readonly merger: Merger | null;
   /**
    * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
@@ -92,6 +87,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.sizeBytes = options.sizeBytes;
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
+    this.rules = new CopyRules(options, options.fencing?.log);
+    this.copyAhead = new CopyAhead(this, this.blocks, this.responses);
     this.hotSet =
       options.owned &&
       new HotSet({
@@ -119,8 +116,10 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   submit(io: VolumeIo): void {
     assert(this.responses.admitting, 'I/O is submitted only while the volume admits it');
     this.responses.inFlight++;
-    if (io.kind === IO_FLUSH) this.responses.respondWhenDurable(io);
-    else if (io.kind === IO_READ && this.readAhead !== null) this.readAhead.read(io);
+    if (io.kind === IO_FLUSH) {
+      this.copyAhead.recordFlush();
+      this.responses.respondWhenDurable(io);
+    } else if (io.kind === IO_READ && this.readAhead !== null) this.readAhead.read(io);
     else if (io.kind === IO_READ || !this.responses.holdChange(io)) this.start(io);
   }
 
@@ -202,8 +201,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       block = this.blocks.remember(index, generation);
     }
     block.used = true;
+    // The I/O may complete at once, after which its submitter reuses it.
+    const isStream = io.kind === IO_WRITE && block.isShared && this.copyAhead.recordWrite(block, io);
     if (block.mustWait(io, start) || this.waitsForMark(block, io)) block.queue.push(io);
     else this.startOn(block, io, start);
+    if (isStream) this.copyAhead.advance(block);
   }
 
   /** Returns true if the I/O would change an object in a cold region. The block is then locked until it is hot. */
@@ -237,6 +239,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     return this.hotSet?.mark(block.index) ?? Promise.resolve();
   }
 
+  /** Returns true if a change that no client has requested may start. It must lock its range before it yields. */
+  mayChangeNow(block: Block): boolean {
+    return this.admits && this.owned?.lease.valid === true && this.hotSet?.use(block.index) === true;
+  }
+
   /** Starts an I/O that conflicts with no earlier one. */
   private startOn(block: Block, io: VolumeIo, start: number): void {
     if (this.changesEntry(block, io, start)) {
@@ -253,7 +260,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     }
     const task = this.takeTask(block, io, start, io.kind !== IO_READ);
     if (io.kind === IO_READ) {
-      const source = block.partial === null ? object : this.sourceOf(block, block.partial, start, io.length);
+      const source = block.sourceOf(start, io.length, this.rules.unitBytes);
       if (source === null) this.readPartial(block, io, start, task);
       else if (source.read(start, io.data, task)) this.endTask(task, null);
       return;
@@ -264,12 +271,6 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       this.endTask(task, null);
   }
 
-  /** Returns the object that holds the whole range of a partial block, or null if both hold parts of it. */
-  private sourceOf(block: Block, partial: Presence, start: number, length: number): BlockObject | null {
-    if (isPresent(partial, start, length, this.blockSizeBytes)) return block.object;
-    return isInBase(partial, start, length, this.blockSizeBytes) ? block.base : null;
-  }
-
   /** Must be called when any change starts: a write that stayed in `zeroed` would be dropped with the block. */
   private trackZeroed(block: Block, io: VolumeIo, start: number): void {
     if (io.kind !== IO_WRITE)
@@ -277,11 +278,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     else if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
   }
 
-  /** Returns true if the I/O changes the map entry: a first write, new sub-blocks, or zeroing the whole block. */
+  /** Returns true if the I/O changes the map entry: a first write, a copy-on-write, or zeroing the whole block. */
   private changesEntry(block: Block, io: VolumeIo, start: number): boolean {
-    if (io.kind === IO_READ) return false;
+    if (io.kind === IO_READ || io.length === 0) return false;
     if (block.object === null) return io.kind === IO_WRITE;
-    if (block.writable === null || needsCopy(block, start, io.length, this.blockSizeBytes)) return true;
+    if (!block.owns(start, io.length, this.rules.unitBytes)) return true;
     return io.kind !== IO_WRITE && this.emptiesBlock(block, start, io.length);
   }
 
@@ -293,15 +294,13 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   }
 
   /** Returns the length of the block, which is shorter if the volume ends within it. */
-  private endOfBlock(index: number): number {
+  endOfBlock(index: number): number {
     const restBytes = this.sizeBytes - index * this.blockSizeBytes;
     return restBytes > 0 && restBytes < this.blockSizeBytes ? restBytes : this.blockSizeBytes;
   }
 
   private readPartial(block: Block, io: VolumeIo, start: number, task: StoreTask): void {
-    const { object, base, partial } = block;
-    assert(object !== null && base !== null && partial !== null, 'a partial block has both objects');
-    readComposed(object, base, partial, start, io.data, this.blockSizeBytes).then(
+    readComposed(block, start, io.data, this.rules.unitBytes).then(
       () => this.endTask(task, null),
       (error: unknown) => this.endTask(task, ArchipelagoError.from(error, `block ${block.index}`)),
     );
@@ -320,7 +319,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   private entryChanged(block: Block, ios: readonly VolumeIo[], error: ArchipelagoError | null): void {
     // It is unknown how much of the range was zeroed.
     if (error !== null && ios[0]?.kind === IO_ZERO) block.zeroed = null;
-    if (block.partial !== null) this.merger?.blockChanged(block.index);
+    this.blockChanged(block);
     for (const io of ios) this.complete(io, block.describe(error));
     this.runQueue(block);
   }
@@ -423,6 +422,10 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   /** The ownership has ended. */
   get revoked(): boolean {
     return this.responses.revoked;
+  }
+
+  blockChanged(block: Block): void {
+    if (block.partial !== null) this.merger?.blockChanged(block.index);
   }
 
   /** Number of partial blocks that were merged here. */

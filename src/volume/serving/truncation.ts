@@ -4,7 +4,7 @@
  * idempotent. No other operation may stop the volume during a call.
  */
 import { ArchipelagoError, type Generation, settleAll } from '../../base/index.ts';
-import { END, MISSING, PARTIAL, type PagedTree } from '../../mapper/index.ts';
+import { END, MISSING, type PagedTree } from '../../mapper/index.ts';
 import { IO_FLUSH, IO_ZERO, type IoKind, VolumeIo } from '../device.ts';
 import type { ServedVolume } from './served-volume.ts';
 
@@ -61,8 +61,7 @@ export async function trimLiveBlocks(served: ServedVolume, first: number): Promi
 
 async function findOwnGeneration(pages: PagedTree, index: number): Promise<Generation> {
   while (pages.generationOf(index) === MISSING) await pages.load(index);
-  const generation = pages.generationOf(index);
-  return generation === PARTIAL ? pages.partial(index).generation : (generation as Generation);
+  return pages.entryOf(index)?.sources[0].generation ?? (0 as Generation);
 }
 
 async function trimBlock(served: ServedVolume, index: number, generation: Generation): Promise<void> {

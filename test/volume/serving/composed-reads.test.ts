@@ -1,31 +1,67 @@
-/** Reads of a partial block, which come from two objects. */
+/** Reads of a partial block, which come from several objects. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
-import { type BlockObject, readEachRange, type StoreWaiter } from '../../../src/blocker/index.ts';
-import { readComposed } from '../../../src/volume/serving/partial-blocks.ts';
+import type { BlockObject, ObjectRange, StoreWaiter } from '../../../src/blocker/index.ts';
+import { plainEntry, withUnits } from '../../../src/mapper/index.ts';
+import { readComposed } from '../../../src/volume/serving/composed-reads.ts';
+
+const UNIT = 2;
+
+/** Each digit of `layout` is the generation of a unit's source, and every byte of that source. */
+function compose(layout: string) {
+  const operations: { name: string; end(error: ArchipelagoError | null): void }[] = [];
+  let entry = plainEntry({ generation: 1 as Generation, index: 0 });
+  for (const generation of [2, 3] as Generation[]) {
+    const units = [...layout].flatMap((digit, first) =>
+      Number(digit) === generation ? { first, end: first + 1 } : [],
+    );
+    entry = withUnits(entry, { generation, index: 0 }, units);
+  }
+  const sources = entry.sources.map(({ generation, index }): BlockObject => {
+    const readRanges = (ranges: readonly ObjectRange[], waiter: StoreWaiter) => {
+      operations.push({
+        name: `${generation}: ${ranges.map(({ offset, bytes }) => `${offset}+${bytes.length}`).join(' ')}`,
+        end(error) {
+          for (const { bytes } of ranges) bytes.fill(generation);
+          waiter.storeDone(error);
+        },
+      });
+      return false;
+    };
+    return {
+      generation,
+      index,
+      release: () => undefined,
+      readRanges,
+      read: (offset, bytes, waiter) => readRanges([{ offset, bytes }], waiter),
+    };
+  });
+  return { entry, sources, operations };
+}
+
+it.each([
+  ['the dominant one in one piece', '21121311', ['1: 2+13', '2: 1+1 6+2', '3: 10+2']],
+  ['only its own extents if none dominates', '12312312', ['1: 1+1 6+2 12+2', '2: 2+2 8+2 14+1', '3: 4+2 10+2']],
+])('reads each source once, and %s', async (_, layout, expected) => {
+  const block = compose(layout);
+  const into = new Uint8Array(14);
+  const read = readComposed(block, 1, into, UNIT);
+  expect(block.operations.map(({ name }) => name)).toEqual(expected);
+  for (const operation of block.operations.reverse()) operation.end(null);
+  await read;
+  expect(into.join('')).toBe(layout.replace(/./g, '$&$&').slice(1, -1));
+});
 
 it('does not return the buffer of a failed read while the store still fills a part of it', async () => {
-  const waiters: StoreWaiter[] = [];
-  const object: BlockObject = {
-    generation: 1 as Generation,
-    index: 0,
-    release: () => undefined,
-    readRanges: (ranges, waiter) => readEachRange(object, ranges, waiter),
-    read(_offset, _into, waiter) {
-      waiters.push(waiter);
-      return false;
-    },
-  };
+  const block = compose('23');
   let outcome: unknown = null;
-  readComposed(object, object, { presenceLow: 1, presenceHigh: 0 }, 0, new Uint8Array(8192), 64 * 4096).catch(
-    (error: unknown) => (outcome = error),
-  );
+  readComposed(block, 0, new Uint8Array(2 * UNIT), UNIT).catch((error: unknown) => (outcome = error));
   const failure = new ArchipelagoError('io-error', 'injected');
-  waiters[0]!.storeDone(failure);
+  block.operations[0]!.end(failure);
   await turn();
   expect(outcome).toBeNull();
-  waiters[1]!.storeDone(null);
+  block.operations[1]!.end(null);
   await turn();
   expect(outcome).toBe(failure);
 });

@@ -14,11 +14,25 @@ import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts'
 import { BLOCK, Io, nextTurn, openMap, SECTOR, SIZE, SUB_BLOCK, serve, share } from './copy-on-write-support.ts';
 
 const SEEDS = Number(process.env['CONCURRENT_WRITES_SEEDS'] ?? 40);
-const BURSTS = 6;
-const BURST_IOS = 60;
 const DEPTH = 16;
 
+interface Load {
+  readonly bursts: number;
+  readonly burstIos: number;
+  /** The chance that the whole volume is rewritten before a burst, and that an I/O is large. */
+  readonly rewrites: number;
+  readonly largeIos: number;
+  /** The number of I/Os after which the feature level rises. */
+  readonly extentsAfter: number;
+}
+
+const BITMAPS: Load = { bursts: 6, burstIos: 60, rewrites: 0.4, largeIos: 0.1, extentsAfter: Number.POSITIVE_INFINITY };
+const EXTENTS: Load = { bursts: 40, burstIos: 12, rewrites: 0, largeIos: 0.005, extentsAfter: 45 };
+
 class Run {
+  mostSources = 0;
+  private submitted = 0;
+  private readonly load: Load;
   failedChanges = 0;
   private readonly prng: Prng;
   private readonly disk: SimDisk;
@@ -33,7 +47,8 @@ class Run {
   private inFlight = 0;
   private nextOffset = 0;
 
-  constructor(seed: number) {
+  constructor(seed: number, load: Load) {
+    this.load = load;
     this.prng = new Prng(seed);
     this.disk = new SimDisk(seed % 2 === 0 ? 'guard' : 'copy');
   }
@@ -41,14 +56,15 @@ class Run {
   async run(): Promise<void> {
     const { prng } = this;
     await this.takeOver();
-    for (let burst = 0; burst < BURSTS; burst++) {
+    for (let burst = 0; burst < this.load.bursts; burst++) {
       // Blocks are plain when they are shared after a full write, and often partial otherwise.
-      if (burst === 0 || prng.chance(0.4)) await this.complete(new Io(IO_WRITE, 0, SIZE, 255));
+      if (burst === 0 || prng.chance(this.load.rewrites)) await this.complete(new Io(IO_WRITE, 0, SIZE, 255));
       if (burst === 0 || prng.chance(0.6)) await this.pump(this.served.fenceAll().then(() => share(this.served)));
       const isKilled = prng.chance(0.4);
       await this.burst(isKilled);
       if (isKilled || this.served.map.failed) await this.takeOver();
       await this.complete(new Io(IO_READ, 0, SIZE));
+      this.mostSources = Math.max(this.mostSources, this.served.blockOf(0).sources.length);
     }
     await this.pump(this.served.fenceAll().then(() => this.served.stopAdmitting()));
     this.served.forgetBlocks();
@@ -64,7 +80,10 @@ class Run {
     const [object, immutableObject] = [map.store.object.bind(map.store), store.immutableObject.bind(store)];
     map.store.object = (...name) => this.watch(object(...name));
     store.immutableObject = (...name) => this.watch(immutableObject(...name));
-    this.served = serve(store, map, { fencing: { clock: new ManualClock(), log: silentLog } });
+    this.served = serve(store, map, {
+      allowsExtents: () => this.submitted > this.load.extentsAfter,
+      fencing: { clock: new ManualClock(), log: silentLog },
+    });
   }
 
   /** Tracks a handle until its release, which must not precede the end of its reads. */
@@ -92,12 +111,12 @@ class Run {
     Object.assign(store.faults, { noSpace: faults, ioError: faults / 4 });
     store.atOnce = prng.chance(0.5) ? 0 : 0.4;
     const submitOne = (): void => {
-      if (this.ios.length < BURST_IOS && this.inFlight < DEPTH && this.served.admits && !store.dead)
+      if (this.ios.length < this.load.burstIos && this.inFlight < DEPTH && this.served.admits && !store.dead)
         this.submit(this.randomIo(), prng.chance(0.3) ? submitOne : null);
     };
-    for (let turn = 0; this.inFlight > 0 || (this.ios.length < BURST_IOS && this.served.admits); turn++) {
+    for (let turn = 0; this.inFlight > 0 || (this.ios.length < this.load.burstIos && this.served.admits); turn++) {
       expect(turn, 'turns without progress').toBeLessThan(10_000);
-      if (isKilled && this.ios.length === BURST_IOS && prng.chance(0.2)) break;
+      if (isKilled && this.ios.length === this.load.burstIos && prng.chance(0.2)) break;
       for (let count = prng.below(5); count > 0; count--) submitOne();
       for (let count = prng.below(4); count > 0; count--) store.step();
       // I/O also arrives between the microtasks of a change.
@@ -116,14 +135,15 @@ class Run {
     const kind = lot < 20 ? IO_READ : lot < 88 ? IO_WRITE : IO_ZERO;
     const near = BLOCK - 6 * SUB_BLOCK + SECTOR * prng.below(48);
     let offset = prng.chance(0.5) ? this.nextOffset : prng.chance(0.7) ? near : SECTOR * prng.below(SIZE / SECTOR);
-    let length = SECTOR * (1 + prng.below(prng.chance(0.9) ? 6 : BLOCK / SECTOR));
-    if (prng.chance(0.01)) [offset, length] = [BLOCK * prng.below(2), BLOCK];
+    let length = SECTOR * (1 + prng.below(prng.chance(1 - this.load.largeIos) ? 6 : BLOCK / SECTOR));
+    if (prng.chance(this.load.largeIos / 10)) [offset, length] = [BLOCK * prng.below(2), BLOCK];
     length = Math.min(length, SIZE - offset);
     this.nextOffset = (offset + length) % SIZE;
     return new Io(kind, offset, length, kind === IO_WRITE ? 1 + prng.below(254) : 0);
   }
 
   private submit(io: Io, next: (() => void) | null): void {
+    this.submitted++;
     this.ios.push(io);
     this.inFlight++;
     io.onDone = () => {
@@ -169,14 +189,23 @@ class Run {
   }
 }
 
-test('concurrent I/O on shared blocks matches the model, with failing store operations and kills', async () => {
-  let failedChanges = 0;
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const run = new Run(seed);
-    await run.run().catch((cause: unknown) => {
-      throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
-    });
-    failedChanges += run.failedChanges;
-  }
-  expect(failedChanges).toBeGreaterThan(SEEDS);
-});
+test.each([
+  ['bitmaps', BITMAPS, SEEDS, 2],
+  ['extents', EXTENTS, SEEDS / 4, 8],
+])(
+  'concurrent I/O on %s matches the model, with failing store operations and kills',
+  async (_, load, seeds, sources) => {
+    let mostSources = 0;
+    let failedChanges = 0;
+    for (let seed = 1; seed <= seeds; seed++) {
+      const run = new Run(seed, load);
+      await run.run().catch((cause: unknown) => {
+        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
+      });
+      failedChanges += run.failedChanges;
+      mostSources = Math.max(mostSources, run.mostSources);
+    }
+    expect(failedChanges).toBeGreaterThan(seeds);
+    expect(mostSources).toBe(sources);
+  },
+);

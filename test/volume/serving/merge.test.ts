@@ -13,6 +13,7 @@ import {
   type VolumeId,
 } from '../../../src/base/index.ts';
 import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/index.ts';
+import { toBitmapForm } from '../../../src/mapper/core/entry-codec.ts';
 import { OpenMap, PARTIAL, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
@@ -292,7 +293,7 @@ test('a failed write to a partial block that is shared again changes nothing, an
   await expect(clone.write(9 * SUB, 512, 3)).rejects.toMatchObject({ code: 'no-space' });
   expect(await clone.differs(0)).toEqual([0, 5]);
   await clone.write(7 * SUB - 256, 512, 3);
-  expect(clone.map.pages.partial(0)).toMatchObject({ generation: 9, base: 1, presenceLow: 0b1110_0001 });
+  expect(toBitmapForm(clone.map.pages.entryOf(0)!)).toMatchObject({ generation: 9, base: 1, presenceLow: 0b1110_0001 });
   while (await clone.turns(1));
   expect(await clone.differs(0)).toEqual([0, 5, 6, 7]);
 });

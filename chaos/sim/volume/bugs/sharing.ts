@@ -1,6 +1,6 @@
 /** Planted bugs in snapshots, merges and extent reports. */
 import type { Generation } from '../../../../src/base/index.ts';
-import type { OpenMap, PartialEntry } from '../../../../src/mapper/index.ts';
+import type { BlockEntry, OpenMap } from '../../../../src/mapper/index.ts';
 import type { Block } from '../../../../src/volume/serving/block.ts';
 import type { BlockMerge } from '../../../../src/volume/serving/merge.ts';
 import type { Bug } from './bug.ts';
@@ -66,12 +66,12 @@ export const SHARING_BUGS: readonly Bug[] = [
           .merger;
         const copyStep = merger.copyStep.bind(merger);
         // Uses the presence bitmap from the start of the merge.
-        const began = new WeakMap<BlockMerge, PartialEntry>();
+        const began = new WeakMap<BlockMerge, BlockEntry>();
         merger.copyStep = async (block, merge) => {
           const { partial } = block;
           if (partial === null) return;
           if (!began.has(merge)) began.set(merge, partial);
-          block.partial = began.get(merge) as PartialEntry;
+          block.partial = began.get(merge) as BlockEntry;
           await copyStep(block, merge).finally(() => {
             block.partial = partial;
           });

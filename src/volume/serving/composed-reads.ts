@@ -1,0 +1,112 @@
+/**
+ * Reads of a block that has several sources, with one store operation for each. The caller must have locked the range,
+ * which keeps those sources in the entry. A read that fails ends only after all of its operations have.
+ */
+import { EMPTY, settleAll } from '../../base/index.ts';
+import { type BlockObject, type ObjectRange, storeCall } from '../../blocker/index.ts';
+import { type BlockEntry, type Extent, extentsOf } from '../../mapper/index.ts';
+import { BufferPool } from '../buffer-pool.ts';
+
+/** Shared by all volumes. A new buffer for each request would cause frequent full garbage collections. */
+export const copyBuffers = new BufferPool();
+
+export interface ComposedBlock {
+  readonly entry: BlockEntry;
+  readonly sources: readonly BlockObject[];
+}
+
+/** A range of the block in bytes, and the position of the source to read it from. */
+interface Piece {
+  readonly source: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+interface SourceRange extends ObjectRange {
+  readonly source: number;
+}
+
+/**
+ * Fills `into` with the block's bytes from `start` on. A source that holds most of them is read in one piece, and the
+ * others are copied over its gaps: that costs less than a transfer for each of its extents.
+ */
+export async function readComposed(
+  block: ComposedBlock,
+  start: number,
+  into: Uint8Array,
+  unitBytes: number,
+): Promise<void> {
+  if (into.byteLength === 0) return;
+  const pieces = piecesOf(block.entry, start, start + into.byteLength, unitBytes);
+  const span = findDominantSpan(pieces, into.byteLength);
+  const isInSpan = (piece: Piece) => span !== null && piece.start >= span.start && piece.end <= span.end;
+  const others = pieces.filter(({ source }) => source !== span?.source);
+  const overlayBytes = others.reduce((sum, piece) => sum + (isInSpan(piece) ? piece.end - piece.start : 0), 0);
+  const buffer = overlayBytes > 0 ? copyBuffers.take(overlayBytes) : EMPTY;
+  const overlays: ObjectRange[] = [];
+  let usedBytes = 0;
+  const ranges = (span === null ? others : [span, ...others]).map((piece) => {
+    const { source, start: offset, end } = piece;
+    if (piece === span || !isInSpan(piece))
+      return { source, offset, bytes: into.subarray(offset - start, end - start) };
+    const overlay = { source, offset, bytes: buffer.subarray(usedBytes, usedBytes + end - offset) };
+    usedBytes += end - offset;
+    overlays.push(overlay);
+    return overlay;
+  });
+  try {
+    await readSources(block, ranges);
+    for (const { offset, bytes } of overlays) into.set(bytes, offset - start);
+  } finally {
+    copyBuffers.release(buffer);
+  }
+}
+
+function piecesOf(entry: BlockEntry, start: number, end: number, unitBytes: number): Piece[] {
+  return extentsOf(entry, Math.floor(start / unitBytes), Math.ceil(end / unitBytes)).map((extent) => ({
+    source: extent.source,
+    start: Math.max(start, extent.first * unitBytes),
+    end: Math.min(end, extent.end * unitBytes),
+  }));
+}
+
+/** Returns the range from the first to the last piece of the source that has more than half of the bytes, if any. */
+function findDominantSpan(pieces: readonly Piece[], totalBytes: number): Piece | null {
+  const sizes: number[] = [];
+  for (const { source, start, end } of pieces) sizes[source] = (sizes[source] ?? 0) + end - start;
+  const source = sizes.findIndex((bytes) => bytes > totalBytes / 2);
+  const own = pieces.filter((piece) => piece.source === source);
+  return source < 0 ? null : { source, start: own[0]!.start, end: own.at(-1)!.end };
+}
+
+/** Returns the content of ascending extents of the block's entry. */
+export async function readExtents(
+  block: ComposedBlock,
+  extents: readonly Extent[],
+  unitBytes: number,
+): Promise<ObjectRange[]> {
+  const buffer = new Uint8Array(extents.reduce((sum, { first, end }) => sum + end - first, 0) * unitBytes);
+  let usedBytes = 0;
+  const ranges = extents.map(({ source, first, end }) => {
+    const bytes = buffer.subarray(usedBytes, usedBytes + (end - first) * unitBytes);
+    usedBytes += bytes.byteLength;
+    return { source, offset: first * unitBytes, bytes };
+  });
+  await readSources(block, ranges);
+  return ranges;
+}
+
+/** The ranges of each source must ascend. */
+function readSources({ sources }: ComposedBlock, all: readonly SourceRange[]): Promise<void> {
+  const reads: Promise<void>[] = [];
+  for (const [source, ranges] of Map.groupBy(all, (range) => range.source)) {
+    const object = sources[source]!;
+    const { offset, bytes } = ranges[0]!;
+    reads.push(
+      storeCall((waiter) =>
+        ranges.length > 1 ? object.readRanges(ranges, waiter) : object.read(offset, bytes, waiter),
+      ),
+    );
+  }
+  return settleAll(reads);
+}

@@ -1,0 +1,69 @@
+/** Reads the sources that a first write folds into its new object. The caller has exclusive access to the block. */
+import { ArchipelagoError, settleAll } from '../../base/index.ts';
+import type { ObjectRange } from '../../blocker/index.ts';
+import { extentsOf, type UnitRange } from '../../mapper/index.ts';
+import type { Block } from './block.ts';
+import { readExtents } from './composed-reads.ts';
+import type { CopyRules } from './copy-rules.ts';
+import { selectBitmapFold, selectFold } from './fold-policy.ts';
+import { withoutZeros } from './own-object.ts';
+
+export interface Fold {
+  readonly units: readonly UnitRange[];
+  /** The content of those units, except for zeros. */
+  readonly data: readonly ObjectRange[];
+}
+
+export const NO_FOLD: Fold = { units: [], data: [] };
+
+/** Leaves out the `written` units. Other sources replace those that are missing or unreadable. */
+export async function readFold(rules: CopyRules, block: Block, written: UnitRange): Promise<Fold> {
+  const { entry } = block;
+  const remaining = [...extentsOf(entry, 0, written.first), ...extentsOf(entry, written.end)];
+  const errors = new Map<number, ArchipelagoError>();
+  for (;;) {
+    const sources = selectSources(rules, block, written, (source) => !errors.has(source));
+    if (sources === null) throw errors.values().next().value;
+    const data: ObjectRange[] = [];
+    const read = async (source: number) => {
+      const extents = remaining.filter((extent) => extent.source === source);
+      try {
+        for (const range of await readExtents(block, extents, rules.unitBytes))
+          data.push(...withoutZeros(range, rules.granuleBytes(entry)));
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        errors.set(source, error);
+      }
+    };
+    await settleAll(sources.map(read));
+    if (sources.some((source) => errors.has(source))) continue;
+    return { units: remaining.filter(({ source }) => sources.includes(source)), data };
+  }
+}
+
+function isUnreadable(error: unknown): error is ArchipelagoError {
+  return error instanceof ArchipelagoError && ['not-found', 'corrupt', 'io-error'].includes(error.code);
+}
+
+function selectSources(
+  rules: CopyRules,
+  { entry, index }: Block,
+  written: UnitRange,
+  isReadable: (source: number) => boolean,
+): number[] | null {
+  if (!rules.usesExtents(entry)) {
+    const sources = selectBitmapFold(entry);
+    return sources.every(isReadable) ? sources : null;
+  }
+  const sound = selectFold(entry, written, (source) => isReadable(source) && rules.mayCopyFrom(entry.sources[source]!));
+  if (sound !== null) return sound;
+  // A failed hash puts all sources of a block on the record, and the guest must still be able to overwrite it. The
+  // other sources stay in the entry, so the scrub keeps naming the volume.
+  const smallest = selectFold(entry, written, isReadable)?.[0];
+  if (smallest === undefined) return null;
+  rules.log.warn(
+    { block: index, generation: entry.sources[smallest]!.generation },
+    'copying from a block object on the damage record: the block has no sound source to fold',
+  );
+  return [smallest];
+}

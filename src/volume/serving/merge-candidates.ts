@@ -1,0 +1,49 @@
+/** Which sources of a partial block are worth merging into its own object (ADR 19 and 41). */
+import type { ObjectName } from '../../blocker/index.ts';
+import { type BlockEntry, countUnits, UNITS } from '../../mapper/index.ts';
+
+/** While snapshots keep a source, fewer overwritten units than this are not worth a copy. */
+const MIN_DEAD_UNITS = UNITS / 16;
+
+export interface MergeSource extends ObjectName {
+  /** The volume has overwritten some of its units. */
+  readonly hasDeadUnits: boolean;
+  /** Merging it copies no more than the volume has overwritten, so it pays even if the volume's snapshots use it. */
+  readonly isMostlyDead: boolean;
+}
+
+export interface MergeCandidate {
+  readonly index: number;
+  /** The immutable sources to merge. */
+  readonly sources: readonly MergeSource[];
+  /** False if the block must become plain or stay as it is. */
+  readonly isDivisible: boolean;
+}
+
+/** Returns the merge of all immutable sources. `isLive` refers to the entry's own object. */
+export function toCandidate(index: number, entry: BlockEntry, isLive: boolean, usesExtents: boolean): MergeCandidate {
+  const sources = countUnits(entry).map((units, position) => {
+    const { peakUnits, ...name } = entry.sources[position]!;
+    const deadUnits = peakUnits - units;
+    // Two immutable halves would otherwise take turns in being merged after every snapshot.
+    const isMostlyDead = deadUnits >= Math.max(MIN_DEAD_UNITS, isLive ? units : units + 1);
+    return { ...name, hasDeadUnits: deadUnits > 0, isMostlyDead };
+  });
+  return { index, sources: sources.slice(isLive ? 1 : 0), isDivisible: usesExtents };
+}
+
+/**
+ * Leaves out the sources that must stay, and the candidates that then free nothing. A source without dead units is
+ * merged only to make its block plain.
+ */
+export function withoutSources(
+  candidates: readonly MergeCandidate[],
+  mustStay: (source: MergeSource, index: number) => boolean,
+): MergeCandidate[] {
+  return candidates.flatMap((candidate) => {
+    const rest = candidate.sources.filter((source) => !mustStay(source, candidate.index));
+    if (rest.length === candidate.sources.length) return candidate;
+    const sources = rest.filter(({ hasDeadUnits }) => hasDeadUnits);
+    return candidate.isDivisible && sources.length > 0 ? { ...candidate, sources } : [];
+  });
+}
