@@ -29,7 +29,7 @@ export interface WriteStream {
   start: number;
   end: number;
   writes: number;
-  /** The volume's count of flushes at the last write. */
+  /** The volume's count of flushes at the last write; -1 before the first. */
   flushes: number;
   /** A copy has failed, as on a full store or with a missing source. The stream gets no other in this block. */
   hasFailed: boolean;
@@ -59,8 +59,10 @@ export class CopyAhead {
     this.flushes++;
   }
 
-  /** Called for each write to a block with shared data. Returns true if `advance` should follow its start. */
+  /** Called for each write. Returns true if `advance` should follow its start. */
   recordWrite(block: Block, { offset, length, fua }: VolumeIo): boolean {
+    // The copies complete a block before the stream leaves it, and the next block needs the stream's position.
+    if (!block.isShared && !continues(block.stream, offset)) return false;
     const stream = this.streamOf(block, offset);
     const isFlushed = fua || stream.flushes !== this.flushes;
     stream.flushes = this.flushes;
@@ -68,7 +70,7 @@ export class CopyAhead {
     if (offset + length <= stream.end) return false;
     stream.end = offset + length;
     stream.writes = length <= (isFlushed ? MAX_FLUSHED_WRITE_BYTES : MAX_WRITE_BYTES) ? stream.writes + 1 : 0;
-    return stream.writes >= MIN_WRITES && !stream.hasFailed;
+    return stream.writes >= MIN_WRITES && !stream.hasFailed && block.isShared;
   }
 
   private streamOf(block: Block, offset: number): WriteStream {
@@ -77,7 +79,7 @@ export class CopyAhead {
     const previous = isAtStart ? (this.blocks.get(block.index - 1)?.stream ?? null) : null;
     block.stream = continues(previous, offset)
       ? { ...previous!, hasFailed: false }
-      : { start: offset, end: offset, writes: 0, flushes: this.flushes, hasFailed: false };
+      : { start: offset, end: offset, writes: 0, flushes: -1, hasFailed: false };
     return block.stream;
   }
 

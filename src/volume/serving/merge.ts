@@ -194,7 +194,7 @@ export class Merger {
       if (next === END) return;
       if (next === MISSING) {
         await this.policy.rateLimiter.take(PAGE_BYTES);
-        await volume.pages.loadNextPartial(index);
+        index = await volume.pages.loadNextPartial(index);
       } else {
         yield next;
         index = next + 1;

@@ -202,7 +202,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     }
     block.used = true;
     // The I/O may complete at once, after which its submitter reuses it.
-    const isStream = io.kind === IO_WRITE && block.isShared && this.copyAhead.recordWrite(block, io);
+    const isStream = io.kind === IO_WRITE && this.copyAhead.recordWrite(block, io);
     if (block.mustWait(io, start) || this.waitsForMark(block, io)) block.queue.push(io);
     else this.startOn(block, io, start);
     if (isStream) this.copyAhead.advance(block);
@@ -444,7 +444,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
    */
   async withBlock(block: Block, work: () => Promise<void>): Promise<boolean> {
     const known = this.blocks.get(block.index) === block;
-    if (!known || !this.responses.admitting || !block.idle || !this.owned?.lease.valid) return false;
+    if (!known || !this.admits || !block.idle || !this.owned?.lease.valid) return false;
     block.exclusive = true;
     block.used = true;
     this.responses.inFlight++;
