@@ -23,7 +23,6 @@ export {
   type UnitRange,
   withUnits,
 } from './core/entry.ts';
-export type { BitmapForm as PartialEntry } from './core/entry-codec.ts';
 export { decodeHeader } from './core/header.ts';
 export { UNITS } from './core/layout.ts';
 export { MapBuilder, newMap } from './core/new-map.ts';

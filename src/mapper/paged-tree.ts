@@ -7,7 +7,6 @@ import type { BlockStore } from '../blocker/index.ts';
 import { BlockMap, MISSING, type MissingPage } from './core/block-map.ts';
 import type { Checkpoint } from './core/checkpoint.ts';
 import { type BlockEntry, refersTo } from './core/entry.ts';
-import { type BitmapForm, toBitmapForm } from './core/entry-codec.ts';
 import { LEAF_FANOUT } from './core/leaf.ts';
 import { spanOf } from './core/levels.ts';
 import { samePage } from './core/page.ts';
@@ -128,10 +127,6 @@ export class PagedTree implements LogContent<EntryChange> {
   /** Returns the entry of a block, or null if it is absent. `generationOf` must not be `MISSING`. */
   entryOf(index: number): BlockEntry | null {
     return this.tree.entryOf(index);
-  }
-
-  partial(index: number): BitmapForm {
-    return toBitmapForm(this.tree.entryOf(index)!);
   }
 
   /** Loads the pages on the path to `index`. Fails with `corrupt` if a page is damaged or missing. */

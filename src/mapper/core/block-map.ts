@@ -20,7 +20,7 @@ import {
   LEAF_LIMIT_BYTES,
   samePage,
 } from './page.ts';
-import { type EntryChange, recordedEntry } from './types.ts';
+import type { EntryChange } from './types.ts';
 
 export { ABSENT, END, MISSING, type MissingPage, PARTIAL } from './lookup.ts';
 
@@ -163,7 +163,7 @@ export class BlockMap implements PageHolder {
         assert(change.generation > 0, 'a plain entry has a generation');
         return this.set(change.index, change.generation, null);
       case 'partial':
-        return this.set(change.index, PARTIAL, recordedEntry(change));
+        return this.set(change.index, PARTIAL, change.entry);
       case 'truncate':
         return this.truncate(change.index);
       default:

@@ -34,7 +34,7 @@ export const BITMAP_FORM_BYTES = 24;
 const EXTENT_HEADER_BYTES = 3;
 const MAX_VARINT_BYTES = 8;
 
-export interface BitmapForm {
+interface BitmapForm {
   readonly generation: Generation;
   readonly base: Generation;
   readonly baseIndex: number;

@@ -70,7 +70,7 @@ import { assert, crc32, type Epoch, unreachable, type VolumeId, viewOf, writeCou
 import { type BlockEntry, hasBitmapForm } from './entry.ts';
 import { BITMAP_FORM_BYTES, baseIndexOf, extentFormBytes, writeBitmapForm, writeExtentForm } from './entry-codec.ts';
 import { INDEX_LIMIT } from './page.ts';
-import { type LoggedChange, recordedEntry } from './types.ts';
+import type { LoggedChange } from './types.ts';
 
 export const JOURNAL_VERSION = 1;
 export const SEGMENT_MAGIC = 0x41724a73;
@@ -285,7 +285,7 @@ export class FrameWriter {
         this.addNumbers(RECORD_PLAIN, change.index, change.generation);
         break;
       case 'partial':
-        this.addPartial(change.index, recordedEntry(change));
+        this.addPartial(change.index, change.entry);
         break;
       case 'truncate':
         this.addNumbers(RECORD_TRUNCATE, change.index, -1);

@@ -3,8 +3,8 @@
  * store, in the shorter of two forms. The length identifies the form:
  *
  * - Runs: one word for each run of units with the same source, `first unit * 16 + source`, in ascending order.
- * - Bit planes: a source takes 1 bit if there are two, 2 bits up to four, and 3 bits up to eight. Each group of 16 units
- *   has one word for each of those bits, the lowest first. Bit i of a word belongs to unit i of the group.
+ * - Bit planes: a source takes 1 bit if there are two, 2 bits up to four, and 3 bits up to eight. Each group of 16
+ *   units has one word for each of those bits, the lowest first. Bit i of a word belongs to unit i of the group.
  */
 
 /** Units per block: 4 KiB each in a 4 MiB block. */

@@ -2,7 +2,6 @@
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
 import type { BlockRanges } from './block-ranges.ts';
 import { type BlockEntry, plainEntry } from './entry.ts';
-import { type BitmapForm, fromBitmapForm } from './entry-codec.ts';
 
 /** The volume header in the store, which points to the start of the map. */
 export interface VolumeHeader {
@@ -42,7 +41,6 @@ export type RegionChange =
 export type MapChange =
   | { readonly kind: 'absent'; readonly index: number }
   | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation }
-  | ({ readonly kind: 'partial'; readonly index: number } & BitmapForm)
   | { readonly kind: 'partial'; readonly index: number; readonly entry: BlockEntry }
   /** All entries from `index` on become absent. */
   | { readonly kind: 'truncate'; readonly index: number }
@@ -75,7 +73,6 @@ export function entryChange(index: number, entry: BlockEntry): EntryRecord {
 }
 
 export function recordedEntry(change: EntryRecord): BlockEntry {
-  if ('base' in change) return fromBitmapForm(change.index, change);
   return change.kind === 'plain' ? plainEntry(change) : change.entry;
 }
 
