@@ -64,7 +64,8 @@ export {
 } from './names.ts';
 export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
-export { readAhead } from './read-ahead.ts';
+export { type ChunkRead, readAhead } from './read-ahead.ts';
+export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML, plural } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';

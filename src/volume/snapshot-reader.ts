@@ -1,5 +1,5 @@
 /** Reads a snapshot sequentially, for callers that need a byte stream rather than a block device. */
-import { type ArchipelagoError, readAhead } from '../base/index.ts';
+import { type ArchipelagoError, readAhead, type SpareReads } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { type PageCache, PagedTree } from '../mapper/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -11,16 +11,18 @@ const PIECE_BYTES = 1 << 20;
 /** Yields the bytes from `start` (inclusive) to `end` (exclusive). */
 export async function* readSnapshot(
   { root, sizeBytes, blockSizeBytes }: Pick<VolumeRecord, 'root' | 'sizeBytes' | 'blockSizeBytes'>,
-  { blockStore, pageCache }: { blockStore: BlockStore; pageCache: PageCache },
+  { blockStore, pageCache, spareReads }: { blockStore: BlockStore; pageCache: PageCache; spareReads?: SpareReads },
   start: number,
   end: number,
 ): AsyncGenerator<Uint8Array> {
   const pages = new PagedTree(blockStore, root, pageCache);
   const served = new ServedVolume({ blockStore, pages, owned: null, sizeBytes, blockSizeBytes });
-  const read = (offset: number) =>
-    Piece.read(served, offset, Math.min(PIECE_BYTES - (offset % PIECE_BYTES), end - offset));
+  const plan = (offset: number) => {
+    const length = Math.min(PIECE_BYTES - (offset % PIECE_BYTES), end - offset);
+    return { length, read: () => Piece.read(served, offset, length) };
+  };
   try {
-    yield* readAhead(start, end, read);
+    yield* readAhead(start, end, plan, spareReads);
   } finally {
     served.forgetBlocks();
     pages.close();

@@ -1,5 +1,5 @@
 /** Reads the content of objects from the store, and verifies every byte of a piece before it is returned. */
-import { ArchipelagoError, assert, EMPTY, readAhead } from '../../base/index.ts';
+import { ArchipelagoError, assert, type ChunkRead, readAhead, type SpareReads } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
 import type { PageCache } from '../../mapper/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
@@ -8,7 +8,7 @@ import { findMismatch } from '../core/hashes.ts';
 import { CHECKSUM_BYTES, hasPieces, type NewPiece, type Piece } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
 
-/** The total buffer memory of all downloads. With many downloads, each reads smaller chunks. */
+/** The total memory of the two buffers that every download has. With many downloads, each reads smaller chunks. */
 const DOWNLOAD_BYTES = 256 << 20;
 const LARGEST_CHUNK_BYTES = 1 << 20;
 /** All downloads share these, so a consumer must not modify a chunk. */
@@ -21,6 +21,8 @@ export interface ContentReaderOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
   readonly index: Pick<PieceCalls, 'pieces'>;
+  /** Without them, a download has one read in flight. */
+  readonly spareReads?: SpareReads;
 }
 
 /** A piece at its offset in the content. A block of version 0.3.0 has no checksums. */
@@ -59,18 +61,16 @@ export class ContentReader {
       return;
     }
     const extentAt = hasPieces(content) ? this.cursor(content) : (offset: number) => blockAt(content, offset);
-    // One buffer is sent while the other is filled.
-    let [sent, filled] = [EMPTY, EMPTY];
-    const nextBuffer = (length: number) => {
-      [sent, filled] = [filled, sent.byteLength < length ? Buffer.allocUnsafeSlow(length) : sent];
-      return filled.subarray(0, length);
+    const plan = async (offset: number): Promise<ChunkRead> => {
+      const { start: at, piece } = await extentAt(offset);
+      const chunkBytes = this.chunkBytes();
+      const from = offset - at;
+      const to = Math.min(piece.length, end - at, from - (from % chunkBytes) + chunkBytes);
+      return { length: to - from, read: (allocate) => this.readChunk(piece, from, to, allocate) };
     };
     this.downloads++;
     try {
-      yield* readAhead(start, end, async (offset) => {
-        const { start: at, piece } = await extentAt(offset);
-        return this.readChunk(piece, offset - at, Math.min(piece.length, end - at), nextBuffer);
-      });
+      yield* readAhead(start, end, plan, this.options.spareReads);
     } finally {
       this.downloads--;
     }
@@ -120,23 +120,21 @@ export class ContentReader {
     };
   }
 
-  /** Returns the first chunk of the piece's bytes from `start` to `end`. */
+  /** Returns the piece's bytes from `start` to `end`, which lie in one chunk. */
   private async readChunk(
     piece: Extent['piece'],
     start: number,
     end: number,
-    nextBuffer: (length: number) => Uint8Array,
+    allocate: (length: number) => Uint8Array,
   ): Promise<Uint8Array> {
     const { length, block } = piece;
-    const chunkBytes = this.chunkBytes();
-    const chunkEnd = Math.min(end, start - (start % chunkBytes) + chunkBytes);
-    if (block === null) return ZEROS.subarray(0, chunkEnd - start);
-    if (piece.checksums === null) return this.fill(block, start, nextBuffer(chunkEnd - start));
+    if (block === null) return ZEROS.subarray(0, end - start);
+    if (piece.checksums === null) return this.fill(block, start, allocate(end - start));
     const from = start - (start % CHECKSUM_BYTES);
-    const to = Math.min(length, Math.ceil(chunkEnd / CHECKSUM_BYTES) * CHECKSUM_BYTES);
-    const units = await this.fill(block, from, nextBuffer(to - from), piece);
+    const to = Math.min(length, Math.ceil(end / CHECKSUM_BYTES) * CHECKSUM_BYTES);
+    const units = await this.fill(block, from, allocate(to - from), piece);
     const mismatch = findMismatch(piece.checksums, from, units);
-    if (mismatch === null) return units.subarray(start - from, chunkEnd - from);
+    if (mismatch === null) return units.subarray(start - from, end - from);
     this.mismatches++;
     // Otherwise the damaged bytes would outlast a repair of the store.
     this.evict(block);

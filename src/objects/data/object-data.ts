@@ -1,6 +1,6 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 
-import type { Clock, FeatureAtLevelOf, Generation } from '../../base/index.ts';
+import { type Clock, type FeatureAtLevelOf, type Generation, SpareReads } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
@@ -24,6 +24,8 @@ import { verifyObject } from './verification.ts';
  * entries if its blocks start at 0.
  */
 const FEW_BLOCKS = 4;
+/** The further reads, of up to 1 MiB each, that all downloads share. For the `file` store, the kernel reads ahead. */
+const SPARE_READS = 64;
 
 /** The ids under which an object is committed. */
 export interface CommitIds {
@@ -79,7 +81,8 @@ export class ObjectData {
     this.options = options;
     this.supports = options.supports;
     this.healer = new Healer(options);
-    this.reader = new ContentReader(options, (piece) => void this.healer.suspect(piece));
+    const spareReads = new SpareReads(options.clock, options.blockStore.kind === 'rados' ? SPARE_READS : 0);
+    this.reader = new ContentReader({ ...options, spareReads }, (piece) => void this.healer.suspect(piece));
     this.hashmaps = new Hashmaps(options, this);
     this.writer = new PieceWriter(options, this.reader, this.healer);
     this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
