@@ -12,7 +12,7 @@ import { GcFixture } from '../mapper/gc/fixture.ts';
 
 const generation = 1 as Generation;
 
-it('a check and an adoption look up the block object of a placed entry, and measure the disk by its blocks', async () => {
+it('a check and an adoption look up the object of a placed entry, and measure the disk by its blocks', async () => {
   const store = openMemoryStore();
   const builder = new MapBuilder(2 as Generation);
   for (const block of [0, 2]) builder.add(block, { generation, index: 900 });

@@ -5,7 +5,17 @@
  */
 import { assert, type Generation } from '../../base/index.ts';
 import type { BlockId } from './id-set.ts';
-import { endOfRun, type Layout, packRuns, sourceInLayout, sourceOfRun, startOfRun, toRun, UNITS } from './layout.ts';
+import {
+  endOfRun,
+  type Layout,
+  packRuns,
+  patchPlanes,
+  sourceInLayout,
+  sourceOfRun,
+  startOfRun,
+  toRun,
+  UNITS,
+} from './layout.ts';
 
 export const MAX_SOURCES = 8;
 /** Sub-blocks per block: the unit of diffs, and of copy-on-write below feature level 5. 64 KiB in a 4 MiB block. */
@@ -13,7 +23,7 @@ export const SUB_BLOCKS = 64;
 export const UNITS_PER_SUB_BLOCK = UNITS / SUB_BLOCKS;
 
 /** Memory overhead of an entry, and of each source. */
-const ENTRY_BYTES = 112;
+const ENTRY_BYTES = 144;
 const SOURCE_BYTES = 56;
 
 export interface Source extends BlockId {
@@ -110,6 +120,14 @@ export function countUnits(entry: BlockEntry): number[] {
 export function withUnits(entry: BlockEntry, own: BlockId, ranges: readonly UnitRange[]): BlockEntry {
   const isNew = !sameObject(entry.sources[0], own);
   assert(own.generation > 0 && !(isNew && refersTo(entry, own)), 'a base never becomes the own object');
+  for (const { first, end } of ranges) {
+    assert(Number.isInteger(first) && Number.isInteger(end), 'a range has whole units');
+    assert(first >= 0 && first < end && end <= UNITS, 'a range lies within its block');
+  }
+  const bases = entry.sources.slice(isNew ? 0 : 1);
+  // A fragmented block has hundreds of runs, and each first write to a unit comes here.
+  const patched = isNew ? null : patchPlanes(entry.layout, entry.sources.length, ranges);
+  if (patched !== null) return toEntry(own, patched.units, bases, patched.layout);
   const runs: number[] = [];
   let unit = 0;
   const keepUntil = (end: number) => {
@@ -117,23 +135,17 @@ export function withUnits(entry: BlockEntry, own: BlockId, ranges: readonly Unit
       runs.push(toRun(unit, sourceAt(entry, unit) + (isNew ? 1 : 0)));
   };
   for (const { first, end } of ranges.toSorted((a, b) => a.first - b.first)) {
-    assert(Number.isInteger(first) && Number.isInteger(end), 'a range has whole units');
-    assert(first >= 0 && first < end && end <= UNITS, 'a range lies within its block');
     if (end <= unit) continue;
     keepUntil(first);
     runs.push(toRun(unit, 0));
     unit = end;
   }
   keepUntil(UNITS);
-  return entryOfRuns(own, entry.sources.slice(isNew ? 0 : 1), runs);
+  return entryOfRuns(own, bases, runs);
 }
 
 /** Builds an entry from ascending runs. Joins neighbors with the same source, and drops the unused bases. */
-export function entryOfRuns(
-  { generation, index }: BlockId,
-  bases: readonly Source[],
-  runs: readonly number[],
-): BlockEntry {
+export function entryOfRuns(own: BlockId, bases: readonly Source[], runs: readonly number[]): BlockEntry {
   let used = 0;
   for (const run of runs) used |= 1 << sourceOfRun(run);
   const kept: Source[] = [];
@@ -148,9 +160,13 @@ export function entryOfRuns(
     if (source === 0) peakUnits += (at + 1 < runs.length ? startOfRun(runs[at + 1]!) : UNITS) - start;
     previous = source;
   }
+  return toEntry(own, peakUnits, kept, packRuns(joined, kept.length + 1));
+}
+
+function toEntry(own: BlockId, peakUnits: number, bases: readonly Source[], layout: Layout): BlockEntry {
   // `concat` leaves no spare capacity.
-  const sources = [{ generation, index, peakUnits }].concat(kept) as [Source, ...Source[]];
-  const entry = { sources, layout: packRuns(joined, sources.length) };
+  const sources = [{ generation: own.generation, index: own.index, peakUnits }].concat(bases) as [Source, ...Source[]];
+  const entry = { sources, layout };
   // The entry in memory must equal the one that the next owner reads.
   const base = sources[1];
   if (base && base.peakUnits < UNITS && hasBitmapForm(entry)) sources[1] = { ...base, peakUnits: UNITS };
@@ -181,7 +197,7 @@ export function changedSubBlocks(older: BlockEntry | null, newer: BlockEntry | n
     let isChanged = false;
     let zero = true;
     const end = (subBlock + 1) * UNITS_PER_SUB_BLOCK;
-    for (let unit = end - UNITS_PER_SUB_BLOCK; unit < end; ) {
+    for (let unit = end - UNITS_PER_SUB_BLOCK; unit < end && (zero || !isChanged); ) {
       const source = to.sources[sourceAt(to, unit)]!;
       isChanged ||= !sameObject(source, from.sources[sourceAt(from, unit)]!);
       zero &&= source.generation === 0;

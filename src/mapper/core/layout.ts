@@ -41,17 +41,38 @@ export function packRuns(runs: readonly number[], sources: number): Layout {
   if (runs.length < GROUPS * planes) return toLayout(runs);
   const words = new Array<number>(GROUPS * planes).fill(0);
   for (let at = 0; at < runs.length; at++) {
-    const source = sourceOfRun(runs[at]!);
     const end = at + 1 < runs.length ? startOfRun(runs[at + 1]!) : UNITS;
-    for (let unit = startOfRun(runs[at]!); unit < end; ) {
-      const count = Math.min(end - unit, GROUP_UNITS - (unit & 15));
-      const bits = ((1 << count) - 1) << (unit & 15);
-      for (let plane = 0; plane < planes; plane++)
-        if ((source >> plane) & 1) words[(unit >> 4) * planes + plane]! |= bits;
-      unit += count;
-    }
+    fillPlanes(words, startOfRun(runs[at]!), end, sourceOfRun(runs[at]!));
   }
   return toLayout(words);
+}
+
+function fillPlanes(words: number[], first: number, end: number, source: number): void {
+  const planes = words.length / GROUPS;
+  for (let unit = first; unit < end; ) {
+    const count = Math.min(end - unit, GROUP_UNITS - (unit & 15));
+    const bits = ((1 << count) - 1) << (unit & 15);
+    for (let plane = 0, at = (unit >> 4) * planes; plane < planes; plane++, at++)
+      words[at] = (source >> plane) & 1 ? words[at]! | bits : words[at]! & ~bits;
+    unit += count;
+  }
+}
+
+/**
+ * Gives the ranges to source 0 without unpacking the runs, and counts its units. Returns null unless the layout has bit
+ * planes before and after, and keeps all of its sources.
+ */
+export function patchPlanes(before: Layout, sources: number, ranges: readonly { first: number; end: number }[]) {
+  const planes = countPlanes(sources);
+  if (before.length < GROUPS * planes) return null;
+  const words: number[] = [];
+  for (let at = 0; at < before.length; at++) words.push(before.charCodeAt(at));
+  for (const { first, end } of ranges) fillPlanes(words, first, end, 0);
+  const layout = parseLayout(words, sources);
+  if (layout === null) return null;
+  let units = 0;
+  for (let group = 0; group < GROUPS; group++) units += countBits(unitsOfSource(layout, planes, group, 0));
+  return { layout, units };
 }
 
 export function sourceInLayout(layout: Layout, sources: number, unit: number): number {
@@ -86,6 +107,26 @@ function unitsOfSource(layout: Layout, planes: number, group: number, source: nu
     units &= (source >> plane) & 1 ? word : ~word;
   }
   return units;
+}
+
+function countRuns(layout: Layout, planes: number): number {
+  let runs = 1;
+  for (let group = 0; group < GROUPS; group++) {
+    let starts = 0;
+    for (let at = group * planes; at < (group + 1) * planes; at++) {
+      const word = layout.charCodeAt(at);
+      const previousBit = group === 0 ? word & 1 : layout.charCodeAt(at - planes) >> 15;
+      starts |= word ^ ((word << 1) | previousBit);
+    }
+    runs += countBits(starts & 0xffff);
+  }
+  return runs;
+}
+
+function countBits(word: number): number {
+  let count = 0;
+  for (let rest = word; rest !== 0; rest &= rest - 1) count++;
+  return count;
 }
 
 /** Returns the position of the run that contains the unit. */
@@ -124,12 +165,8 @@ function sourcesOfRuns(runs: readonly number[]): number | null {
 
 /** Returns one bit for each source in use, or null if runs would be shorter. */
 function sourcesOfPlanes(layout: Layout, sources: number): number | null {
-  let unit = 0;
-  for (let runs = 1; runs < layout.length; runs++) {
-    unit = endOfRun(layout, sources, unit);
-    if (unit === UNITS) return null;
-  }
   const planes = countPlanes(sources);
+  if (countRuns(layout, planes) < layout.length) return null;
   let used = 0;
   for (let source = 0; source < 1 << planes; source++) {
     let group = 0;

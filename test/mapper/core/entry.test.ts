@@ -67,6 +67,7 @@ describe('an entry', () => {
           countUnits(entry),
           generations.map((value) => model.filter((each) => each === value).length),
         );
+        deepStrictEqual(entry.sources[0].peakUnits, countUnits(entry)[0]);
         const starts = units(first, end - first).filter((unit) => unit === first || model[unit] !== model[unit - 1]);
         deepStrictEqual(
           extentsOf(entry, first, end),
@@ -77,6 +78,17 @@ describe('an entry', () => {
       }
     });
     fc.assert(property, { seed: SEED, numRuns: 60 });
+  });
+
+  it.each([2, 4, 8])('with %i interleaved sources is the same whether it gains units singly or at once', (sources) => {
+    const written = [...interleaved(sources).at(-1)!, ...units(0, 128, 8), ...units(0, 1024)];
+    const ranges = written.map((first) => ({ first, end: first + 1 }));
+    const older = agedEntry(0, interleaved(sources).slice(0, -1));
+    let entry = older;
+    for (const [at, range] of ranges.entries()) {
+      entry = withUnits(entry, objectOf(20), [range]);
+      deepStrictEqual(entry, withUnits(older, objectOf(20), ranges.slice(0, at + 1)));
+    }
   });
 
   it('takes a ninth source only in place of another, and never a base as its own object', () => {
