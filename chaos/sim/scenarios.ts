@@ -1,17 +1,20 @@
 /** All scenarios. */
 
-import { FILE } from './file/scenario.ts';
+import { FILE, FILE_AGED } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
+import { MODEL_AGED } from './model/aged.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MODEL_STALLS } from './model/stalls.ts';
 import { MULTIPART } from './multipart/scenario.ts';
+import { OWNERSHIP_AGED } from './ownership/aged.ts';
 import { LOST_MAJORITY } from './ownership/lost-majority.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
 import { PIECES } from './pieces/scenario.ts';
 import { RAFT } from './raft/scenario.ts';
 import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
+import { VOLUME_AGED } from './volume/aged.ts';
 import { VOLUME } from './volume/scenario.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -27,6 +30,10 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL_STALLS,
   LOST_MAJORITY,
   FLEET,
+  VOLUME_AGED,
+  FILE_AGED,
+  OWNERSHIP_AGED,
+  MODEL_AGED,
 ];
 
 export function scenarioOf(name: string): Scenario {

@@ -38,6 +38,14 @@ export function itRunsClean(scenario: Scenario, seeds: readonly number[]): void 
   });
 }
 
+/** A scenario that no longer reaches the states that it was written for must not pass. */
+export function itReaches(scenario: Scenario, seeds: number, counters: readonly string[]): void {
+  it(`${seeds} seeds pass all checkers, and reach: ${counters.join(', ')}`, async () => {
+    const counts = await sumCleanRuns(scenario, seedRange(1, seeds));
+    expect(counters.filter((name) => !counts.get(name))).toEqual([]);
+  });
+}
+
 export function itCatchesBugsAtRecordedSeeds(scenario: Scenario): void {
   for (const bug of scenario.bugs) {
     it(`${bug.name} is caught by '${bug.caughtBy}' at seed ${bug.seed}, which is clean without the bug`, async () => {

@@ -41,6 +41,7 @@ export interface FileBackendOptions {
 
 export class FileBackend implements StorageBackend {
   readonly disk = new FileDisk();
+  readonly counts = this.disk.counts;
   private readonly options: FileBackendOptions;
   private readonly living = new Set<number>();
   private lastPid = 0;

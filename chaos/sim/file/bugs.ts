@@ -268,3 +268,20 @@ function markEarly(store: FileVolumeStore, file: FileInside): void {
     };
   };
 }
+
+export const AGED_BUGS: readonly FileBug[] = [
+  {
+    name: 'fence-copy-ends-at-hole',
+    mistake: 'the copy that fences an object lacks the data after its first inner hole',
+    seed: 1,
+    caughtBy: 'reads-are-current',
+    calls(calls) {
+      const write = calls.writeSync.bind(calls);
+      calls.writeSync = (fd, data, offset, length, position) => {
+        const { size } = calls.fstatSync(fd);
+        const isAfterHole = calls.pathOf(fd).includes('/claims/') && size > 0 && position > size;
+        return isAfterHole ? length : write(fd, data, offset, length, position);
+      };
+    },
+  },
+];

@@ -20,6 +20,8 @@ export interface CallFaults {
   ioError: number;
   /** The failure probability of syncs. The affected pages are marked clean, although they are not on the disk. */
   syncError: number;
+  /** The probability that a write to a journal takes effect, and fails nevertheless, as it can on a file server. */
+  ambiguousAppend?: number;
 }
 
 interface Opened {
@@ -258,10 +260,15 @@ export class FileCalls implements FileSystem {
     if (this.prng.chance(this.faults.noSpace)) throw failure('ENOSPC');
     if (this.prng.chance(this.faults.ioError)) throw failure('EIO');
     const count = this.partOf(length, position);
-    file.write(position, data.subarray(offset, offset + count));
     const { isSynchronous, path } = this.opened(fd);
+    if (position > file.length && path.includes('/claims/')) this.disk.counts.holesInFenceCopies++;
+    file.write(position, data.subarray(offset, offset + count));
     if (isSynchronous) this.keep(file, path);
     else this.cached.add(file);
+    if (this.faults.ambiguousAppend && path.includes('/journal.') && this.prng.chance(this.faults.ambiguousAppend)) {
+      this.disk.counts.ambiguousAppends++;
+      throw failure('EIO');
+    }
     return count;
   }
 

@@ -28,6 +28,7 @@ export class FileDisk {
   mount = 1;
   /** The number of completed calls of all processes. */
   operations = 0;
+  readonly counts = { ambiguousAppends: 0, holesInFenceCopies: 0 };
   /** The write-back errors of all files, as `syncfs` reports them. */
   errors = new WriteBackErrors();
   /** Directory changes that a power failure may undo, in order. */

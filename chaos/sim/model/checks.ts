@@ -4,7 +4,7 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import { DOUBT_LABEL, type Registry, type VolumeRecord } from '../../../src/registry/index.ts';
 import { type Device, IO_READ } from '../../../src/volume/index.ts';
 import { submit } from '../ownership/io.ts';
-import { CELL_BYTES, type Cells, cellsWithin, offsetOf, valueIn } from './cells.ts';
+import { CELL_BYTES, type Cells, offsetOf, valueIn, ZEROS } from './cells.ts';
 import type { Node } from './cluster/node.ts';
 import type { Disk, StoredObject } from './model.ts';
 import { checkUpload } from './multipart.ts';
@@ -34,7 +34,7 @@ export async function checkDisk(run: Run, disk: Disk, node = run.anyNode()): Pro
   const { cells } = run.model.contentOf(disk);
   const what = `${disk.kind} ${disk.name} (id ${disk.id}) at ${node.name}`;
   const reading = withDevice(node, disk, async (device) => {
-    for (const cell of cellsWithin(Math.min(disk.sizeBytes, device.sizeBytes))) {
+    for (const cell of run.cellsWithin(Math.min(disk.sizeBytes, device.sizeBytes))) {
       const bytes = new Uint8Array(CELL_BYTES).fill(0xee);
       await submit(device, IO_READ, offsetOf(cell), bytes);
       const value = valueIn(bytes);
@@ -56,7 +56,7 @@ export async function checkObject(
   if (!model.hasContainer) return;
   const mayFail = run.mayFail('read', run.registry.table()?.id);
   const found = await run.attempt(
-    readObject(node, name),
+    readObject(run, node, name),
     mayFail,
     'nothing-removed',
     `reading object ${name} at ${node.name}`,
@@ -72,36 +72,38 @@ export async function checkObject(
 
 type ObjectFacts = Pick<StoredObject, 'tag' | 'sizeBytes' | 'cells'>;
 
-async function readObject({ gateway }: Node, name: string): Promise<ObjectFacts | null> {
+async function readObject(run: Run, { gateway }: Node, name: string): Promise<ObjectFacts | null> {
   const path = `/${CONTAINER}/${name}`;
-  const cells: number[][] = [];
+  const cells = [...ZEROS];
   let facts = { tag: 0, sizeBytes: 1 };
-  for (let cell = 0; cell < cellsWithin(facts.sizeBytes).length; cell++) {
+  for (const cell of run.cellsWithin(Number.POSITIVE_INFINITY)) {
+    if (offsetOf(cell) >= facts.sizeBytes) continue;
     const { status, headers, body } = await gateway.request('GET', path, {
       range: `bytes=${offsetOf(cell)}-${offsetOf(cell) + CELL_BYTES - 1}`,
     });
     if (status === 404) return null;
     if (status !== 206) throw new ArchipelagoError('internal', `GET ${path} has the status ${status}`);
     facts = { tag: Number(headers[TAG_HEADER]), sizeBytes: Number(String(headers['content-range']).split('/')[1]) };
-    cells.push([valueIn(body)]);
+    cells[cell] = [valueIn(body)];
   }
   return { ...facts, cells };
 }
 
 function matches(expected: StoredObject | undefined, found: ObjectFacts | null): boolean {
   if (expected === undefined || found === null) return expected === undefined && found === null;
-  const hasCells = found.cells.every(([value], cell) => expected.cells[cell]!.includes(value!));
+  const hasCells = found.cells.every(
+    ([value], cell) => offsetOf(cell) >= found.sizeBytes || expected.cells[cell]!.includes(value!),
+  );
   return hasCells && expected.tag === found.tag && expected.sizeBytes === found.sizeBytes;
 }
 
 function describeObject(object: ObjectFacts | null): string {
-  return object === null
-    ? 'absent'
-    : `tag ${object.tag} with ${describeCells(object.cells.slice(0, cellsWithin(object.sizeBytes).length))}`;
+  return object === null ? 'absent' : `tag ${object.tag} with ${describeCells(object.cells)}`;
 }
 
 function describeCells(cells: Cells): string {
-  return `[${cells.map((values) => values.join('|')).join(' ')}]`;
+  const texts = cells.map((values, cell) => `${cell}=${values.join('|')}`);
+  return `[${texts.filter((text) => !text.endsWith('=0')).join(' ')}]`;
 }
 
 export function usersOf(registry: Registry): Map<string, string> {

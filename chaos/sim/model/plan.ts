@@ -8,6 +8,7 @@ import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { checkEverything, checkRegistry } from './checks.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { Settings } from './cluster/config.ts';
+import { watchMaps } from './map-watch.ts';
 import { checkBackgroundWork } from './operations/background.ts';
 import { OPERATIONS } from './operations/index.ts';
 import { backUp, collect, raiseLevel, SCOPED_CYCLE } from './operations/maintenance.ts';
@@ -84,6 +85,7 @@ export async function execute(plan: Plan): Promise<Execution> {
   cluster.faults.isExact = plan.isStoreExact;
   const run = new Run(cluster);
   const scopedCycles = watchScopedCycles(run);
+  const maps = watchMaps(run);
   try {
     run.note(
       'start',
@@ -98,6 +100,7 @@ export async function execute(plan: Plan): Promise<Execution> {
       run.random = new Prng(seed);
       await operation.perform(run);
       scopedCycles.check();
+      maps.check();
       checkRegistry(run);
     }
     run.random = new Prng(0);
@@ -109,6 +112,8 @@ export async function execute(plan: Plan): Promise<Execution> {
     run.random = new Prng(plan.lagSeed ?? 0);
     await checkBackgroundWork(run);
     checkRegistry(run);
+    maps.check();
+    if (plan.isAged) Object.assign(run.counts, maps.counts);
     return { run, error: null };
   } catch (error) {
     return { run, error: error as Error };

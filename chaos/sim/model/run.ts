@@ -1,7 +1,9 @@
 /** One run of the model scenario: the cluster, the model, the history, and what operations need to act on them. */
+
 import { ArchipelagoError, type ErrorCode, Prng, type VolumeId } from '../../../src/base/index.ts';
 import type { Registry } from '../../../src/registry/index.ts';
 import { Violation } from '../../checkers/checker.ts';
+import { cellsWithin } from './cells.ts';
 import type { Cluster, NodeCall } from './cluster/cluster.ts';
 import type { Node } from './cluster/node.ts';
 import type { RegistryState } from './cluster/registry-log.ts';
@@ -81,6 +83,11 @@ export class Run {
 
   get position(): number {
     return this.cluster.log.last.position;
+  }
+
+  /** The cells that clients of this run use. */
+  cellsWithin(sizeBytes: number): number[] {
+    return cellsWithin(sizeBytes, this.cluster.settings.isAged);
   }
 
   /** For values, names and tags. */

@@ -42,6 +42,7 @@ export class SimDisk {
   boot = 1;
   /** The number of completed operations of all stores. */
   operations = 0;
+  readonly counts = { ambiguousAppends: 0 };
 
   constructor(fence: Fence = 'copy', isExact = false) {
     this.fence = fence;

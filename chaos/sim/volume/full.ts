@@ -29,6 +29,7 @@ export function simulateFullStore(
     get operations() {
       return disk.operations;
     },
+    counts: disk.counts,
     losesWrites: false,
     open: (seed) => new SimStore(disk, seed),
     hasHeader: (volume) => disk.hasHeader(volume),

@@ -6,7 +6,7 @@ import { fillSector, SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.
 import { checkFlushFails } from '../../checkers/no-flush-after-failure.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
 import type { PendingChange } from './reference-disk.ts';
-import { BLOCK_BYTES, BLOCK_SECTORS, type Disk, MAX_IN_FLIGHT, SIZE_BYTES, SimIo, USED_BLOCKS } from './setting.ts';
+import { type Disk, MAX_IN_FLIGHT, SimIo } from './setting.ts';
 import type { VolumeSimulation } from './simulation.ts';
 
 export function randomIo(sim: VolumeSimulation, volume: Disk): void {
@@ -24,21 +24,20 @@ export function randomIo(sim: VolumeSimulation, volume: Disk): void {
 
 /** Draws a sector range: small, whole sub-blocks, a whole block, or across a block boundary. */
 export function randomRange(sim: VolumeSimulation): [number, number] {
-  const { prng } = sim;
-  const block = sim.pick(USED_BLOCKS);
-  const endSector = SIZE_BYTES / SECTOR_BYTES;
-  const blockStart = block * BLOCK_SECTORS;
+  const { prng, geometry } = sim;
+  const { blockSectors, usedBlocks, sizeBytes } = geometry;
+  const block = sim.pick(usedBlocks);
+  const blockStart = block * blockSectors;
   const style = prng.below(10);
-  let first = blockStart + prng.below(prng.chance(0.5) ? 8 : BLOCK_SECTORS);
+  let first = blockStart + prng.below(prng.chance(0.5) ? 8 : blockSectors);
   let count = 1 + prng.below(5);
-  if (style === 0) [first, count] = [blockStart, BLOCK_SECTORS];
-  else if (style === 1 && (block < 2 || block === 700))
-    [first, count] = [blockStart + BLOCK_SECTORS - 1 - prng.below(20), 2 + prng.below(40)];
-  else if (style <= 3) [first, count] = [blockStart + 2 * prng.below(BLOCK_SECTORS / 2), 2 * (1 + prng.below(20))];
-  else if (style === 4) count = 1 + prng.below(BLOCK_SECTORS);
-  const limit = USED_BLOCKS.includes(block + 1) ? blockStart + 2 * BLOCK_SECTORS : blockStart + BLOCK_SECTORS;
-  first = Math.min(first, endSector - 1);
-  return [first, Math.min(count, limit - first, endSector - first)];
+  if (style === 0) [first, count] = [blockStart, blockSectors];
+  else if (style === 1 && usedBlocks.includes(block + 1))
+    [first, count] = [blockStart + blockSectors - 1 - prng.below(20), 2 + prng.below(40)];
+  else if (style <= 3) [first, count] = [blockStart + 2 * prng.below(blockSectors / 2), 2 * (1 + prng.below(20))];
+  else if (style === 4) count = 1 + prng.below(blockSectors);
+  first = Math.min(first, sizeBytes / SECTOR_BYTES - 1);
+  return [first, geometry.clip(first, count)];
 }
 
 export function submit(
@@ -120,12 +119,12 @@ export async function checkRandomExtents(sim: VolumeSimulation, volume: Disk): P
 }
 
 export async function readBlock(sim: VolumeSimulation, served: ServedVolume, block: number): Promise<Uint32Array> {
-  const length = Math.min(BLOCK_BYTES, SIZE_BYTES - block * BLOCK_BYTES);
+  const length = sim.geometry.sectorsIn(block) * SECTOR_BYTES;
   const words = new Uint32Array(length / 4);
   await sim.pump(
     new Promise<void>((resolve, reject) => {
       const io = new SimIo((error) => (error ? reject(error) : resolve()));
-      io.offset = block * BLOCK_BYTES;
+      io.offset = block * sim.geometry.blockBytes;
       io.length = length;
       io.data = new Uint8Array(words.buffer);
       served.submit(io);

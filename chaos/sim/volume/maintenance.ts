@@ -3,7 +3,7 @@
 import type { Generation } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
 import { ReferenceDisk } from './reference-disk.ts';
-import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
+import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES } from './setting.ts';
 import type { VolumeSimulation } from './simulation.ts';
 
 export async function fold(sim: VolumeSimulation, volume: Disk): Promise<void> {
@@ -29,7 +29,7 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
     reserved = sim.registry.reserve(volume.id);
     const generation = reserved;
     await served.stopAdmitting();
-    const possible = volume.reference.possibleNow(usedSectors());
+    const possible = volume.reference.possibleNow(sim.geometry.usedSectors());
     const point = await map.createSnapshotPoint(generation).finally(() => {
       served.forgetBlocks();
       served.resumeAdmitting();
@@ -47,6 +47,32 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
     end();
     if (life === sim.life) volume.maintained = false;
   }
+}
+
+/** Mirrors the truncation of a shrink, after which the volume grows again at once. */
+export async function truncate(sim: VolumeSimulation, volume: Disk): Promise<void> {
+  const { served, reference } = volume;
+  const { life, geometry } = sim;
+  if (!served?.admits || volume.maintained) return;
+  const dropped = geometry.usedBlocks.slice(sim.prng.below(geometry.usedBlocks.length));
+  volume.maintained = true;
+  await served.stopAdmitting();
+  if (life !== sim.life) return;
+  const changes = dropped.map((block) =>
+    reference.beginChange(block * geometry.blockSectors, geometry.sectorsIn(block), 0),
+  );
+  let isDone = false;
+  try {
+    await served.dropBlocksFrom(dropped[0]!);
+    isDone = true;
+    sim.truncations++;
+  } catch (error) {
+    sim.expected(error, life);
+  }
+  if (life !== sim.life) return;
+  for (const change of changes) reference.endChange(change, isDone, false);
+  served.resumeAdmitting();
+  volume.maintained = false;
 }
 
 /** Mirrors `handOverVolume`, with another process on the same host as the target. */
@@ -129,7 +155,9 @@ export async function remove(sim: VolumeSimulation, volume: Disk): Promise<void>
 
 export function cloneOne(sim: VolumeSimulation): void {
   const known = sim.snapshots.filter(({ values }) => values !== null);
-  if (known.length === 0 || sim.volumes.length >= MAX_VOLUMES || sim.volumes.some(({ maintained }) => maintained))
+  // Fewer volumes age faster.
+  const maxVolumes = sim.options.aging ? 2 : MAX_VOLUMES;
+  if (known.length === 0 || sim.volumes.length >= maxVolumes || sim.volumes.some(({ maintained }) => maintained))
     return;
   const { id, values } = sim.pick(known);
   sim.addVolume(sim.registry.clone(id), ReferenceDisk.of(values as Map<number, number>));

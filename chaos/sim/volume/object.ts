@@ -1,7 +1,6 @@
 /** A handle on a block object, for its owner or a snapshot reader. */
 import type { ArchipelagoError, Generation } from '../../../src/base/index.ts';
 import { objectExists, objectMissing } from '../../../src/blocker/errors.ts';
-import { createThenWrite, readEachRange } from '../../../src/blocker/index.ts';
 import type { ObjectRange, StoreWaiter, WritableBlockObject } from '../../../src/blocker/store.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { NOTHING } from './operation.ts';
@@ -30,18 +29,24 @@ export class SimObject implements WritableBlockObject {
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
-    const land = this.onFile((file) => file.read(offset, into), false);
+    return this.readRanges([{ offset, bytes: into }], waiter);
+  }
+
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    const land = this.onFile((file) => {
+      for (const { offset, bytes } of ranges) file.read(offset, bytes);
+    }, false);
     if (this.volume !== null) return this.volume.submit(waiter, 'read', land, NOTHING);
     this.checkUse();
     this.store.start({ run: () => waiter.storeDone(this.store.fault('read') ?? land()), die: NOTHING });
     return false;
   }
 
-  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
-    return readEachRange(this, ranges, waiter);
+  create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+    return this.createRanges([{ offset, bytes: data }], waiter);
   }
 
-  create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
     const make = (): SimFile => {
       const file = new SimFile();
       file.epoch = this.writer().epoch;
@@ -52,17 +57,16 @@ export class SimObject implements WritableBlockObject {
     };
     const land = () => {
       if (this.file() !== undefined) return objectExists(this.generation, this.index);
-      make().write(offset, data);
+      const file = make();
+      for (const { offset, bytes } of ranges) file.write(offset, bytes);
       return null;
     };
     const part = () => {
-      if (this.file() === undefined && this.store.prng.chance(0.7)) this.store.landPartly(make(), offset, data);
+      if (this.file() !== undefined || !this.store.prng.chance(0.7)) return;
+      const file = make();
+      for (const { offset, bytes } of ranges) this.store.landPartly(file, offset, bytes);
     };
     return this.writer().submit(waiter, 'change', land, part, () => true);
-  }
-
-  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
-    return createThenWrite(this, ranges, waiter);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {

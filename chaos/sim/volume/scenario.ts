@@ -49,12 +49,16 @@ export const VOLUME: Scenario = {
       ...(seed % TEARING_EVERY === 0 && TEARING),
       ...(bug && { hooks: bug.hooks }),
     };
-    return seed % FULL_EVERY === 0 ? runFull(seed, options) : runVolumes(seed, options);
+    return runOnSimulatedStore(seed, options);
   },
 };
 
+export function runOnSimulatedStore(seed: number, options: Partial<SimulationOptions>): Promise<Report> {
+  return seed % FULL_EVERY === 0 ? runFull(seed, options) : runVolumes(seed, options);
+}
+
 /** Runs on an intermittently full store, alternating between the semantics of the two drivers. */
-async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks' | 'isPlaced'>): Promise<Report> {
+async function runFull(seed: number, options: Partial<SimulationOptions>): Promise<Report> {
   const isExact = seed % (2 * FULL_EVERY) === 0;
   const { world, counts } = simulateFullStore(
     { ...drawOptions(seed), ...options },
@@ -64,10 +68,7 @@ async function runFull(seed: number, options: Pick<SimulationOptions, 'hooks' | 
   return { ...report, counts: { ...report.counts, ...counts } };
 }
 
-export async function runVolumes(
-  seed: number,
-  options: Pick<Partial<SimulationOptions>, 'faults' | 'ground' | 'hooks' | 'flushes' | 'cutTakeovers' | 'isPlaced'>,
-): Promise<Report> {
+export async function runVolumes(seed: number, options: Partial<SimulationOptions>): Promise<Report> {
   return runAndReport(new VolumeSimulation({ ...drawOptions(seed), ...options }));
 }
 
@@ -87,6 +88,7 @@ async function runAndReport(world: VolumeSimulation): Promise<Report> {
     disk,
   } = world;
   const cutShort = Object.fromEntries(Object.entries(crashes).map(([what, count]) => [`crashesDuring ${what}`, count]));
+  const aging = world.options.aging && { ...world.agingWatch.counts, ...disk.counts, truncations: world.truncations };
   return {
     totals: {
       events: disk.operations + ios,
@@ -96,6 +98,6 @@ async function runAndReport(world: VolumeSimulation): Promise<Report> {
       handovers,
       acknowledgedWrites,
     },
-    counts: { deaths, powerFailures, ...cutShort, snapshotsTaken, collected, merges },
+    counts: { deaths, powerFailures, ...cutShort, snapshotsTaken, collected, merges, ...aging },
   };
 }

@@ -1,4 +1,5 @@
 /** The building blocks of a volume simulation: sizes, options, volumes, snapshots and owner processes. */
+
 import type { ArchipelagoError, PageRef, Prng, VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
 import type { GcCycle } from '../../../src/mapper/gc/collector.ts';
@@ -6,17 +7,12 @@ import type { OpenMap } from '../../../src/mapper/index.ts';
 import { VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
-import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
+import { smallReadAheadBudget } from '../aging.ts';
 import { ManualClock } from '../manual-clock.ts';
+import type { Geometry } from './geometry.ts';
 import type { ReferenceDisk } from './reference-disk.ts';
 import type { SimFaults } from './store.ts';
 
-export const BLOCK_BYTES = 64 * 1024;
-export const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
-/** The blocks in use: some adjacent, and some far apart in the map's tree. */
-export const USED_BLOCKS = [0, 1, 2, 700, 701, 90_000];
-/** The last block is shorter than the others. */
-export const SIZE_BYTES = 90_000 * BLOCK_BYTES + 37 * SECTOR_BYTES;
 export const MAX_IN_FLIGHT = 12;
 export const MAX_VOLUMES = 4;
 export const MAX_SNAPSHOTS = 5;
@@ -48,6 +44,8 @@ export interface StorageBackend {
   readonly boot: number;
   /** The number of completed operations of all stores. */
   readonly operations: number;
+  /** Counts of rare events in the store. */
+  readonly counts: Readonly<Record<string, number>>;
   /** True if write-backs can fail. The page cache keeps the data for a while. */
   readonly losesWrites: boolean;
   /** True once a file system sync counts as failed, as it does if its process died before it had a result. */
@@ -67,11 +65,28 @@ export interface Hooks {
   readonly collection?: (collection: GcCycle) => void;
 }
 
+/** The parameters of a run that reaches feature level 5 and ages its volumes. */
+interface Aging {
+  /** The step from which map entries may have extents. */
+  readonly extentsFromStep: number;
+  /** The probability of a snapshot per step. */
+  readonly snapshots: number;
+  /** The fraction of requests from the ordinary workload, whose large writes undo the aging. */
+  readonly ordinaryIos: number;
+  /** The mean number of blocks that the merge policy selects at a time. */
+  readonly merges: number;
+  /** Low limits make leaves split, and changes wait for a checkpoint. */
+  readonly pageLimits: { readonly leafBytes: number; readonly dirtyBytes: number };
+}
+
 export interface SimulationOptions {
   readonly seed: number;
   readonly steps: number;
   readonly faults: boolean;
   readonly hooks?: Hooks;
+  readonly geometry?: Geometry;
+  /** Without it, maps keep the formats of feature level 4. */
+  readonly aging?: Aging;
   /** The first volume starts from a map with placed entries, not from an empty one. */
   readonly isPlaced?: boolean;
   /** A simulated store over a simulated disk by default. */
@@ -151,6 +166,7 @@ export class Process {
   /** Separate, so that the jump to the end of the lease does not run all timers in between. */
   private readonly leaseClock = new ManualClock();
   readonly lease = new Lease(this.leaseClock);
+  readonly readAheadBudget = smallReadAheadBudget(this.clock);
 
   constructor(store: SteppedStore) {
     this.store = store;
@@ -160,16 +176,5 @@ export class Process {
   /** Simulates a pause beyond the lease. In-flight I/O continues, but is not acknowledged. */
   expire(): void {
     this.leaseClock.advance(LEASE_END_MS);
-  }
-}
-
-export function* usedSectors(): IterableIterator<number> {
-  for (const block of USED_BLOCKS) {
-    for (
-      let sector = block * BLOCK_SECTORS;
-      sector < Math.min((block + 1) * BLOCK_SECTORS, SIZE_BYTES / SECTOR_BYTES);
-      sector++
-    )
-      yield sector;
   }
 }

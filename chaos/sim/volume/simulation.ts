@@ -3,6 +3,7 @@
  * handovers, faults, crashes, power failures and GC. Each read is compared with the reference model. The seed
  * determines the history.
  */
+
 import { ArchipelagoError, type Epoch, Prng, silentLog } from '../../../src/base/index.ts';
 import type { Takeover } from '../../../src/blocker/store.ts';
 import { ClosedLogs, OpenMap, PageCache, PagedTree } from '../../../src/mapper/index.ts';
@@ -14,28 +15,27 @@ import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { SECTOR_BYTES, sectorId } from '../../checkers/never-torn-nor-foreign.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
 import { checkSnapshotSector } from '../../checkers/snapshots-never-change.ts';
+import { AgingWatch, withSomeSources } from '../aging.ts';
 import { Stuck } from '../scenario.ts';
 import { nextTurn } from '../turns.ts';
+import { AgedGuests } from './aged-guests.ts';
 import { expectNothingDead, SimCollector } from './collector.ts';
+import { DEFAULT_GEOMETRY, type Geometry } from './geometry.ts';
 import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
-import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
+import { cloneOne, fold, handOver, release, remove, snapshot, truncate } from './maintenance.ts';
 import { addPlacedVolume } from './placed-image.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { SimRegistry } from './registry.ts';
 import {
-  BLOCK_BYTES,
-  BLOCK_SECTORS,
   type CutShort,
   Disk,
   MAX_STALE,
   Process,
-  SIZE_BYTES,
   type SimulationOptions,
   type Snapshot,
   STEP_MS,
   type SteppedStore,
   type StorageBackend,
-  USED_BLOCKS,
 } from './setting.ts';
 import { simulatedBackend } from './store.ts';
 
@@ -54,6 +54,7 @@ export class VolumeSimulation {
   powerFailures = 0;
   failovers = 0;
   snapshotsTaken = 0;
+  truncations = 0;
   extentsFound = 0;
   handovers = 0;
   acknowledgedWrites = 0;
@@ -72,9 +73,17 @@ export class VolumeSimulation {
   readonly inFlightOperations = new Map<CutShort, number>();
   readonly prng: Prng;
   readonly options: SimulationOptions;
+  readonly geometry: Geometry;
+  readonly agingWatch = new AgingWatch(
+    () => this.allowsExtents,
+    (violation) => {
+      this.failure ??= violation;
+    },
+  );
+  private readonly agedGuests: AgedGuests | null;
   /** Owners that were paused while their volumes were taken over. */
   private stale: Process[] = [];
-  private cache = pagesOfProcess();
+  private cache: PageCache;
   volumes: Disk[] = [];
   snapshots: Snapshot[] = [];
   readonly registry = new SimRegistry();
@@ -91,13 +100,17 @@ export class VolumeSimulation {
   private hasDroppedPages = false;
   private abortedTakeovers = 0;
   private allowsRegions = false;
+  private allowsExtents = false;
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
   /** No decision of a policy may endanger data, so this one picks at random: few blocks, so that merges end. */
   private readonly mergePolicy: MergePolicy = {
     rateLimiter: { take: () => this.mergeTurn(), pause: () => this.mergeTurn() },
-    select: async (candidates) => candidates.filter(() => this.prng.chance(1.5 / candidates.length)),
+    select: async (candidates) =>
+      candidates
+        .filter(() => this.prng.chance((this.options.aging?.merges ?? 1.5) / candidates.length))
+        .map((candidate) => withSomeSources(candidate, this.prng)),
     forgetUser: () => false,
     hasSpaceFor: async () => true,
     releaseBases: async () => undefined,
@@ -105,6 +118,9 @@ export class VolumeSimulation {
 
   constructor(options: SimulationOptions) {
     this.options = options;
+    this.geometry = options.geometry ?? DEFAULT_GEOMETRY;
+    this.cache = pagesOfProcess(options);
+    this.agedGuests = options.aging ? new AgedGuests(this, options.aging.ordinaryIos) : null;
     this.prng = new Prng(options.seed);
     const fence = this.prng.chance(0.5) ? 'guard' : 'copy';
     this.disk = options.ground ?? simulatedBackend(fence);
@@ -130,9 +146,10 @@ export class VolumeSimulation {
   async run(): Promise<void> {
     this.registry.raiseLevel();
     if (this.options.isPlaced) await this.pump(addPlacedVolume(this));
-    else this.addVolume(this.registry.create(SIZE_BYTES, BLOCK_BYTES), new ReferenceDisk());
+    else this.addVolume(this.registry.create(this.geometry.sizeBytes, this.geometry.blockBytes), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
       this.allowsRegions ||= step === this.options.regionsFromStep;
+      this.allowsExtents ||= step === this.options.aging?.extentsFromStep;
       await this.oneStep();
       if (this.failure) throw this.failure;
     }
@@ -142,29 +159,33 @@ export class VolumeSimulation {
     for (const snapshot of this.snapshots) await this.checkSnapshot(snapshot);
     await this.collectAll();
     for (const snapshot of this.snapshots) await this.checkSnapshot(snapshot);
+    if (this.failure) throw this.failure;
   }
 
   private async oneStep(): Promise<void> {
     const { prng } = this;
+    const { aging } = this.options;
     if (this.volumes.some(({ served }) => served === null)) await this.openAll();
     const volume = this.pick(this.volumes);
     const count = prng.below(4);
-    for (let i = 0; i < count; i++) randomIo(this, volume);
+    for (let i = 0; i < count; i++) this.request(volume);
     if (prng.chance(0.03)) this.guard(checkRandomExtents(this, volume));
     for (let i = prng.below(6); i > 0; i--) this.store.step();
+    if (aging) await this.favorStore();
     this.stepStale();
     this.process.clock.advance(STEP_MS);
     if (this.options.coolings && prng.chance(this.options.coolings)) this.passCoolingIntervals();
     for (let i = prng.below(4); i > 0 && this.mergeWaits.length > 0; i--)
       this.mergeWaits.splice(prng.below(this.mergeWaits.length), 1)[0]?.();
-    if (this.mergeWaits.length > 0 && prng.chance(0.005)) await this.favorMerges(volume);
+    if (this.mergeWaits.length > 0 && prng.chance(aging ? 0.015 : 0.005)) await this.favorMerges(volume);
     if (prng.chance(0.02)) this.guard(fold(this, volume));
-    if (prng.chance(0.015)) this.guard(snapshot(this, volume));
+    if (prng.chance(aging?.snapshots ?? 0.015)) this.guard(snapshot(this, volume));
+    if (aging && prng.chance(0.006)) this.guard(truncate(this, volume));
     if (prng.chance(this.options.handOvers ?? 0.01)) this.guard(handOver(this, volume));
     if (prng.chance(0.01) && this.snapshots.length > 0) await this.checkSnapshot(this.pick(this.snapshots));
     // Also reads a snapshot soon after its creation, while a stale owner may have I/O in flight.
     const unread = this.snapshots.find(({ values }) => values === null);
-    if (unread && prng.chance(0.1)) await this.checkSnapshot(unread);
+    if (unread && prng.chance(aging ? 0.03 : 0.1)) await this.checkSnapshot(unread);
     if (prng.chance(0.02)) cloneOne(this);
     if (prng.chance(0.005)) this.guard(remove(this, volume));
     this.stepCollectors();
@@ -181,6 +202,19 @@ export class VolumeSimulation {
     if (prng.chance(this.options.failovers ?? 0.004)) await this.failOverWithRegions();
     await nextTurn();
     if (this.options.tearsSyncs && this.store.tearableSyncs) await this.die(true);
+  }
+
+  private request(volume: Disk): void {
+    if (this.agedGuests === null) randomIo(this, volume);
+    else this.agedGuests.request(volume);
+  }
+
+  /** A snapshot is a long chain of store operations, and a block needs dozens of snapshots to age. */
+  private async favorStore(): Promise<void> {
+    for (let turns = this.prng.below(8); turns > 0; turns--) {
+      await nextTurn();
+      for (let i = 0; i < 3; i++) this.store.step();
+    }
   }
 
   /** Lets enough time pass for regions to cool, while the store completes nothing. */
@@ -204,7 +238,7 @@ export class VolumeSimulation {
   private async favorMerges(volume: Disk): Promise<void> {
     for (let turn = this.prng.below(MAX_MERGE_TURNS); turn > 0; turn--) {
       for (const resume of this.mergeWaits.splice(0)) resume();
-      if (this.prng.chance(0.15)) randomIo(this, volume);
+      if (this.prng.chance(0.15)) this.request(volume);
       for (let i = 0; i < 4; i++) this.store.step();
       await nextTurn();
     }
@@ -222,6 +256,7 @@ export class VolumeSimulation {
     store.faults.noSpace = this.pick([0, 0.02, 0.3]);
     store.faults.ioError = this.pick([0, 0, 0.01]);
     store.faults.syncError = this.pick([0, 0, 0, 0.2]);
+    if (this.options.aging) store.faults.ambiguousAppend = this.pick([0, 0.05, 0.2]);
   }
 
   private calm(): void {
@@ -229,6 +264,7 @@ export class VolumeSimulation {
     faults.noSpace = 0;
     faults.ioError = 0;
     faults.syncError = 0;
+    faults.ambiguousAppend = 0;
   }
 
   pick<Value>(values: readonly Value[]): Value {
@@ -359,9 +395,11 @@ export class VolumeSimulation {
       blockStore,
       pages: map.pages,
       owned: { map, epoch, lease: this.process.lease },
-      sizeBytes: SIZE_BYTES,
-      blockSizeBytes: BLOCK_BYTES,
+      sizeBytes: this.geometry.sizeBytes,
+      blockSizeBytes: this.geometry.blockBytes,
       mergePolicy: this.mergePolicy,
+      allowsExtents: () => this.allowsExtents,
+      readAheadBudget: this.options.aging && this.process.readAheadBudget,
       fencing: { clock: this.process.clock, log: silentLog },
     });
     // Merges are not awaited. A broken invariant in one crashes the process in production, and fails the run here.
@@ -369,6 +407,7 @@ export class VolumeSimulation {
     const run = merger.run.bind(merger);
     merger.run = () => Promise.resolve(this.guard(run()));
     served.merger?.examineWholeMap();
+    this.agingWatch.watch(served);
     this.options.hooks?.served?.(served);
     volume.map = map;
     volume.served = served;
@@ -444,7 +483,7 @@ export class VolumeSimulation {
   private replaceProcess(process: Process, power: boolean): void {
     this.life++;
     this.process = process;
-    this.cache = pagesOfProcess();
+    this.cache = pagesOfProcess(this.options);
     for (const volume of this.volumes) {
       volume.reference.processDied();
       volume.served = null;
@@ -513,9 +552,9 @@ export class VolumeSimulation {
   /** Reads a volume back after a crash, before any other I/O. */
   private async readAll(volume: Disk): Promise<void> {
     const power = this.powerFailed.has(volume);
-    for (const block of USED_BLOCKS) {
+    for (const block of this.geometry.usedBlocks) {
       const words = await readBlock(this, volume.served as ServedVolume, block);
-      volume.reference.settle(block * BLOCK_SECTORS, words, power);
+      volume.reference.settle(block * this.geometry.blockSectors, words, power);
     }
     this.powerFailed.delete(volume);
   }
@@ -530,14 +569,14 @@ export class VolumeSimulation {
       blockStore,
       pages,
       owned: null,
-      sizeBytes: SIZE_BYTES,
-      blockSizeBytes: BLOCK_BYTES,
+      sizeBytes: this.geometry.sizeBytes,
+      blockSizeBytes: this.geometry.blockBytes,
     });
     const values = new Map<number, number>();
-    for (const block of USED_BLOCKS) {
+    for (const block of this.geometry.usedBlocks) {
       const words = await readBlock(this, served, block);
       for (let place = 0; place < words.length / (SECTOR_BYTES / 4); place++) {
-        const sector = block * BLOCK_SECTORS + place;
+        const sector = block * this.geometry.blockSectors + place;
         const id = sectorId(words, place, sector);
         checkSnapshotSector(
           sector,
@@ -571,6 +610,6 @@ export class VolumeSimulation {
 }
 
 /** Returns a cache that retains no stored pages, so that the next access detects a page that GC has wrongly deleted. */
-function pagesOfProcess(): PageCache {
-  return new PageCache(0);
+function pagesOfProcess({ aging }: SimulationOptions): PageCache {
+  return new PageCache({ storedBytes: 0, ...aging?.pageLimits });
 }

@@ -31,6 +31,8 @@ export interface SimFaults {
   ioError: number;
   /** The failure probability of syncs. */
   syncError: number;
+  /** The probability that a journal append takes effect, and fails nevertheless. */
+  ambiguousAppend?: number;
 }
 
 export class SimStore implements SteppedStore {
@@ -284,6 +286,7 @@ export function simulatedBackend(fence: Fence): StorageBackend {
     },
     open: (seed) => new SimStore(disk, seed),
     hasHeader: (volume) => disk.hasHeader(volume),
+    counts: disk.counts,
     losesWrites: false,
     writeBack(prng) {
       disk.writeBack(prng);

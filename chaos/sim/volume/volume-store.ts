@@ -133,7 +133,10 @@ export class SimVolumeStore implements VolumeStore {
     };
     const land = () => {
       file().write(position, bytes);
-      return null;
+      const { faults, prng, disk } = this.store;
+      if (!faults.ambiguousAppend || !prng.chance(faults.ambiguousAppend)) return null;
+      disk.counts.ambiguousAppends++;
+      return new ArchipelagoError('io-error', 'simulated: the outcome of the append is unknown');
     };
     const ended = {
       storeDone: (error: ArchipelagoError | null) => {

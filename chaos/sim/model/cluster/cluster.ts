@@ -28,6 +28,8 @@ export class Cluster {
   readonly nodes = new Map<string, Node>();
   /** Receives the warnings that nodes log. */
   onWarning: (text: string) => void = () => undefined;
+  /** Receives each node before it starts. */
+  onNode: (node: Node) => void = () => undefined;
   /** Carries all calls of nodes while it is set, and may delay, repeat or fail them. */
   network: ((call: NodeCall) => Promise<unknown>) | null = null;
   private readonly lags: Prng | null;
@@ -61,6 +63,7 @@ export class Cluster {
 
   async start(name: string): Promise<void> {
     const node = new Node(this, name);
+    this.onNode(node);
     for (const other of this.nodes.values()) {
       const [there, back] = [node.data.linkTo(other.name), other.data.linkTo(name)];
       [there.peer, back.peer] = [back, there];

@@ -12,9 +12,11 @@ export interface Settings {
   readonly lagSeed?: number;
   /** Without it, leases never end. */
   readonly leaseMs?: number;
+  /** Enables more cells in each block, merges and tiny leaves. */
+  readonly isAged?: boolean;
 }
 
-export function configOf(name: string, { collectsByItself }: Settings, directory = '/nonexistent'): NodeConfig {
+export function configOf(name: string, { collectsByItself, isAged }: Settings, directory = '/nonexistent'): NodeConfig {
   const text = `
     name = "${name}"
     clusterId = "${'a'.repeat(32)}"
@@ -22,7 +24,7 @@ export function configOf(name: string, { collectsByItself }: Settings, directory
     dataListen = "/ip4/127.0.0.1/tcp/7002"
     ioTimeoutMs = 5000
     store = { kind = "file", directory = "store" }
-    volume = { mergeBytesPerSecond = 0 }
+    volume = { ${isAged ? '' : 'mergeBytesPerSecond = 0'} }
     scrub = { intervalMs = ${collectsByItself ? 600_000 : 0} }
     gc = { ${collectsByItself ? '' : 'intervalMs = 0'} }`;
   return parseConfig(text, join(directory, 'node.toml'));

@@ -84,6 +84,9 @@ export class FaultyStore {
         block[method] = (offset, data, waiter) =>
           this.fullFor === null ? write(offset, data, waiter) : refuse(waiter, noSpace());
       }
+      const createRanges = block.createRanges.bind(block);
+      block.createRanges = (ranges, waiter) =>
+        this.fullFor === null ? createRanges(ranges, waiter) : refuse(waiter, noSpace());
       return block;
     };
     log.appendJournal = (segment, position, bytes, waiter, evenWhenFull) => {

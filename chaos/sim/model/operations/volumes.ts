@@ -5,7 +5,7 @@ import { EMPTY, supports, type VolumeId } from '../../../../src/base/index.ts';
 import { ACCOUNT_LABEL, logOf } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';
-import { BLOCK_BYTES, bytesOf, type Cells, cellsWithin, MAX_BLOCKS, offsetOf, ZEROS } from '../cells.ts';
+import { BLOCK_BYTES, bytesOf, type Cells, MAX_BLOCKS, offsetOf, ZEROS } from '../cells.ts';
 import { checkDisk, withDevice } from '../checks.ts';
 import type { Disk } from '../model.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
@@ -51,7 +51,7 @@ export async function write(run: Run, disk = run.pick(run.model.ofKind('volume')
   if (disk === undefined) return false;
   const [node, cell, value] = [
     run.anyNode(),
-    run.pick(cellsWithin(disk.sizeBytes).filter((each) => offsetOf(each) >= fromBytes))!,
+    run.pick(run.cellsWithin(disk.sizeBytes).filter((each) => offsetOf(each) >= fromBytes))!,
     run.uniqueNumber(),
   ];
   const content = run.model.contentOf(disk);

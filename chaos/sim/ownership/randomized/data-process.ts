@@ -1,4 +1,5 @@
 /** The data process of a simulated node, assembled as in `src/node/data/main.ts`. */
+
 import { ArchipelagoError, type LivenessEpoch, type Log, pause, silentLog, Turns } from '../../../../src/base/index.ts';
 import { CONTROL_PROCESS, type ControlMethods, type DataMethods } from '../../../../src/cluster/protocol.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
@@ -12,6 +13,7 @@ import { sealLogs } from '../../../../src/volume/seals.ts';
 import type { MergePolicy, MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';
+import { smallReadAheadBudget, TINY_LEAVES } from '../../aging.ts';
 import type { Host } from '../../host.ts';
 import { watchServed } from '../bugs/bug.ts';
 import type { DataBugTarget } from './bugs/bug.ts';
@@ -52,6 +54,7 @@ export interface DataProcessOptions {
   readonly links: ReadonlyMap<string, DataLink>;
   readonly bootId: string;
   readonly merges: boolean;
+  readonly isAged: boolean;
   /** Called when the process logs an internal error or corruption. */
   readonly onInternalError: (message: string) => void;
   /** Called before the process receives any registry state. */
@@ -69,7 +72,7 @@ export class DataProcess {
   private readonly notices: ControlNotices;
 
   constructor(options: DataProcessOptions) {
-    const { name, host, store, links, merges } = options;
+    const { name, host, store, links, merges, isAged } = options;
     const { clock } = host;
     this.store = store;
     this.lease = new NodeLease(clock, IO_TIMEOUT_MS);
@@ -84,7 +87,8 @@ export class DataProcess {
       level: () => this.notices.level,
       blockStore: store,
       takeovers,
-      pageCache: new PageCache(),
+      pageCache: new PageCache(isAged ? TINY_LEAVES : {}),
+      ...(isAged && { readAheadBudget: smallReadAheadBudget(clock) }),
       lease: () => this.lease.current,
       mergeRateLimiter: merges ? paceOf(host) : null,
       bootId: options.bootId,

@@ -21,6 +21,7 @@ import type { SimNode } from './node.ts';
 import type { OwnershipSimulation } from './simulation.ts';
 
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
+const MAX_REQUEST_SECTORS = 3;
 const RETRY_MS = 100;
 /** The latency of the guest's socket. */
 const SOCKET_MS = 0.05;
@@ -52,6 +53,8 @@ export class Guest {
   private readonly reads = new Set<GuestRead>();
   /** Incremented whenever an attachment ends, so that its pending callbacks are ignored. */
   private life = 0;
+  /** The next sector of its sequential stream. */
+  private streamSector = 0;
 
   constructor(sim: OwnershipSimulation, name: string, node: SimNode, random: Prng) {
     this.sim = sim;
@@ -187,7 +190,7 @@ export class Guest {
 
   private read(): void {
     const { account } = this.sim;
-    const [first, count] = this.range();
+    const [first, count] = this.sim.setting.isAged ? this.advanceStream() : this.range();
     const bytes = new Uint8Array(count * SECTOR_BYTES).fill(0xee);
     const guestRead = account.beginRead(first, count);
     this.reads.add(guestRead);
@@ -210,7 +213,11 @@ export class Guest {
     const { blocks, sectors } = this.sim.setting.guests;
     const block = this.random.below(blocks);
     const first = this.random.below(sectors);
-    return [block * BLOCK_SECTORS + first, 1 + this.random.below(sectors - first)];
+    return [block * BLOCK_SECTORS + first, 1 + this.random.below(Math.min(sectors - first, MAX_REQUEST_SECTORS))];
+  }
+
+  private advanceStream(): [number, number] {
+    return [this.streamSector++ % this.sim.setting.guests.sectors, 1];
   }
 
   private submit(kind: IoKind, first: number, data: Uint8Array, fua: boolean, succeeded: () => void): void {

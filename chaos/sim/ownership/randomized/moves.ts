@@ -173,10 +173,11 @@ const storeErrors: Move = (nemesis) => {
     noSpace: nemesis.oneOf([0, 0.02, 0.2]),
     ioError: nemesis.oneOf([0, 0, 0.01]),
     syncError: nemesis.oneOf([0, 0, 0.1]),
+    ambiguousAppend: sim.setting.isAged ? 0.1 : 0,
   });
   for (const node of sim.nodes) node.applyStoreFaults();
   nemesis.later(200 + random.unit() * 1_500, () => {
-    Object.assign(sim.storeFaults, { noSpace: 0, ioError: 0, syncError: 0 });
+    Object.assign(sim.storeFaults, { noSpace: 0, ioError: 0, syncError: 0, ambiguousAppend: 0 });
     for (const node of sim.nodes) node.applyStoreFaults();
   });
 };

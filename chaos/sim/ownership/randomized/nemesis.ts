@@ -66,7 +66,7 @@ export class Nemesis {
     const { sim } = this;
     this.healAll();
     sim.network.conditions = { ...CALM, delayMs: sim.setting.networkMs };
-    Object.assign(sim.storeFaults, { noSpace: 0, ioError: 0, syncError: 0 });
+    Object.assign(sim.storeFaults, { noSpace: 0, ioError: 0, syncError: 0, ambiguousAppend: 0 });
     for (const node of sim.nodes) {
       node.applyStoreFaults();
       node.start();

@@ -118,6 +118,7 @@ export class SimNode {
       links,
       bootId: `boot ${sim.disk.boot}`,
       merges: sim.setting.merges,
+      isAged: sim.setting.isAged === true,
       onInternalError: (message) => sim.fail(new Error(`${name}: ${message}`)),
       started: (bugTarget) => sim.plantData(bugTarget),
     });

@@ -37,6 +37,8 @@ export interface Setting {
   readonly electionTicks: number;
   readonly keepEntries: number;
   readonly guests: GuestSetting;
+  /** Enables frequent snapshots, sequential readers, read-ahead and tiny leaves. */
+  readonly isAged?: true;
   /** Enables merges of partial blocks. */
   readonly merges: boolean;
   /** Injects store errors in addition to delays. */
@@ -65,6 +67,18 @@ export function forPattern(setting: Setting, wanted: Partial<GuestSetting> = {})
     storeErrors: false,
     driftPart: 0.1,
     clocksAtEnds: true,
+  };
+}
+
+/** Returns settings with enough sectors in one block for it to have eight sources, and for a sequential stream. */
+export function forAging(setting: Setting): Setting {
+  const { guests, storeMs, faultsMs } = setting;
+  return {
+    ...setting,
+    isAged: true,
+    faultsMs: Math.min(faultsMs, 8_000),
+    storeMs: Math.min(storeMs, 2),
+    guests: { ...guests, thinkMs: 15, blocks: 1, sectors: 48, writes: 0.12, empties: 0.003 },
   };
 }
 

@@ -1,16 +1,19 @@
 /** One randomized run of the ownership scenario: nodes, guests that share a volume, and all checkers. */
-import { type ArchipelagoError, Prng } from '../../../../src/base/index.ts';
+
+import { type ArchipelagoError, Prng, supports } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../../checkers/leases-end-first.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
+import { AgingWatch } from '../../aging.ts';
 import type { Network } from '../../network.ts';
 import type { DiskCounts } from '../../raft/disk.ts';
 import { insideMap, watchServed, wrap } from '../bugs/bug.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { writeIn } from '../ledger.ts';
 import { Account } from './account.ts';
+import { startAging } from './aging.ts';
 import type { BugHooks, DataBugTarget } from './bugs/bug.ts';
 import type { ControlProcess } from './control-process.ts';
 import { converge, settle } from './convergence.ts';
@@ -20,7 +23,7 @@ import { Guest } from './guests.ts';
 import { Nemesis, type NemesisCounts } from './nemesis.ts';
 import type { SimNode } from './node.ts';
 import { Reverts } from './reverts.ts';
-import { drawSetting, forPattern } from './setting.ts';
+import { drawSetting, forAging, forPattern } from './setting.ts';
 import { SimCluster } from './sim-cluster.ts';
 import { Snapshots } from './snapshots.ts';
 
@@ -51,6 +54,10 @@ export class OwnershipSimulation extends SimCluster {
   readonly account: Account;
   readonly snapshots: Snapshots;
   readonly reverts: Reverts;
+  readonly agingWatch = new AgingWatch(
+    () => supports(this.level, 'extents'),
+    (violation) => this.fail(violation),
+  );
   guestsStopped = false;
   /** True while the volume is read back after a power failure or revert. No guest is attached. */
   isSettling = false;
@@ -66,15 +73,22 @@ export class OwnershipSimulation extends SimCluster {
   readonly guests: readonly Guest[];
   private readonly bug: BugHooks | null;
   private readonly leases = new LeasesEndFirst();
-  /** Otherwise only a revert raises the feature level. */
+  /** Otherwise only a revert or aging raises the feature level. */
   private readonly isAtLatestLevel: boolean;
   private terms = 0;
+  /** The highest feature level that any node has applied. */
+  private level = 0;
 
-  constructor(seed: number, bug: BugHooks | null, { patterns = FAULT_PATTERNS, isAtLatestLevel = false } = {}) {
+  constructor(
+    seed: number,
+    bug: BugHooks | null,
+    { patterns = FAULT_PATTERNS, isAtLatestLevel = false, isAged = false } = {},
+  ) {
     const random = new Prng(seed);
     const pattern = patterns[seed % patterns.length] ?? null;
-    const setting = drawSetting(random.fork());
-    super(pattern === null ? setting : forPattern(setting, pattern.guests), random);
+    const drawn = drawSetting(random.fork());
+    const setting = pattern === null ? drawn : forPattern(drawn, pattern.guests);
+    super(isAged ? forAging(setting) : setting, random);
     this.bug = bug;
     this.isAtLatestLevel = isAtLatestLevel;
     this.pattern = pattern;
@@ -94,6 +108,7 @@ export class OwnershipSimulation extends SimCluster {
     const nemesis = new Nemesis(this, this.random.fork());
     for (const guest of this.guests) guest.start();
     nemesis.start();
+    if (this.setting.isAged) startAging(nemesis);
     await this.pass(this.setting.faultsMs);
     nemesis.stop();
     await converge(this);
@@ -138,6 +153,7 @@ export class OwnershipSimulation extends SimCluster {
     watchServed(bugTarget, (served) => {
       const { epoch, map } = served;
       this.leases.serves(epoch);
+      this.agingWatch.watch(served);
       if ('generation' in insideMap(map).options.naming) this.account.takenOver(epoch);
       wrap(served, 'submit', (submit) => (io) => {
         const first = io.offset / SECTOR_BYTES;
@@ -154,6 +170,7 @@ export class OwnershipSimulation extends SimCluster {
 
   applied({ registry, raft }: ControlProcess): void {
     this.terms = Math.max(this.terms, raft.status().term);
+    this.level = Math.max(this.level, registry.level);
     this.judge(() =>
       this.leases.applied(registry.nodes(), (name, livenessEpoch) => {
         const { data } = this.node(name);

@@ -14,6 +14,7 @@ import type { SimNode } from './node.ts';
 import type { OwnershipSimulation } from './simulation.ts';
 
 const MAX = 6;
+const MAX_AGED = 40;
 
 interface Taken {
   readonly name: string;
@@ -37,7 +38,7 @@ export class Snapshots {
   }
 
   async take(control: ControlProcess): Promise<void> {
-    if (this.asked >= MAX || this.sim.isSettling) return;
+    if (this.asked >= (this.sim.setting.isAged ? MAX_AGED : MAX) || this.sim.isSettling) return;
     const { account, disk, reverts } = this.sim;
     const { boot } = disk;
     const { asked } = reverts;
@@ -63,7 +64,7 @@ export class Snapshots {
 
   async readAll(): Promise<void> {
     for (const snapshot of this.all) {
-      for (const node of this.sim.nodes) {
+      for (const node of this.sim.setting.isAged ? [this.sim.pickNode()] : this.sim.nodes) {
         // A node can serve its volumes before its registry has caught up.
         while (node.data?.volumes.names().includes(snapshot.name) === false) await after(this.sim, RETRY_MS);
         if (node.data !== null) await this.read(snapshot, node.data);

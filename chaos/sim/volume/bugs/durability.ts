@@ -1,6 +1,7 @@
 /** Planted bugs in the durability of writes and their journal records. */
-import type { OpenMap, PartialEntry } from '../../../../src/mapper/index.ts';
-import type { Bug } from './bug.ts';
+import { UNITS_PER_SUB_BLOCK } from '../../../../src/mapper/core/entry.ts';
+import { extentsOf, type OpenMap, withUnits } from '../../../../src/mapper/index.ts';
+import { alterRecords, type Bug } from './bug.ts';
 
 interface MapInside {
   recordChange: OpenMap['recordChange'];
@@ -54,19 +55,10 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     mistake: 'a presence bitmap has a bit too many',
     seed: 6,
     caughtBy: 'reads-are-current',
-    hooks: {
-      map(map) {
-        const record = map.recordChange.bind(map);
-        inside(map).recordChange = (change) => {
-          if (change.kind !== 'partial') return record(change);
-          const wrong: PartialEntry = {
-            ...change,
-            presenceLow: (change.presenceLow | (change.presenceLow << 1)) >>> 0,
-          };
-          return record({ ...change, ...wrong });
-        };
-      },
-    },
+    hooks: alterRecords((entry) => {
+      const { first } = extentsOf(entry).find(({ source }) => source > 0)!;
+      return withUnits(entry, entry.sources[0], [{ first, end: first + UNITS_PER_SUB_BLOCK }]);
+    }),
   },
   {
     name: 'flush-syncs-journal-only',

@@ -1,6 +1,8 @@
 /** Planted bugs that each assume that a block object has the index of its block. They need a map with placed entries. */
+
 import type { WalkVisitor } from '../../../../src/mapper/core/walk.ts';
-import type { Bug } from './bug.ts';
+import { plainEntry } from '../../../../src/mapper/index.ts';
+import { alterRecords, type Bug } from './bug.ts';
 
 interface CollectorInside {
   markTree(reached: { maps: { visitor: WalkVisitor } }, ...rest: unknown[]): Promise<void>;
@@ -29,13 +31,10 @@ export const PLACED_BUGS: readonly Bug[] = [
     mistake: 'the record of a partial block does not name the index of its base',
     seed: 162,
     caughtBy: 'acknowledged-survives-death',
-    hooks: {
-      map(map) {
-        const record = map.recordChange.bind(map);
-        map.recordChange = (change) =>
-          record(change.kind === 'partial' ? { ...change, baseIndex: change.index } : change);
-      },
-    },
+    hooks: alterRecords(({ sources: [own, ...bases], layout }, { index }) => ({
+      sources: [own, ...bases.map((base) => ({ ...base, index }))],
+      layout,
+    })),
   },
   {
     name: 'read-ignores-placed-index',
@@ -44,7 +43,11 @@ export const PLACED_BUGS: readonly Bug[] = [
     caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
-        map.pages.objectIndexOf = (index) => index;
+        const entryOf = map.pages.entryOf.bind(map.pages);
+        map.pages.entryOf = (index) => {
+          const entry = entryOf(index);
+          return entry?.sources.length === 1 ? plainEntry({ ...entry.sources[0], index }) : entry;
+        };
       },
     },
   },

@@ -65,7 +65,7 @@ export const SHARING_BUGS: readonly Bug[] = [
         const merger = (served as unknown as { merger: { copyStep(block: Block, merge: BlockMerge): Promise<void> } })
           .merger;
         const copyStep = merger.copyStep.bind(merger);
-        // Uses the presence bitmap from the start of the merge.
+        // Uses the entry from the start of the merge.
         const began = new WeakMap<BlockMerge, BlockEntry>();
         merger.copyStep = async (block, merge) => {
           const { partial } = block;

@@ -1,0 +1,39 @@
+/**
+ * The model scenario for aged volumes: blocks with many sources meet the production merge policy, GC, reverts, shrinks,
+ * objects, a full store and disasters. Half of the runs start at feature level 4.
+ */
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { AGING_BUGS, AGING_OPERATIONS } from './operations/aging.ts';
+import { DISASTERS } from './operations/disasters.ts';
+import { MAINTENANCE, raiseLevel } from './operations/maintenance.ts';
+import { OBJECT_OPERATIONS } from './operations/objects.ts';
+import { STORE_FAULTS } from './operations/store-faults.ts';
+import { VOLUME_OPERATIONS } from './operations/volumes.ts';
+import { type Plan, planOf } from './plan.ts';
+import type { Operation } from './run.ts';
+import { modelScenario } from './scenario.ts';
+
+const STEPS = 50;
+const UPGRADE_STEP = 12;
+const UPGRADE: Operation = { name: 'raise level', weight: 0, perform: raiseLevel };
+
+const OPERATIONS: readonly Operation[] = [
+  ...AGING_OPERATIONS,
+  ...VOLUME_OPERATIONS.filter(({ name }) => !['write', 'snapshot', 'rename', 'label'].includes(name)),
+  ...OBJECT_OPERATIONS.filter(({ name }) => ['snapshot to object', 'clone from object', 'download'].includes(name)),
+  ...MAINTENANCE,
+  ...STORE_FAULTS,
+  ...DISASTERS.map((disaster) => ({
+    ...disaster,
+    weight: disaster.weight / 3,
+    prelude: ['cluster backup', 'age', 'wait', 'gc run'],
+  })),
+];
+
+function planOfSeed(seed: number): Plan {
+  const plan = planOf(seed, OPERATIONS);
+  const steps = plan.steps.slice(0, STEPS).toSpliced(UPGRADE_STEP, 0, { operation: UPGRADE, seed });
+  return { ...plan, steps, level: LATEST_LEVEL - (seed % 2), isAged: true };
+}
+
+export const MODEL_AGED = modelScenario('model-aged', planOfSeed, AGING_BUGS);

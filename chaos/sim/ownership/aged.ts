@@ -1,0 +1,20 @@
+/** Randomized ownership runs with frequent snapshots and sequential readers, during which the feature level rises. */
+import type { Scenario } from '../scenario.ts';
+import { AGED_BUGS } from './randomized/bugs/aged.ts';
+import { FAULT_PATTERNS } from './randomized/fault-patterns.ts';
+import { OwnershipSimulation } from './randomized/simulation.ts';
+import { runRandomized } from './scenario.ts';
+
+/** Even seeds have random faults, which include reverts and store errors. */
+const PATTERNS = FAULT_PATTERNS.flatMap((pattern) => [null, pattern]);
+
+export const OWNERSHIP_AGED: Scenario = {
+  name: 'ownership-aged',
+  bugs: AGED_BUGS,
+  async run(seed, bug) {
+    const hooks = AGED_BUGS.find(({ name }) => name === bug) ?? null;
+    const simulation = new OwnershipSimulation(seed, hooks, { patterns: PATTERNS, isAged: true });
+    const { totals, counts } = await runRandomized(simulation);
+    return { totals, counts: { ...counts, ...simulation.agingWatch.counts, ...simulation.disk.counts } };
+  },
+};

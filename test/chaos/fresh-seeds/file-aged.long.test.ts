@@ -1,0 +1,6 @@
+/** The file-aged scenario from a random base seed, and a search for each of its planted bugs. */
+import { FILE_AGED } from '../../../chaos/sim/file/scenario.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(FILE_AGED, 100);
+itFindsBugsBySearch(FILE_AGED, 200);

@@ -1,0 +1,6 @@
+/** The ownership-aged scenario from a random base seed, and a search for each of its planted bugs. */
+import { OWNERSHIP_AGED } from '../../../chaos/sim/ownership/aged.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(OWNERSHIP_AGED, 100);
+itFindsBugsBySearch(OWNERSHIP_AGED, 200);

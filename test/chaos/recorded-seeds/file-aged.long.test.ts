@@ -1,0 +1,20 @@
+/** The file-aged scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
+import { FILE_AGED } from '../../../chaos/sim/file/scenario.ts';
+import { itCatchesBugsAtRecordedSeeds, itReaches } from '../seeds.ts';
+
+itReaches(FILE_AGED, 30, [
+  'entriesBelowLevel5',
+  'extentEntries',
+  'folds',
+  'mergesOfExtents',
+  'splitLeaves',
+  'fencesOfExtents',
+  'readAheadHits',
+  'ambiguousAppends',
+  'powerFailures',
+  'copiesAhead',
+  'truncations',
+  'collected',
+  'holesInFenceCopies',
+]);
+itCatchesBugsAtRecordedSeeds(FILE_AGED);
