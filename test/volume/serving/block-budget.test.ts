@@ -7,8 +7,9 @@ import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 
 const BLOCK_BYTES = 65_536;
 
-/** A snapshot in which every block has an object. */
-function snapshot(blockBudget: BlockBudget) {
+/** A snapshot in which every block has this many objects. */
+function snapshot(blockBudget: BlockBudget, sourceCount = 1) {
+  const sources = Array.from({ length: sourceCount }, (_, at) => ({ generation: 1 + at, index: 0 }));
   const handles = { open: 0, taken: 0 };
   const immutableObject = () => {
     handles.open++;
@@ -17,7 +18,7 @@ function snapshot(blockBudget: BlockBudget) {
   };
   const served = new ServedVolume({
     blockStore: { immutableObject } as unknown as BlockStore,
-    pages: { generationOf: () => 1, objectIndexOf: (index: number) => index } as unknown as PagedTree,
+    pages: { generationOf: () => 1, entryOf: () => ({ sources }) } as unknown as PagedTree,
     owned: null,
     sizeBytes: BLOCK_BYTES * 100_000,
     blockSizeBytes: BLOCK_BYTES,
@@ -45,5 +46,13 @@ it('bounds all volumes together, and passes on what a volume has dropped', () =>
   expect(open.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(100 + 20 * 11);
   expect(snapshot(budget).touch(10).open).toBe(10);
   for (const { served } of volumes) served.forgetBlocks();
+  expect(snapshot(budget).touch(80).open).toBe(80);
+});
+
+it('counts each source of a block towards the total', () => {
+  const budget = new BlockBudget({ total: 100, fewestPerVolume: 10, mostPerVolume: 80 });
+  const aged = snapshot(budget, 8);
+  expect(aged.touch(80).open).toBeLessThanOrEqual(100 + 2 * 8);
+  aged.served.forgetBlocks();
   expect(snapshot(budget).touch(80).open).toBe(80);
 });
