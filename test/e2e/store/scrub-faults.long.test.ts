@@ -91,7 +91,7 @@ async function healUnderGuests(cluster: Cluster, damage: DamageBlock): Promise<v
   // An open descriptor keeps the shorter length.
   await damage(image, (block) => flipBit(block).subarray(0, 8192));
   expect([await running.has(image), await paused.has(image)]).toEqual([false, false]);
-  await written.client.write(0, image.subarray(0, 512), { fua: true });
+  await written.client.write(4096, image.subarray(4096, 4608), { fua: true });
   expect((await scrub(cluster)).names).toEqual(['/demo/box/image', 'running', 'paused', 'written']);
   await request(service, 'DELETE', 'image');
   await cluster.json('gc', 'run', '--now');
