@@ -1,7 +1,21 @@
 /** Building blocks for the operations on several ranges of one object. They follow the store's calling convention. */
-import { type ArchipelagoError, assert, EMPTY } from '../base/index.ts';
+import { type ArchipelagoError, assert, EMPTY, isZero } from '../base/index.ts';
 import { refuse } from './errors.ts';
 import type { BlockObject, ObjectRange, StoreWaiter, WritableBlockObject } from './store.ts';
+
+/** The unit in which file systems and OSDs allocate space. */
+const ALLOCATION_BYTES = 4096;
+
+/** Returns the parts of `bytes` that remain without the pieces that are all zeros. */
+export function dataRanges(bytes: Uint8Array, pieceBytes = ALLOCATION_BYTES): ObjectRange[] {
+  const ranges: ObjectRange[] = [];
+  for (let end = 0; end < bytes.byteLength; end += pieceBytes) {
+    const offset = end;
+    while (end < bytes.byteLength && !isZero(bytes.subarray(end, end + pieceBytes))) end += pieceBytes;
+    if (end > offset) ranges.push({ offset, bytes: bytes.subarray(offset, end) });
+  }
+  return ranges;
+}
 
 /** Returns the total size of the ranges, and asserts that they are as `ObjectRange` requires. */
 export function measureRanges(ranges: readonly ObjectRange[]): number {

@@ -78,6 +78,19 @@ export function blockStoreRangesContract(name: string, open: () => Promise<Store
       await expectRanges(object, FAR_APART, zeros(SIZE));
     });
 
+    it.each([
+      ['scattered data', FAR_APART],
+      ['only zeros', []],
+    ])('restores a block of %s, over damage or if it is missing', async (_, bounds) => {
+      const content = zeros(SIZE);
+      for (const { offset, bytes } of rangesOf(pattern(1, SIZE), bounds)) content.set(bytes, offset);
+      await at.store.writeBlock(generation, 1, pattern(2, SIZE));
+      for (const index of [1, 2]) {
+        await at.store.restoreBlock({ generation, index }, content.subarray(0, SIZE / 2));
+        expectBytes(await readOf(at.other.immutableObject(generation, index), 0, SIZE), content);
+      }
+    });
+
     it('writes no range to an object that exists', async () => {
       const object = (await owner(at.store)).object(generation, 1);
       await done((waiter) => object.createRanges([], waiter));

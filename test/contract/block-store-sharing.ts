@@ -140,7 +140,7 @@ export function blockStoreSharingContract(name: string, open: () => Promise<Stor
       expect(await second.read(BLOCK)).toBe(NEW);
       second.expire();
       expect(await second.read(0)).toBe(OLD);
-      expect(shared.mock.calls).toEqual([[100, 0]]);
+      expect(shared.mock.calls).toEqual([[100, 0, 1]]);
     });
 
     it('a read after an eviction reaches the store', async () => {

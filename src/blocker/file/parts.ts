@@ -63,6 +63,8 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly takeovers: Turns;
   /** True if fences use `link-fence.ts`. */
   readonly fencesByLink: () => boolean;
+  /** True on a local file system that behaves as `padding.ts` describes. */
+  readonly padsFiles: boolean;
   /** File system features. Each is assumed to work until a call shows otherwise. */
   readonly features: { sharesExtents: boolean };
 }

@@ -62,6 +62,7 @@ import { syncDirectory } from './system/durability.ts';
 import { type FileSystem, systemFiles } from './system/file-system.ts';
 import { nfsFiles } from './system/nfs-files.ts';
 import { isDead, type OwnerProcess, thisProcess } from './system/owner-process.ts';
+import { padsFiles } from './system/padding.ts';
 import { onServer } from './system/shared-files.ts';
 import { StallBackoff } from './system/stall-backoff.ts';
 import { canSyncfsByDescriptor } from './system/syncfs-command.ts';
@@ -131,6 +132,7 @@ export interface StoreHost {
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
   readonly isNfs?: boolean;
+  readonly padsFiles?: boolean;
   readonly space?: SpaceParts;
   readonly warnings?: Ext4Warnings | undefined;
 }
@@ -162,7 +164,16 @@ export async function openFileStore(
     options.closesUnsynced ??
     (options.takeovers !== undefined && syncfsReportsErrors(mount) && (await canSyncfsByDescriptor()));
   const warnings = sharedDirectory ? undefined : new Ext4Warnings(files, `${directory}/${SYNCS}`, bootId, mount);
-  const host: StoreHost = { bootId, files, isNfs, space, warnings, process, isDead: (owner) => isDead(owner, process) };
+  const host: StoreHost = {
+    bootId,
+    files,
+    isNfs,
+    padsFiles: !isShared && (await padsFiles(directory)),
+    space,
+    warnings,
+    process,
+    isDead: (owner) => isDead(owner, process),
+  };
   const parts = assembleParts({ ...options, closesUnsynced }, host, thread);
   await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
     parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');
@@ -210,6 +221,7 @@ function assembleParts(
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
     takeovers: options.takeovers ?? new Turns(),
     fencesByLink: () => isShared && host.isNfs === true && options.allowsLinkFences?.() === true,
+    padsFiles: host.padsFiles === true,
     features: { sharesExtents: true },
   };
 }

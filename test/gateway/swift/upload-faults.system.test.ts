@@ -79,7 +79,7 @@ class FaultInjector {
         );
         return false;
       };
-      return { generation, index, read, release: () => object.release() };
+      return { generation, index, read, readRanges: object.readRanges.bind(object), release: () => object.release() };
     };
     return this.wrap('blocks', store, { immutableObject });
   }

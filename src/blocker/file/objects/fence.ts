@@ -25,14 +25,16 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
+import { dataRanges } from '../../ranges.ts';
 import type { FileStoreParts } from '../parts.ts';
 import { closeFile, openFile, syncData } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
-import { sizeOf, writeAll, ZEROS } from '../system/transfer.ts';
+import { sizeOf, statFile, truncateFile, writeRanges } from '../system/transfer.ts';
 
-/** The size of each read, and the granularity at which zeros are skipped. */
+/** The size of each read. */
 const PIECE_BYTES = 1 << 20;
-const GRAIN_BYTES = 65_536;
+/** In a file without holes, shorter runs of zeros are copied: skipping each would cost another write. */
+const DENSE_GRAIN_BYTES = 65_536;
 
 export interface Copy {
   /** Open for reading and writing. */
@@ -101,30 +103,18 @@ export async function openCopy(parts: FileStoreParts, path: string, temporary: s
  * zeros.
  */
 async function copyData(files: FileSystem, from: number, to: number): Promise<void> {
+  const { size, blocks = 0 } = await statFile(files, from);
+  const isSparse = blocks * 512 < size;
+  // See `padding.ts`.
+  if (isSparse) await truncateFile(files, to, size);
   const bytes = Buffer.allocUnsafeSlow(PIECE_BYTES);
   for (let position = 0; ; ) {
     const bytesRead = await readSome(files, from, bytes, position);
     if (bytesRead === 0) return;
-    for (let at = 0; at < bytesRead; ) {
-      const [start, end] = nextData(bytes, at, bytesRead);
-      if (start < end) await writeAll(files, to, bytes.subarray(start, end), position + start);
-      at = end;
-    }
+    const ranges = dataRanges(bytes.subarray(0, bytesRead), isSparse ? undefined : DENSE_GRAIN_BYTES);
+    await writeRanges(files, to, ranges, position);
     position += bytesRead;
   }
-}
-
-/** Returns the next run of grains that contain data, or an empty run at the end if there is none. */
-function nextData(bytes: Buffer, at: number, limit: number): [start: number, end: number] {
-  const isZero = (place: number): boolean => {
-    const grain = bytes.subarray(place, Math.min(place + GRAIN_BYTES, limit));
-    return Buffer.compare(grain, ZEROS.subarray(0, grain.byteLength)) === 0;
-  };
-  let start = at;
-  while (start < limit && isZero(start)) start += GRAIN_BYTES;
-  let end = start;
-  while (end < limit && !isZero(end)) end += GRAIN_BYTES;
-  return [Math.min(start, limit), Math.min(end, limit)];
 }
 
 /** Resolves to 0 at the end of the file. */

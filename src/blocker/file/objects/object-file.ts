@@ -17,6 +17,7 @@ import type { ReadHistory } from '../reads/small-reads.ts';
 import type { UnsyncedFile } from '../sync/unsynced-files.ts';
 import { Descriptor, type DescriptorHolder } from '../system/descriptors.ts';
 import { syncData, syncFile, unlessGone } from '../system/durability.ts';
+import { isScattered } from '../system/padding.ts';
 import { PAGE_MASK, Residency } from '../system/residency.ts';
 import { type Reader, readWhole, type TransferDone, writeWholeSync, ZEROS, zeroData } from '../system/transfer.ts';
 import { causeOnServer, fenceError, fenceFile } from './object-fence.ts';
@@ -154,7 +155,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     const descriptor = this.descriptor;
     if (descriptor === null || this.gated || this.owner.failure !== null || this.isAtUnsyncedLimit)
       return this.park('write', offset, data.byteLength, data, waiter);
-    return this.put(descriptor, offset, data, data.byteLength, waiter);
+    return this.put(descriptor, offset, data, waiter);
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
@@ -218,7 +219,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.descriptor = descriptor;
     this.owner.created(this);
     this.parts.descriptors.add(this);
-    const isDone = this.put(descriptor, offset, data, data.byteLength, waiter);
+    const isDone = this.put(descriptor, offset, data, waiter);
     // Only a second use predicts further use.
     this.recentlyUsed = false;
     return isDone;
@@ -318,9 +319,12 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (!this.parts.isShared) await unlessGone(syncFile(this.parts.files, this.path));
   }
 
-  /** Writes the first `length` bytes of `data`, synchronously if that will not block. */
-  private put(descriptor: Descriptor, offset: number, data: Uint8Array, length: number, waiter: StoreWaiter): boolean {
+  /** Writes synchronously if that will not block. */
+  private put(descriptor: Descriptor, offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+    const length = data.byteLength;
     this.recentlyUsed = true;
+    if (this.parts.padsFiles && isScattered(offset, length, this.size))
+      return this.extendThenWrite(descriptor, offset, data, waiter);
     const end = offset + length;
     const startedMs = this.parts.clock.nowMs();
     // A partial write to a page that is on disk but not cached makes the kernel read the page first.
@@ -330,9 +334,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (end > this.size) this.size = end;
     const { reserve, dataFiles } = this.parts;
     if (length > this.parts.smallBytes || fills || this.parts.backoff.isSlow(startedMs) || reserve?.isTight) {
-      const whole = length === data.byteLength ? data : data.subarray(0, length);
       this.pooledWrites ??= new PooledWrites(this.parts, this);
-      this.pooledWrites.write(descriptor.fd, whole, offset, this.later(descriptor, 'writing', offset, length, waiter));
+      this.pooledWrites.write(descriptor.fd, data, offset, this.later(descriptor, 'writing', offset, length, waiter));
       return false;
     }
     try {
@@ -346,6 +349,18 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (isPartial) this.residency.mark(offset, length);
     this.recordChange();
     return true;
+  }
+
+  private extendThenWrite(descriptor: Descriptor, offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+    // Both steps count as one transfer, which keeps the descriptor and the owner open between them.
+    this.begin(descriptor);
+    return this.truncate(descriptor, offset + data.byteLength, {
+      storeDone: (error) => {
+        const isDone = error !== null || this.put(descriptor, offset, data, waiter);
+        this.end(descriptor);
+        if (isDone) waiter.storeDone(error);
+      },
+    });
   }
 
   /** Also called for a failed write: part of it may be visible, and a snapshot must then preserve that part. */
@@ -391,8 +406,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   /**
-   * Zeroes everything from `offset` on and frees its space. The gate is closed, because no other operation may extend
-   * the file meanwhile.
+   * Sets the file's size, which zeroes and frees everything from `offset` on. The gate is closed, because no other
+   * operation may extend the file meanwhile.
    */
   private truncate(descriptor: Descriptor, offset: number, waiter: StoreWaiter): boolean {
     this.gated = true;

@@ -11,6 +11,12 @@ import { runSyncfs } from './syncfs-command.ts';
 type Done = (error: NodeJS.ErrnoException | null) => void;
 type Transferred = (error: NodeJS.ErrnoException | null, count: number) => void;
 
+export interface FileStatus {
+  readonly size: number;
+  /** The allocated space in units of 512 bytes, if the file system reports it. */
+  readonly blocks?: number;
+}
+
 interface WriteOptions {
   readonly mode: number;
   /** The open flags. By default the file is created and truncated. */
@@ -47,7 +53,7 @@ export interface FileSystem {
     done: (error: NodeJS.ErrnoException | null, fd: number) => void,
   ): void;
   close(fd: number, done: Done): void;
-  fstat(fd: number, done: (error: NodeJS.ErrnoException | null, status: { readonly size: number }) => void): void;
+  fstat(fd: number, done: (error: NodeJS.ErrnoException | null, status: FileStatus) => void): void;
   read(fd: number, into: Uint8Array, offset: number, length: number, position: number, done: Transferred): void;
   write(fd: number, data: Uint8Array, offset: number, length: number, position: number, done: Transferred): void;
   ftruncate(fd: number, length: number, done: Done): void;

@@ -1,6 +1,7 @@
 /** Positional reads and writes on a file descriptor that loop over short transfers. */
-import { isZero } from '../../../base/index.ts';
-import type { FileSystem } from './file-system.ts';
+import { forEachBounded, isZero } from '../../../base/index.ts';
+import type { ObjectRange } from '../../store.ts';
+import type { FileStatus, FileSystem } from './file-system.ts';
 import { PAGE_MASK } from './residency.ts';
 
 export type TransferDone = (error: NodeJS.ErrnoException | null) => void;
@@ -58,9 +59,28 @@ export function writeAll(files: FileSystem, fd: number, data: Uint8Array, positi
   );
 }
 
-export function sizeOf(files: FileSystem, fd: number): Promise<number> {
+/** In a shared directory each write waits for the server's disk. */
+const CONCURRENT_WRITES = 4;
+
+/** The offsets of the ranges count from `position`. */
+export function writeRanges(
+  files: FileSystem,
+  fd: number,
+  ranges: readonly ObjectRange[],
+  position = 0,
+): Promise<void> {
+  return forEachBounded(ranges, CONCURRENT_WRITES, ({ offset, bytes }) =>
+    writeAll(files, fd, bytes, position + offset),
+  );
+}
+
+export async function sizeOf(files: FileSystem, fd: number): Promise<number> {
+  return (await statFile(files, fd)).size;
+}
+
+export function statFile(files: FileSystem, fd: number): Promise<FileStatus> {
   return new Promise((resolve, reject) =>
-    files.fstat(fd, (error, status) => (error === null ? resolve(status.size) : reject(error))),
+    files.fstat(fd, (error, status) => (error === null ? resolve(status) : reject(error))),
   );
 }
 
