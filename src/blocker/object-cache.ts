@@ -5,10 +5,10 @@
  * A snapshot makes every block of a volume immutable, so a miss must cost no more than an uncached read. It is one
  * fetch of the requested chunks, directly into the caller's buffer. Concurrent reads of a chunk share that fetch.
  */
-import { type ArchipelagoError, assert, type Generation } from '../base/index.ts';
+import { type ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import { CHUNK_BYTES, ChunkTable, SEVERAL_READERS } from './chunk-table.ts';
 import { forEachRange, measureRanges } from './ranges.ts';
-import type { BlockObject, ObjectRange, StoreWaiter } from './store.ts';
+import type { BlockObject, BlockStore, ObjectName, ObjectRange, StoreWaiter } from './store.ts';
 
 /** Sequential reads below this size get readahead. */
 const SMALL_READ_BYTES = 64 * 1024;
@@ -21,14 +21,14 @@ const MAX_READER = 2 ** 31 - 1;
 
 export class ObjectCache {
   readonly table: ChunkTable;
-  private readonly open: (generation: Generation, index: number) => BlockObject;
+  private readonly open: BlockStore['immutableObject'];
   private readonly objects = new Map<string, OpenObject>();
   /** By generation, the number of handles beyond the first of each object. Positive while clones share an image. */
   private readonly extraHandles = new Map<Generation, number>();
   private lastReader = 0;
 
   /** @param limitBytes the limit for cached data. Fetches in flight do not count towards it. */
-  constructor(limitBytes: number, open: (generation: Generation, index: number) => BlockObject) {
+  constructor(limitBytes: number, open: BlockStore['immutableObject']) {
     this.table = new ChunkTable(limitBytes);
     this.open = open;
   }
@@ -38,16 +38,16 @@ export class ObjectCache {
   }
 
   /** Returns a handle with the semantics of `BlockStore.immutableObject`. Each handle counts as one reader. */
-  object(generation: Generation, index: number): BlockObject {
+  object(generation: Generation, index: number, volume?: VolumeId): BlockObject {
     const key = `${generation}/${index}`;
     let object = this.objects.get(key);
     if (object === undefined) {
-      object = { key, stored: this.open(generation, index), fetches: [], handles: 0 };
+      object = { key, generation, index, fetches: [], handles: 0 };
       this.objects.set(key, object);
     }
     if (++object.handles > 1) this.countExtraHandles(generation, 1);
     this.lastReader = (this.lastReader % MAX_READER) + 1;
-    return new CachedObject(this, object, this.lastReader);
+    return new CachedObject(this, object, this.open(generation, index, volume), this.lastReader);
   }
 
   /** Evicts the cached chunks of an object. Its fetches in flight serve only the reads that have joined them. */
@@ -66,12 +66,8 @@ export class ObjectCache {
   }
 
   release(object: OpenObject): void {
-    if (--object.handles > 0) {
-      this.countExtraHandles(object.stored.generation, -1);
-      return;
-    }
-    this.objects.delete(object.key);
-    object.stored.release();
+    if (--object.handles > 0) this.countExtraHandles(object.generation, -1);
+    else this.objects.delete(object.key);
   }
 
   private countExtraHandles(generation: Generation, change: number): void {
@@ -82,9 +78,8 @@ export class ObjectCache {
 }
 
 /** The state that all handles of one object share. */
-interface OpenObject {
+interface OpenObject extends ObjectName {
   readonly key: string;
-  readonly stored: BlockObject;
   /** The fetches in flight that have started since the last eviction. */
   readonly fetches: Fetch[];
   handles: number;
@@ -95,26 +90,30 @@ class CachedObject implements BlockObject {
   readonly index: number;
   private readonly cache: ObjectCache;
   private readonly object: OpenObject;
+  /** Each handle has its own, so that the store attributes a fetch to the volume that started it. */
+  private readonly stored: BlockObject;
   private readonly reader: number;
   /** The range that the latest reads have covered sequentially. */
   private runStart = 0;
   private runEnd = 0;
 
-  constructor(cache: ObjectCache, object: OpenObject, reader: number) {
-    this.generation = object.stored.generation;
-    this.index = object.stored.index;
+  constructor(cache: ObjectCache, object: OpenObject, stored: BlockObject, reader: number) {
+    this.generation = object.generation;
+    this.index = object.index;
     this.cache = cache;
     this.object = object;
+    this.stored = stored;
     this.reader = reader;
   }
 
   release(): void {
+    this.stored.release();
     this.cache.release(this.object);
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     // An empty read checks that the object exists, which requires the store.
-    if (into.byteLength === 0) return this.object.stored.read(offset, into, waiter);
+    if (into.byteLength === 0) return this.stored.read(offset, into, waiter);
     if (offset !== this.runEnd) this.runStart = offset;
     this.runEnd = offset + into.byteLength;
     const end = Math.ceil(this.runEnd / CHUNK_BYTES);
@@ -123,7 +122,7 @@ class CachedObject implements BlockObject {
     const read = new PendingRead(offset, into, waiter);
     const fetch = this.planFetch(first, end, read, this.readaheadChunks(read));
     // Like the store, complete the read only after its call has returned.
-    if (fetch !== null && this.object.stored.read(fetch.offset, fetch.bytes, fetch))
+    if (fetch !== null && this.stored.read(fetch.offset, fetch.bytes, fetch))
       process.nextTick(() => fetch.storeDone(null));
     return false;
   }
@@ -149,7 +148,7 @@ class CachedObject implements BlockObject {
     const storeDone = (error: ArchipelagoError | null) => {
       for (const fetch of fetches) fetch.storeDone(error, totalBytes);
     };
-    if (this.object.stored.readRanges(fetches, { storeDone })) process.nextTick(storeDone, null);
+    if (this.stored.readRanges(fetches, { storeDone })) process.nextTick(storeDone, null);
   }
 
   /**
@@ -222,13 +221,13 @@ class Fetch implements ObjectRange, StoreWaiter {
 
   /** @param operationBytes the size of all fetches that shared the store operation. */
   storeDone(error: ArchipelagoError | null, operationBytes = this.bytes.byteLength): void {
-    const { cache, first, bytes, reader, reads } = this;
-    const { stored, fetches } = this.object;
+    const { cache, object, first, bytes, reader, reads } = this;
+    const { fetches } = object;
     const place = fetches.indexOf(this);
     if (place >= 0) fetches.splice(place, 1);
     if (error === null) {
-      const isScan = operationBytes >= SCAN_BYTES && !cache.isShared(stored.generation);
-      if (place >= 0) cache.table.add(stored, first, bytes, reader, isScan);
+      const isScan = operationBytes >= SCAN_BYTES && !cache.isShared(object.generation);
+      if (place >= 0) cache.table.add(object, first, bytes, reader, isScan);
       for (const read of reads) read.copyFrom(this.offset, bytes);
     }
     for (const read of reads) read.fetchDone(error);

@@ -11,12 +11,13 @@ import {
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
 
-/** What a process does for a file store. `takeovers` is for a process whose event loop a takeover must not block. */
+/** What a process does with its store. `takeovers` is for a process whose event loop a takeover must not block. */
 export interface StoreRole {
   readonly reserve: 'maintain' | 'use';
   readonly takeovers?: Turns;
   readonly servesGuests?: false;
   readonly usesReadHelper?: true;
+  readonly isolatesStreams?: true;
   readonly allowsLinkFences?: () => boolean;
   readonly errorDescriptor?: number | undefined;
 }
@@ -48,6 +49,7 @@ export async function openStore(
     ...radosLocation(store, clusterId),
     cacheBytes: store.cacheBytes,
     mustExist: exists,
+    isolatesStreams: role.isolatesStreams === true,
     onBlocklisted,
     clock: systemClock,
     log,

@@ -299,14 +299,14 @@ describe('the cache of immutable objects', () => {
     expect(cache.bytes).toBe(4 * CHUNK);
   });
 
-  it('releases an object with its last handle, and keeps its chunks', async () => {
+  it('releases the handles of an object, and keeps its chunks', async () => {
     const { cache, released, requests } = openCache(MIB);
     const [first, second] = [cache.object(generation, 1), cache.object(generation, 1)];
     await read(first, 0, 1);
     first.release();
-    expect(released).toEqual([]);
-    second.release();
     expect(released).toEqual([1]);
+    second.release();
+    expect(released).toEqual([1, 1]);
     expect(cache.isShared(generation)).toBe(false);
     await read(cache.object(generation, 1), 0, 1);
     expect(requests).toHaveLength(1);

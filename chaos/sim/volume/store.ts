@@ -162,7 +162,7 @@ export class SimStore implements SteppedStore {
   immutableObject(generation: Generation, index: number): BlockObject {
     // A cached copy would hide that GC has deleted a block that is in use.
     if (!this.disk.objects.has(`${generation}/${index}`)) this.evict({ generation, index });
-    this.cache ??= new ObjectCache(CACHE_BYTES, (...name) => new SimObject(this, null, ...name));
+    this.cache ??= new ObjectCache(CACHE_BYTES, (opened, at) => new SimObject(this, null, opened, at));
     return this.cache.object(generation, index);
   }
 

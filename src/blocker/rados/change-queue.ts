@@ -3,12 +3,16 @@
  *
  * The epoch guard makes every change a read-modify-write, which the OSD runs one at a time per object, each up to its
  * commit. Small writes therefore wait here instead, and then share one guard and one commit. None completes before the
- * OSD has acknowledged the operation that carries it. RADOS applies the operations of one object in the order sent.
+ * OSD has acknowledged the operation that carries it.
+ *
+ * RADOS applies the operations of one object in the order sent, but only within one librados client. All operations in
+ * flight therefore use the client that the first one's size has selected.
  */
 
 import { isOutOfSpace } from '../../base/index.ts';
 import type { StoreWaiter } from '../store.ts';
 import { type Extents, GUARD, WRITE } from './binding.ts';
+import { STREAM_OPERATION_BYTES } from './limits.ts';
 
 /** A write of this size goes alone and does not wait, so that its transfer overlaps the previous commit. */
 const LARGE_WRITE_BYTES = 1 << 20;
@@ -26,7 +30,7 @@ export interface Change {
 
 export interface ChangeTarget {
   /** Starts one operation, whose result must go to `ChangeQueue.completed`. Several changes are always writes. */
-  send(changes: readonly Change[]): void;
+  send(changes: readonly Change[], isStream: boolean): void;
   /** Called once for each change, with the result from librados. */
   changed(change: Change, result: number): void;
 }
@@ -41,6 +45,7 @@ export class ChangeQueue {
   /** The number of changes at the head of `waiting` that must go alone. */
   private separate = 0;
   private inFlight = 0;
+  private isStream = false;
   /** A joined operation may have to be repeated, so no later change may follow it before its result. */
   private isJoinedInFlight = false;
   private isDue = false;
@@ -94,9 +99,11 @@ export class ChangeQueue {
       const joinable = this.separate > 0 ? 0 : this.countJoinable();
       if (joinable > 0 && this.inFlight > 0) return;
       if (this.separate > 0) this.separate--;
+      const changes = this.waiting.splice(0, Math.max(1, joinable));
+      if (this.inFlight === 0) this.isStream = dataBytesOf(changes) >= STREAM_OPERATION_BYTES;
       this.inFlight++;
       this.isJoinedInFlight = joinable > 1;
-      this.target.send(this.waiting.splice(0, Math.max(1, joinable)));
+      this.target.send(changes, this.isStream);
     }
   }
 
@@ -111,6 +118,12 @@ export class ChangeQueue {
     }
     return count;
   }
+}
+
+function dataBytesOf(changes: readonly Change[]): number {
+  let bytes = 0;
+  for (const { data, length } of changes) if (data !== null) bytes += length;
+  return bytes;
 }
 
 /** An empty write adds no extent, so it is not joined. */

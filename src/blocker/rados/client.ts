@@ -5,11 +5,16 @@
  * Operation objects are pooled, so an operation allocates no promise and no closure. An operation references its buffer
  * until it completes: librados accesses that memory from its own threads, so no timeout releases it earlier. Operations
  * queue while their window is full, and callers must bound that queue.
+ *
+ * librados has one connection to each OSD, on which a small operation waits for all data before it. Streams can
+ * therefore get a second librados client. Both use the same windows and slots. RADOS orders the operations on an object
+ * only within one of them.
  */
 import { assert, type Clock, type Log, type Timer, type VolumeId } from '../../base/index.ts';
 import { BLOCK, type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
 import { BLOCKLISTED, connectError } from './errors.ts';
-import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, WRITE_SLOTS, writeLimits } from './limits.ts';
+import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, streamLimits, WRITE_SLOTS, writeLimits } from './limits.ts';
+import { StreamLimiter } from './stream-limiter.ts';
 import { Window, type WindowLimits } from './window.ts';
 
 /** A slower operation is logged but not abandoned: only its completion determines its outcome. */
@@ -19,6 +24,11 @@ const SLOW_CHECK_MS = 2000;
 /** `read` is asynchronous in librados. Each of the others blocks its own threads of the binding. */
 type CallKind = 'read' | 'monitors' | 'listing' | 'extents';
 type NativeCall = (cluster: NativeCluster, slot: number, binding: NativeBinding) => void;
+
+interface CallReply {
+  readonly result: number;
+  readonly text: string;
+}
 
 /** The receiver of an operation's completion. */
 export interface OperationTarget {
@@ -35,6 +45,10 @@ export class RadosOperation {
   steps = 0;
   /** The volume in whose share of the write window the operation runs. Null for other writes, and for most reads. */
   volume: VolumeId | null = null;
+  /** The volume that an operation on a block object serves, if any. */
+  requester: VolumeId | null = null;
+  /** Selects the limiter and the librados client for streams. */
+  isStream = false;
   kind = 0;
   first = 0;
   second = 0;
@@ -47,7 +61,7 @@ export class RadosOperation {
   /** Several ranges, in place of `bytes`. `length` is their total size. */
   extents: Extents | null = null;
   /** Replaces the read or the mutation. */
-  call: NativeCall | null = null;
+  call: ((slot: number) => void) | null = null;
   /** See `WindowEntry`. */
   flow = 0;
   chargedBytes = 0;
@@ -65,6 +79,8 @@ export interface RadosConnection {
   readonly mapsPool: string;
   readonly blocksPool: string;
   readonly namespace: string;
+  /** Opens a second librados client for streams. It is worth its memory in a process that serves guests. */
+  readonly isolatesStreams?: boolean;
   /**
    * Called when the cluster has blocklisted this client, before any operation reports the error. The client is unusable
    * from then on, and the outcome of its operations in flight is unknown. The callback must end the process.
@@ -75,7 +91,9 @@ export interface RadosConnection {
 export class RadosClient {
   private readonly binding: NativeBinding;
   private readonly cluster: NativeCluster;
-  private readonly results: Int32Array;
+  /** The same as `cluster` unless streams are isolated. */
+  private readonly streamCluster: NativeCluster;
+  private readonly streams: StreamLimiter<RadosOperation>;
   /** The windows have consecutive ranges of the binding's slots. */
   private readonly ranges: { readonly window: Window<RadosOperation>; readonly first: number; readonly end: number }[] =
     [];
@@ -94,24 +112,35 @@ export class RadosClient {
   private slowReported = false;
   private readonly onBlocklisted: () => void;
 
-  private constructor(clock: Clock, log: Log, onBlocklisted: () => void) {
+  private constructor(clock: Clock, log: Log, { onBlocklisted, isolatesStreams }: RadosConnection) {
     this.onBlocklisted = onBlocklisted;
     this.clock = clock;
     this.log = log;
     this.binding = loadBinding();
-    this.results = new Int32Array(2 * this.ranges.at(-1)!.end);
-    this.cluster = this.binding.open(this.results, (count) => this.deliver(count));
+    this.cluster = this.openCluster();
+    this.streamCluster = isolatesStreams ? this.openCluster() : this.cluster;
+    this.streams = new StreamLimiter(clock, (operation) => this.enterWindow(operation));
+  }
+
+  private openCluster(): NativeCluster {
+    const results = new Int32Array(2 * this.ranges.at(-1)!.end);
+    return this.binding.open(results, (count) => this.deliver(results, count));
+  }
+
+  private get clusters(): NativeCluster[] {
+    return [...new Set([this.cluster, this.streamCluster])];
   }
 
   static async connect(connection: RadosConnection, clock: Clock, log: Log): Promise<RadosClient> {
-    const client = new RadosClient(clock, log, connection.onBlocklisted);
+    const client = new RadosClient(clock, log, connection);
     const { user, confFile, mapsPool, blocksPool, namespace } = connection;
-    const { result, text } = await client.call('monitors', (cluster, slot, binding) =>
+    const replies = await client.callEach((cluster, slot, binding) =>
       binding.connect(cluster, slot, user, confFile, mapsPool, blocksPool, namespace),
     );
-    if (result < 0) {
+    const failure = replies.find(({ result }) => result < 0);
+    if (failure !== undefined) {
       await client.close();
-      throw connectError(result, text, user, confFile);
+      throw connectError(failure.result, failure.text, user, confFile);
     }
     client.watch();
     return client;
@@ -124,9 +153,10 @@ export class RadosClient {
     return window;
   }
 
-  /** Sizes the write window. Until then it has the size for a large cluster. */
+  /** Sizes the limits for writes and streams. Until then they are those for a large cluster. */
   setOsdCount(count: number): void {
     this.writes.limits = writeLimits(count);
+    this.streams.limits = streamLimits(count);
   }
 
   /** Returns a pooled operation for the caller to fill in and `submit`. */
@@ -138,6 +168,15 @@ export class RadosClient {
 
   submit(operation: RadosOperation): void {
     operation.startedMs = this.clock.nowMs();
+    if (operation.isStream) {
+      this.streams.submit(operation);
+      return;
+    }
+    if (operation.kind === BLOCK) this.streams.recordSmall(operation.requester, operation.startedMs);
+    this.enterWindow(operation);
+  }
+
+  private enterWindow(operation: RadosOperation): void {
     const { steps, volume, kind } = operation;
     if (steps === 0 && volume === null) {
       // A generation belongs to one volume, image or gateway.
@@ -156,25 +195,26 @@ export class RadosClient {
   private start(slot: number, operation: RadosOperation): void {
     const { kind, first, second, offset, bytes, extents, call } = operation;
     if (call !== null) {
-      call(this.cluster, slot, this.binding);
+      call(slot);
       return;
     }
+    const cluster = operation.isStream ? this.streamCluster : this.cluster;
     if (operation.steps === 0 && extents !== null) {
-      this.binding.readExtents(this.cluster, slot, kind, first, second, extents);
+      this.binding.readExtents(cluster, slot, kind, first, second, extents);
       return;
     }
     if (operation.steps === 0) {
       assert(bytes !== null, 'a read has a buffer');
-      this.binding.read(this.cluster, slot, kind, first, second, offset, bytes);
+      this.binding.read(cluster, slot, kind, first, second, offset, bytes);
       return;
     }
     const { steps, epoch, length, expectedBytes } = operation;
     const data = extents ?? bytes;
-    this.binding.mutate(this.cluster, slot, kind, first, second, steps, epoch, offset, length, data, expectedBytes);
+    this.binding.mutate(cluster, slot, kind, first, second, steps, epoch, offset, length, data, expectedBytes);
   }
 
-  private deliver(count: number): void {
-    const { results, ranges } = this;
+  private deliver(results: Int32Array, count: number): void {
+    const { ranges } = this;
     for (let at = 0; at < count; at++) {
       const slot = results[2 * at] as number;
       const result = results[2 * at + 1] as number;
@@ -187,12 +227,15 @@ export class RadosClient {
       // A call takes its text before the slot is reused.
       operation.target?.completed(operation, result);
       window.release(slot - first);
+      if (operation.isStream) this.streams.release(operation);
       this.recycle(operation);
     }
   }
 
   private recycle(operation: RadosOperation): void {
     operation.volume = null;
+    operation.requester = null;
+    operation.isStream = false;
     operation.call = null;
     operation.flow = 0;
     operation.chargedBytes = 0;
@@ -209,19 +252,23 @@ export class RadosClient {
   }
 
   /** Makes a call off the data path. Resolves to the librados result and the call's text output. */
-  call(kind: CallKind, start: NativeCall): Promise<{ result: number; text: string }> {
+  call(kind: CallKind, start: NativeCall, cluster = this.cluster): Promise<CallReply> {
     return new Promise((resolve) => {
       let usedSlot = 0;
       const operation = this.take({
-        completed: (_, result) => resolve({ result, text: this.binding.takeText(this.cluster, usedSlot) }),
+        completed: (_, result) => resolve({ result, text: this.binding.takeText(cluster, usedSlot) }),
       });
       operation.startedMs = this.clock.nowMs();
-      operation.call = (cluster, slot, binding) => {
+      operation.call = (slot) => {
         usedSlot = slot;
-        start(cluster, slot, binding);
+        start(cluster, slot, this.binding);
       };
       this.calls[kind].submit(operation);
     });
+  }
+
+  private callEach(start: NativeCall): Promise<CallReply[]> {
+    return Promise.all(this.clusters.map((cluster) => this.call('monitors', start, cluster)));
   }
 
   /** Runs one operation and resolves to its result. `fill` sets the operation's fields. */
@@ -242,6 +289,7 @@ export class RadosClient {
         waiting += window.waiting;
         window.dropIdleFlows();
       }
+      this.streams.dropIdleFlows();
       if (slow > 0 && !this.slowReported)
         this.log.warn({ slow, waiting }, 'Ceph has not responded for some time; I/O is waiting');
       if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph is responding again');
@@ -253,7 +301,7 @@ export class RadosClient {
   /** Must be called only after all operations have completed. */
   async close(): Promise<void> {
     this.timer?.cancel();
-    await this.call('monitors', (cluster, slot, binding) => binding.close(cluster, slot));
-    this.binding.dispose(this.cluster);
+    await this.callEach((cluster, slot, binding) => binding.close(cluster, slot));
+    for (const cluster of this.clusters) this.binding.dispose(cluster);
   }
 }

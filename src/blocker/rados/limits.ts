@@ -29,3 +29,18 @@ export function writeLimits(osdCount: number): WindowLimits {
     guaranteedBytes: 4 << 20,
   };
 }
+
+/** An operation on a block object counts as part of a stream from this size on. */
+export const STREAM_OPERATION_BYTES = 128 << 10;
+const STREAM_BYTES_PER_OSD = 2 << 20;
+
+export const NO_LIMITS: WindowLimits = {
+  sharedOperations: Number.POSITIVE_INFINITY,
+  guaranteedOperations: 1,
+  ...UNLIMITED_BYTES,
+};
+
+/** The limits for all streams together, while they compete with small operations. */
+export function streamLimits(osdCount: number): WindowLimits {
+  return { ...NO_LIMITS, sharedBytes: osdCount * STREAM_BYTES_PER_OSD };
+}

@@ -1,12 +1,13 @@
 /** Block objects in RADOS. A handle holds only the object's name, because librados has no open objects. */
-import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../base/index.ts';
+import { type ArchipelagoError, assert, EMPTY, type Generation, type VolumeId } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../errors.ts';
 import { readJoined } from '../joined-read.ts';
-import { measureRanges } from '../ranges.ts';
+import { dataRanges, measureRanges } from '../ranges.ts';
 import type { BlockObject, ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
 import {
   BLOCK,
   CREATE_EXCLUSIVE,
+  CUT,
   type Extents,
   GUARD,
   HINT,
@@ -19,6 +20,7 @@ import {
 import { type Change, ChangeQueue, type ChangeTarget } from './change-queue.ts';
 import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
+import { STREAM_OPERATION_BYTES } from './limits.ts';
 import type { RadosVolumeStore } from './volume-store.ts';
 
 /** An allocation hint for the OSD: this is the default block size, and an object never exceeds its block. */
@@ -33,10 +35,18 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
   private readonly client: RadosClient;
   /** Null for a read-only handle. */
   private readonly volume: RadosVolumeStore | null;
+  private readonly requester: VolumeId | null;
   /** Created by the first change. */
   private changes: ChangeQueue | null = null;
 
-  constructor(client: RadosClient, volume: RadosVolumeStore | null, generation: Generation, index: number) {
+  constructor(
+    client: RadosClient,
+    volume: RadosVolumeStore | null,
+    generation: Generation,
+    index: number,
+    reader?: VolumeId,
+  ) {
+    this.requester = volume?.volume ?? reader ?? null;
     this.client = client;
     this.volume = volume;
     this.generation = generation;
@@ -49,7 +59,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
-    const operation = this.beginRead(waiter);
+    const operation = this.beginRead(into.byteLength, waiter);
     operation.offset = offset;
     // RADOS treats a zero-length read as a read of the whole object. Here it only checks that the object exists.
     operation.bytes = into.byteLength === 0 ? new Uint8Array(1) : into;
@@ -64,16 +74,17 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
   private readSpans(spans: readonly ObjectRange[], waiter: StoreWaiter): boolean {
     if (spans.length === 1) return this.read(spans[0]!.offset, spans[0]!.bytes, waiter);
     if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
-    const operation = this.beginRead(waiter);
+    const length = measureRanges(spans);
+    const operation = this.beginRead(length, waiter);
     operation.extents = extentsOf(spans);
-    operation.length = measureRanges(spans);
+    operation.length = length;
     this.client.submit(operation);
     return false;
   }
 
-  private beginRead(waiter: StoreWaiter): RadosOperation {
+  private beginRead(length: number, waiter: StoreWaiter): RadosOperation {
     this.volume?.operationStarted();
-    const operation = this.begin(waiter);
+    const operation = this.begin(waiter, length >= STREAM_OPERATION_BYTES);
     // The OSD holds this read until the change has been replicated, so it can stall like a write.
     if (this.volume !== null && this.changes?.isBusy) operation.volume = this.volume.volume;
     return operation;
@@ -116,10 +127,10 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     return false;
   }
 
-  send(changes: readonly Change[]): void {
+  send(changes: readonly Change[], isStream: boolean): void {
     const [first] = changes;
     assert(first !== undefined && this.volume !== null, 'the owner sends at least one change');
-    const operation = this.begin(changes);
+    const operation = this.begin(changes, isStream);
     operation.volume = this.volume.volume;
     operation.steps = first.steps;
     operation.epoch = this.volume.epoch;
@@ -144,9 +155,11 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     this.finish(waiter, steps & REMOVE && result === MISSING ? 0 : result);
   }
 
-  private begin(waiter: StoreWaiter | readonly Change[]): RadosOperation {
+  private begin(waiter: StoreWaiter | readonly Change[], isStream: boolean): RadosOperation {
     const operation = this.client.take(this);
     operation.waiter = waiter;
+    operation.requester = this.requester;
+    operation.isStream = isStream;
     operation.kind = BLOCK;
     operation.first = this.generation;
     operation.second = this.index;
@@ -182,18 +195,26 @@ function extentsOf(ranges: readonly ObjectRange[]): Extents {
   return extents;
 }
 
-export function immutableObject(client: RadosClient, generation: Generation, index: number): BlockObject {
-  return new RadosObject(client, null, generation, index);
+export function immutableObject(
+  client: RadosClient,
+  generation: Generation,
+  index: number,
+  reader?: VolumeId,
+): BlockObject {
+  return new RadosObject(client, null, generation, index, reader);
 }
 
-/** Replaces or creates the object in one atomic operation, which keeps its epoch. */
+/** Replaces or creates the object in one atomic operation, which keeps its epoch. Zeros become holes. */
 export async function restoreBlock(client: RadosClient, { generation, index }: ObjectName, bytes: Uint8Array) {
+  const ranges = dataRanges(bytes);
   const result = await client.run((operation) => {
     operation.kind = BLOCK;
     operation.first = generation;
     operation.second = index;
-    operation.steps = WRITE_FULL;
-    operation.bytes = bytes;
+    // A truncation alone does not create a missing object.
+    operation.steps = ranges.length === 0 ? WRITE_FULL : CUT | WRITE;
+    operation.extents = extentsOf(ranges);
+    operation.length = measureRanges(ranges);
   });
   if (result < 0) throw radosError(result, `restoring object ${generation}/${index}`);
 }

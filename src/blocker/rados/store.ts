@@ -92,7 +92,7 @@ class RadosStore implements NodeStore {
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
     this.cache =
       cacheBytes > 0
-        ? new ObjectCache(cacheBytes, (generation, index) => immutableObject(client, generation, index))
+        ? new ObjectCache(cacheBytes, (generation, index, reader) => immutableObject(client, generation, index, reader))
         : null;
   }
 
@@ -130,8 +130,8 @@ class RadosStore implements NodeStore {
     this.lastClosed.set(store.volume, store.epoch);
   }
 
-  immutableObject(generation: Generation, index: number): BlockObject {
-    return this.cache?.object(generation, index) ?? immutableObject(this.client, generation, index);
+  immutableObject(generation: Generation, index: number, reader?: VolumeId): BlockObject {
+    return this.cache?.object(generation, index, reader) ?? immutableObject(this.client, generation, index, reader);
   }
 
   evict({ generation, index }: ObjectName): void {

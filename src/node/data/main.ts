@@ -115,6 +115,7 @@ function storeRole(takeovers: Turns): StoreRole {
     reserve: 'maintain',
     takeovers,
     usesReadHelper: true,
+    isolatesStreams: true,
     errorDescriptor: front.storeDescriptor,
     allowsLinkFences: () => supports(data().notices.level, 'linkFences'),
   };

@@ -12,15 +12,25 @@ const MIB = 1 << 20;
 function openQueue(onResult: (offset: number) => void = () => undefined) {
   const inFlight: (readonly Change[])[] = [];
   const results: [offset: number, result: number][] = [];
+  const streams: boolean[] = [];
   const queue = new ChangeQueue({
-    send: (changes) => void inFlight.push(changes),
+    send(changes, isStream) {
+      inFlight.push(changes);
+      streams.push(isStream);
+    },
     changed({ offset }, result) {
       results.push([offset, result]);
       onResult(offset);
     },
   });
   const add = (offset: number, step = WRITE, length = 4096) =>
-    queue.add({ steps: GUARD | step, offset, length, data: null, waiter: { storeDone: () => undefined } });
+    queue.add({
+      steps: GUARD | step,
+      offset,
+      length,
+      data: step === WRITE ? [] : null,
+      waiter: { storeDone: () => undefined },
+    });
   /** Completes the oldest operation in flight, and returns its changes. */
   const complete = async (result = 0) => {
     await turn();
@@ -28,10 +38,23 @@ function openQueue(onResult: (offset: number) => void = () => undefined) {
     queue.completed(changes, result);
     return changes.map(({ offset }) => offset);
   };
-  return { add, complete, inFlight, results };
+  return { add, complete, inFlight, results, streams };
 }
 
 describe('the changes of a block object on Ceph', () => {
+  it('keeps to one librados client while a change is in flight', async () => {
+    const { add, complete, streams } = openQueue();
+    for (const steps of [
+      [WRITE, ZERO],
+      [ZERO, WRITE],
+    ]) {
+      for (const step of steps) add(0, step, MIB);
+      await complete();
+      await complete();
+    }
+    expect(streams).toEqual([true, true, false, false]);
+  });
+
   it('joins the writes of one turn, and those that wait for an operation', async () => {
     const { add, complete, results } = openQueue();
     add(1);

@@ -106,6 +106,22 @@ requireTools(CEPH_TOOLS)('with one of three OSDs paused', () => {
     );
   });
 
+  it('a limited stream reads from the other primaries', async () => {
+    const place = newPlace(shared);
+    const store = await open(place);
+    const { stalled, healthy } = await locate(place, generation, 64);
+    for (const [index] of [stalled, healthy]) await store.writeBlock(generation, index!, DATA);
+    const stream = (index: number) => readOf(store.immutableObject(generation, index), 0, MIB);
+    const neighbor = (await owner(store)).object(generation, healthy[0]!);
+    await expectProgress(
+      () => range(16).map(() => stream(stalled[0]!)),
+      async () => {
+        await readOf(neighbor, 0, 512);
+        await stream(healthy[0]!);
+      },
+    );
+  });
+
   it('a volume and an upload write to placement groups without that OSD', async () => {
     // Such groups exist when a cluster has more OSDs than replicas.
     await createPool(shared.confFile, 'single');

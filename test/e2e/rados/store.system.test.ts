@@ -1,14 +1,31 @@
 /** The driver `rados` against a real Ceph. */
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, vi } from 'vitest';
 import { type CephCluster, createErasureCodedPool } from '../../../chaos/ceph/cluster.ts';
 import { type PoolReport, RadosInspector } from '../../../src/blocker/index.ts';
+import { loadBinding, type NativeBinding } from '../../../src/blocker/rados/binding.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
-import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
+import {
+  done,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  readOf,
+  volumeId,
+} from '../../contract/store-support.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from '../support/ceph.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 import { newPlace, openAt } from '../support/rados.ts';
+
+// The functions of the binding itself cannot be spied on.
+vi.mock(import('../../../src/blocker/rados/binding.ts'), async (importOriginal) => {
+  const original = await importOriginal();
+  let copy: NativeBinding | undefined;
+  return { ...original, loadBinding: () => (copy ??= { ...original.loadBinding() }) };
+});
 
 requireTools(CEPH_TOOLS)('the rados store', () => {
   let ceph: CephCluster;
@@ -44,6 +61,39 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     const [bytes] = await second.meter!.sizesOf('object', [{ generation: generationOf(1), index: 1 }]);
     expect(bytes).toBeGreaterThanOrEqual(4096);
     expect(bytes).toBeLessThanOrEqual(8192);
+  });
+
+  it('creates and reads scattered ranges in one operation each, and never fills the holes', async () => {
+    const { volume, second } = await createObject();
+    const object = volume.object(generationOf(1), 2);
+    const ranges = Array.from({ length: 40 }, (_, at) => ({ offset: at * 102_400, bytes: pattern(at, 4096) }));
+    const before = await osdOperations(ceph);
+    await done((waiter) => object.createRanges(ranges, waiter));
+    await done((waiter) => second.immutableObject(object.generation, 2).readRanges(ranges, waiter));
+    expect((await osdOperations(ceph)) - before).toBe(2);
+    const next = (await owner(second, 1, 2, false)).object(object.generation, 2);
+    await done((waiter) => next.fence(waiter));
+    expect(await second.meter!.sizesOf('object', [object])).toEqual([40 * 4096]);
+    await second.restoreBlock(object, await readOf(next, 0, 4 << 20));
+    expect(await second.meter!.sizesOf('object', [object])).toEqual([40 * 4096]);
+    await expectCode(
+      done((waiter) => object.write(0, pattern(1, 512), waiter)),
+      'stale-epoch',
+    );
+  });
+
+  it("sends a stream through its own client, and limits it beside another volume's small reads", async () => {
+    const { object, second } = await createObject();
+    const started = vi.spyOn(loadBinding(), 'read');
+    const time = vi.spyOn(systemClock, 'nowMs').mockReturnValue(systemClock.nowMs());
+    const read = (volume: number, offset: number, length: number) =>
+      readOf(second.immutableObject(object.generation, object.index, volumeId(volume)), offset, length);
+    const stream = (...places: number[]) => places.map((place) => read(1, place << 22, 4 << 20));
+    const reads = [read(1, 0, 4096), ...stream(1, 2), read(2, 8192, 4096), ...stream(3, 4), read(2, 16_384, 4096)];
+    const clients = started.mock.calls.map(([client]) => (client === started.mock.calls[0]![0] ? 'main' : 'stream'));
+    for (const spy of [started, time]) spy.mockRestore();
+    await Promise.all(reads);
+    expect(clients).toEqual(['main', 'stream', 'stream', 'main', 'main']);
   });
 
   it('sends concurrent writes to an object as one operation', async () => {

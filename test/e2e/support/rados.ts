@@ -20,6 +20,7 @@ export function newPlace({ confFile, user, mapsPool, blocksPool }: CephCluster):
     clusterId: id,
     mustExist: false,
     cacheBytes: 1 << 20,
+    isolatesStreams: true,
   };
 }
 
