@@ -1,6 +1,14 @@
 /** Volumes of a three-node cluster, at their owner and through a forwarding node. */
-import type { Cluster } from '../../chaos/process/cluster.ts';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parse, stringify } from 'smol-toml';
+import { type Cluster, prepareCluster } from '../../chaos/process/cluster.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
+import { eventually } from '../../chaos/process/wait.ts';
+import { nodePaths } from '../../src/daemon/layout.ts';
+import { collect } from '../support/collection.ts';
+import type { Undoing } from '../support/interruptible.ts';
 import { DATA, withNbd } from '../support/nbd.ts';
 import { type Access, type Backend, type Disk, nbdTarget } from './backend.ts';
 
@@ -10,9 +18,58 @@ const FORWARDER = 'n2';
 export interface Archipelago {
   readonly owner: Access;
   readonly forwarded: Access;
+  collectGarbage(): Promise<void>;
+  /** Kills the disk's owner and restarts it. Resolves when the next owner has fenced all blocks. */
+  forceTakeover(disk: Disk): Promise<void>;
 }
 
-export function accessCluster(cluster: Cluster, directory: string | null): Archipelago {
+export interface CephStore {
+  readonly confFile: string;
+  /** The size of the owner's block cache, if it is not the default. */
+  readonly cacheBytes?: number;
+}
+
+/** Null selects this checkout, and the `file` store. */
+export async function startArchipelago(
+  { atEnd, signal }: Undoing,
+  checkout: string | null,
+  ceph: CephStore | null,
+): Promise<Archipelago> {
+  // `up` cannot be interrupted. A signal from the cleanup of the previous fixture needs an event loop iteration.
+  await sleep(1, undefined, { signal });
+  const cluster = await prepareCluster(atEnd);
+  if (checkout !== null) cluster.launcher = join(checkout, 'bin/archipelago.js');
+  await cluster.up(...(ceph === null ? [] : ['--store', 'rados', '--ceph-conf', ceph.confFile]));
+  if (ceph?.cacheBytes !== undefined) await resizeCache(cluster, ceph.cacheBytes);
+  return accessCluster(cluster, ceph === null ? join(cluster.directory, 'store') : null);
+}
+
+async function resizeCache(cluster: Cluster, cacheBytes: number): Promise<void> {
+  const file = nodePaths(cluster.directory, OWNER).config;
+  const config = parse(readFileSync(file, 'utf8'));
+  await cluster.terminate(OWNER);
+  writeFileSync(file, stringify({ ...config, store: { ...(config.store as object), cacheBytes } }));
+  await cluster.start(OWNER);
+  await cluster.ready();
+}
+
+async function forceTakeover(cluster: Cluster, { name }: Disk): Promise<void> {
+  const victim = await cluster.owner(name);
+  if (victim === null) throw new Error(`${name} has no owner to kill`);
+  const survivor = victim === OWNER ? FORWARDER : OWNER;
+  await withNbd(cluster.uri(name, survivor), async (client) => {
+    await cluster.kill(victim);
+    await client.read(0, DATA.length);
+    await cluster.start(victim);
+    await cluster.ready();
+    await eventually(`${name} is fenced`, async () => {
+      const { unfencedBytes } = await cluster.admin(survivor).call<{ unfencedBytes?: number }>('GET', volumePath(name));
+      return !unfencedBytes;
+    });
+  });
+}
+
+function accessCluster(cluster: Cluster, directory: string | null): Archipelago {
   const backend = new Volumes(cluster, directory);
   const at = (node: string, ...others: readonly string[]): Access => ({
     backend,
@@ -31,6 +88,8 @@ export function accessCluster(cluster: Cluster, directory: string | null): Archi
           return body();
         }),
     },
+    collectGarbage: () => collect(cluster.admin(OWNER)),
+    forceTakeover: (disk) => forceTakeover(cluster, disk),
   };
 }
 
@@ -48,6 +107,10 @@ class Volumes implements Backend {
     return this.add('/v1/volumes', { size: sizeBytes });
   }
 
+  withExport<Result>({ name }: Disk, body: (uri: string) => Promise<Result>): Promise<Result> {
+    return body(this.cluster.uri(name, OWNER));
+  }
+
   private async add(path: string, body: object): Promise<Disk> {
     const admin = this.cluster.admin(OWNER);
     const name = `volume-${this.count++}`;
@@ -58,7 +121,10 @@ class Volumes implements Backend {
       snapshot: async () => {
         const snapshot = `snapshot-${this.count++}`;
         await admin.call('POST', volumePath(name, 'snapshot'), { name: snapshot });
-        return { clone: () => this.add(`/v1/snapshots/${snapshot}/clone`, {}) };
+        return {
+          clone: () => this.add(`/v1/snapshots/${snapshot}/clone`, {}),
+          remove: () => admin.call('DELETE', `${volumePath(snapshot)}?permanent=true`),
+        };
       },
     };
   }

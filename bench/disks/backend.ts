@@ -5,6 +5,8 @@ export interface Backend {
   /** The directory that holds the data of all disks. Null on Ceph. */
   readonly directory: string | null;
   create(sizeBytes: number): Promise<Disk>;
+  /** Provides the disk over NBD, for I/O that is not measured. */
+  withExport<Result>(disk: Disk, body: (uri: string) => Promise<Result>): Promise<Result>;
 }
 
 /** Disks stay until the benchmark ends, because a removal would load the store during the next turn. */
@@ -16,6 +18,7 @@ export interface Disk {
 
 export interface Snapshot {
   clone(): Promise<Disk>;
+  remove(): Promise<void>;
 }
 
 /** One way to reach the disks of a backend. */

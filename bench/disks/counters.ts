@@ -1,24 +1,28 @@
-/** Cumulative counts of the work that a store has done for all its clients. */
+/** The work that a store has done for all its clients, and the space that it has allocated. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { connect } from 'node:net';
-import { dirname, join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { join } from 'node:path';
+import { ceph } from '../../chaos/ceph/cluster.ts';
+import { allocatedBytes } from '../../chaos/process/store-files.ts';
+import { eventually } from '../../chaos/process/wait.ts';
+import { BLOCKS, PAGES, VOLUMES } from '../../src/blocker/file/layout.ts';
+import { callDaemon } from '../support/ceph.ts';
 
 export interface StoreCounts {
   readonly operations: number;
   readonly bytes: number;
 }
 
+export interface StoreSpace {
+  readonly bytes: number;
+  /** The part of `bytes` that is not in block objects: mainly map pages and logs. NaN if it is unknown. */
+  readonly metadataBytes: number;
+}
+
 const SECTOR_BYTES = 512;
 
-/** Reads the OSD's admin socket directly, because the `ceph` command takes a third of a second to start. */
 export async function countOsd(confFile: string): Promise<StoreCounts> {
-  const socket = connect(join(dirname(confFile), 'run/ceph-osd.0.asok'));
-  socket.write(`${JSON.stringify({ prefix: 'perf dump', logger: 'osd' })}\0`);
-  // The response starts with its length in four bytes.
-  const { osd } = JSON.parse((await buffer(socket)).toString('utf8', 4)) as {
-    osd: { op: number; op_in_bytes: number; op_out_bytes: number };
-  };
+  type Counters = { osd: { op: number; op_in_bytes: number; op_out_bytes: number } };
+  const { osd } = await callDaemon<Counters>(confFile, 'osd.0', { prefix: 'perf dump', logger: 'osd' });
   return { operations: osd.op, bytes: osd.op_in_bytes + osd.op_out_bytes };
 }
 
@@ -30,4 +34,23 @@ export function countDevice(directory: string): StoreCounts {
   const field = (index: number) => Number(fields[index]);
   // Fields 0 and 4 count reads and writes, and 2 and 6 their sectors. A cache flush counts as a write.
   return { operations: field(0) + field(4), bytes: (field(2) + field(6)) * SECTOR_BYTES };
+}
+
+/** Leaves out the store's reserve, which holds no data. */
+export function measureDirectory(store: string): StoreSpace {
+  const metadataBytes = allocatedBytes(join(store, PAGES)) + allocatedBytes(join(store, VOLUMES));
+  return { bytes: allocatedBytes(join(store, BLOCKS)) + metadataBytes, metadataBytes };
+}
+
+/** Counts BlueStore's allocations for the pools, without its own database. The cluster must have a manager. */
+export async function measurePools(confFile: string, dataPool: string, metadataPool?: string): Promise<StoreSpace> {
+  const report = Number(await ceph(confFile, 'tell', 'osd.0', 'flush_pg_stats'));
+  const hasArrived = async () => Number(await ceph(confFile, 'osd', 'last-stat-seq', '0')) >= report;
+  await eventually("the monitor has the OSD's statistics", hasArrived);
+  const { pools } = JSON.parse(await ceph(confFile, 'df', 'detail', '--format', 'json')) as {
+    pools: { name: string; stats: { data_bytes_used: number } }[];
+  };
+  const read = (pool?: string) => pools.find(({ name }) => name === pool)?.stats.data_bytes_used ?? Number.NaN;
+  const metadataBytes = read(metadataPool);
+  return { bytes: read(dataPool) + (metadataPool === undefined ? 0 : metadataBytes), metadataBytes };
 }

@@ -6,8 +6,7 @@ import type { AtEnd } from '../../chaos/process/ending.ts';
 import { unixNbdUri } from '../../src/nbd/uri.ts';
 import { run, startServer, stopServer } from '../support/processes.ts';
 import { type Access, type Backend, type Disk, nbdTarget, type Snapshot } from './backend.ts';
-
-const EXPORT = 'disk';
+import { EXPORT, storageDaemonCommand } from './storage-daemon.ts';
 
 abstract class FilePeer implements Access, Backend {
   readonly backend = this;
@@ -32,6 +31,10 @@ abstract class FilePeer implements Access, Backend {
 
   target(disk: Disk) {
     return nbdTarget(this.uri(disk));
+  }
+
+  withExport<Result>(disk: Disk, body: (uri: string) => Promise<Result>): Promise<Result> {
+    return body(this.uri(disk));
   }
 
   pids({ name }: Disk): number[] {
@@ -88,12 +91,7 @@ export class Qcow2 extends FilePeer {
   }
 
   protected command(image: string, socket: string) {
-    return [
-      'qemu-storage-daemon',
-      ...['--blockdev', `driver=qcow2,node-name=${EXPORT},file.driver=file,file.filename=${image}`],
-      ...['--nbd-server', `addr.type=unix,addr.path=${socket}`],
-      ...['--export', `type=nbd,id=${EXPORT},node-name=${EXPORT},writable=on`],
-    ] as const;
+    return storageDaemonCommand(`driver=qcow2,file.driver=file,file.filename=${image}`, socket);
   }
 
   protected async snapshot(image: string): Promise<Snapshot> {
@@ -104,6 +102,9 @@ export class Qcow2 extends FilePeer {
     };
     await this.stop(image);
     await this.start(image, await overlay());
-    return { clone: async () => this.serve(await overlay()) };
+    return {
+      clone: async () => this.serve(await overlay()),
+      remove: () => Promise.reject(new Error('a backing file cannot be removed')),
+    };
   }
 }

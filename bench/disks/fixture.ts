@@ -1,21 +1,19 @@
 /** Starts a store with Archipelago and its peers on it. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { prepareCluster } from '../../chaos/process/cluster.ts';
-import { buildBinding, startBenchCeph } from '../support/ceph.ts';
-import type { Undoing } from '../support/interruptible.ts';
-import { type Archipelago, accessCluster } from './archipelago.ts';
+import { buildBinding, speedUpSnapshots, startBenchCeph } from '../support/ceph.ts';
+import { createDirectory, type Undoing } from '../support/interruptible.ts';
+import { type Archipelago, type CephStore, startArchipelago } from './archipelago.ts';
 import type { Access } from './backend.ts';
 import { countDevice, countOsd, type StoreCounts } from './counters.ts';
 import { Nbdkit, Qcow2 } from './file-peers.ts';
-import { RbdImages } from './librbd.ts';
-import type { PeerName } from './loads.ts';
+import { ExportedRbdImages, RbdImages } from './librbd.ts';
+import { type FixtureKind, MIB, type PeerName } from './loads.ts';
+import { buildOsdLatency, type OsdLatency } from './osd-latency.ts';
+import { Databases } from './postgres.ts';
 import { DiskSupply } from './supply.ts';
 
 export interface FixtureOptions {
-  readonly peers: boolean;
+  readonly peers: readonly PeerName[];
   /** The directory of another checkout to measure. */
   readonly against: string | null;
 }
@@ -26,53 +24,54 @@ export interface Fixture {
   readonly otherCheckout: Archipelago | null;
   readonly peers: Partial<Record<PeerName, Access>>;
   readonly supply: DiskSupply;
+  readonly databases: Databases;
+  readonly withLatency: OsdLatency['during'];
   count(): Promise<StoreCounts>;
 }
 
-export async function startFileFixture(undoing: Undoing, options: FixtureOptions): Promise<Fixture> {
-  const { atEnd } = undoing;
-  const directory = mkdtempSync(join(tmpdir(), 'bench-'));
-  atEnd(() => rmSync(directory, { recursive: true, force: true }));
+interface Store extends Pick<Fixture, 'peers' | 'count'> {
+  readonly ceph: CephStore | null;
+  readonly latency: OsdLatency | null;
+}
+
+export async function startFixture(undoing: Undoing, kind: FixtureKind, options: FixtureOptions): Promise<Fixture> {
+  const { ceph, latency, peers, count }: Store =
+    kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind === 'ceph-uncached');
+  return {
+    signal: undoing.signal,
+    ours: await startArchipelago(undoing, null, ceph),
+    otherCheckout: options.against === null ? null : await startArchipelago(undoing, options.against, ceph),
+    peers: Object.fromEntries(options.peers.map((name) => [name, peers[name]])),
+    supply: new DiskSupply(undoing.signal),
+    databases: new Databases(undoing),
+    withLatency: latency?.during ?? (() => Promise.reject(new Error(`the fixture '${kind}' cannot add latency`))),
+    count,
+  };
+}
+
+function createFileStore({ atEnd }: Undoing): Store {
+  const directory = createDirectory(atEnd);
   const peers = {
     nbdkit: new Nbdkit(join(directory, 'nbdkit'), atEnd),
     qcow2: new Qcow2(join(directory, 'qcow2'), atEnd),
   };
-  return { ...(await startClusters(undoing, options, null, peers)), count: async () => countDevice(directory) };
+  return { ceph: null, latency: null, peers, count: async () => countDevice(directory) };
 }
 
-export async function startCephFixture(undoing: Undoing, options: FixtureOptions): Promise<Fixture> {
+export async function startCephStore(undoing: Undoing, { against }: FixtureOptions, isUncached = false) {
   await buildBinding();
-  if (options.against !== null) await buildBinding(options.against);
-  const confFile = await startBenchCeph(undoing);
-  const images = new RbdImages(confFile, undoing.signal);
+  if (against !== null) await buildBinding(against);
+  const latency = isUncached ? await buildOsdLatency(createDirectory(undoing.atEnd)) : null;
+  const confFile = await startBenchCeph(undoing, latency?.environment);
+  await speedUpSnapshots(confFile);
+  const images = new RbdImages(confFile, undoing);
   const peers = {
-    'librbd, no cache': images.access('none'),
-    'librbd, write-around cache': images.access('writearound'),
-    'librbd, write-back cache': images.access('writeback'),
+    librbd: images.access('none'),
+    'librbd-writearound': images.access('writearound'),
+    'librbd-writeback': images.access('writeback'),
+    qsd: new ExportedRbdImages(confFile, undoing, 'none'),
+    'qsd-writeback': new ExportedRbdImages(confFile, undoing, 'writeback'),
   };
-  return { ...(await startClusters(undoing, options, confFile, peers)), count: () => countOsd(confFile) };
-}
-
-async function startClusters(
-  { atEnd, signal }: Undoing,
-  options: FixtureOptions,
-  cephConfFile: string | null,
-  peers: Fixture['peers'],
-): Promise<Omit<Fixture, 'count'>> {
-  const start = async (checkout: string | null) => {
-    // `up` cannot be interrupted. A signal from the cleanup of the previous fixture needs an event loop iteration.
-    await sleep(1, undefined, { signal });
-    const cluster = await prepareCluster(atEnd);
-    if (checkout !== null) cluster.launcher = join(checkout, 'bin/archipelago.js');
-    await cluster.up(...(cephConfFile === null ? [] : ['--store', 'rados', '--ceph-conf', cephConfFile]));
-    return accessCluster(cluster, cephConfFile === null ? join(cluster.directory, 'store') : null);
-  };
-  const ours = await start(null);
-  return {
-    signal,
-    ours,
-    otherCheckout: options.against === null ? null : await start(options.against),
-    peers: { ...(options.peers && peers), owner: ours.owner },
-    supply: new DiskSupply(signal),
-  };
+  const ceph = { confFile, ...(isUncached && { cacheBytes: MIB }) };
+  return { ceph, latency, peers, count: () => countOsd(confFile) } satisfies Store;
 }

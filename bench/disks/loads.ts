@@ -4,43 +4,104 @@ export const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 
 /**
- * The state of a disk when a turn starts. All turns share a `written`, `snapshotted` or `wide` disk, and each turn gets
- * its own disk in the other states.
+ * The state of a disk when a turn starts. Each turn gets its own `new`, `clone`, `used-clone` or `fleet` disk, and all
+ * turns share a disk in the other states.
  *
+ * - `neighbor`: a second `written` disk.
+ * - `aged`: written in full, and then aged by `AGING`.
  * - `wide`: one page in each 4 MiB is written.
  * - `used-clone`: a clone that has received scattered writes.
  * - `fleet`: many clones of an image that no node has read.
  */
-export type DiskState = 'written' | 'snapshotted' | 'wide' | 'new' | 'clone' | 'used-clone' | 'fleet';
+export type DiskState =
+  | 'written'
+  | 'neighbor'
+  | 'aged'
+  | 'snapshotted'
+  | 'wide'
+  | 'new'
+  | 'clone'
+  | 'used-clone'
+  | 'fleet';
 
-/** `owner` is Archipelago itself, without forwarding. */
-export type PeerName =
-  | 'nbdkit'
-  | 'qcow2'
-  | 'librbd, no cache'
-  | 'librbd, write-around cache'
-  | 'librbd, write-back cache'
-  | 'owner';
+/** The titles of the peers, by their name in `--peers`. */
+export const PEERS = {
+  nbdkit: 'nbdkit',
+  qcow2: 'qcow2',
+  librbd: 'librbd, no cache',
+  'librbd-writearound': 'librbd, write-around cache',
+  'librbd-writeback': 'librbd, write-back cache',
+  qsd: 'qemu-storage-daemon, no cache',
+  'qsd-writeback': 'qemu-storage-daemon, write-back cache',
+};
+export type PeerName = keyof typeof PEERS;
 
-export interface Load {
+/**
+ * In `ceph-uncached` the block cache has 1 MiB, so that a small volume behaves like one that exceeds the cache. Only
+ * its OSD can add latency.
+ */
+export type FixtureKind = 'file' | 'ceph' | 'ceph-uncached';
+
+export interface NamedLoad {
   /** `GROUP/NAME`. */
   readonly name: string;
   readonly title: string;
-  readonly store: 'file' | 'ceph';
+}
+
+interface TimedLoad extends NamedLoad {
+  readonly fixture: FixtureKind;
+  /** The delay of each request to the OSD. */
+  readonly latencyMs?: number;
+  /** True if each turn starts with another snapshot. */
+  readonly takesSnapshot?: true;
+  /** True if the load runs at another node than the owner. The same load at the owner is its peer. */
+  readonly isForwarded?: true;
+  readonly peers: readonly PeerName[];
+  /** Further peers, which have no target. */
+  readonly references?: readonly PeerName[];
+  /** The lowest acceptable ratio to the fastest peer. */
+  readonly target: number | null;
+  /** True if the ratios are those of p99 latencies, so that the target is an upper limit. */
+  readonly comparesLatency?: true;
+}
+
+export interface FioLoad extends TimedLoad {
   readonly state: DiskState;
   readonly sizeBytes: number;
   readonly fio: readonly string[];
+  /** The concurrent load of another guest, on another disk. */
+  readonly stream?: readonly string[];
   /** `timed` repeats for the length of a turn. `once` also ends when it has covered the disk. `whole` has no limit. */
   readonly length: 'timed' | 'once' | 'whole';
   /** The state of the page cache when a turn starts. */
   readonly pageCache?: 'warm' | 'cold';
-  readonly isForwarded?: true;
-  readonly peers: readonly PeerName[];
-  /** The lowest acceptable ratio to the fastest peer. */
-  readonly target: number | null;
   /** The lowest acceptable ratio to Archipelago's own rate on a disk without a snapshot. */
-  readonly targetBeforeSnapshot?: number;
+  readonly freshTarget?: number;
 }
+
+export interface DatabaseLoad extends TimedLoad {
+  /** Converts the length of a turn into a fixed amount of work. */
+  readonly transactionsPerSecond: number;
+}
+
+export type Load = FioLoad | DatabaseLoad;
+
+/** A series of snapshots, each followed by random 4 KiB writes. */
+export interface Aging {
+  readonly sizeBytes: number;
+  readonly snapshots: number;
+  readonly keptSnapshots: number;
+  readonly writesPerSnapshot: number;
+}
+
+export interface SpaceLoad extends NamedLoad, Aging {
+  readonly store: 'file' | 'ceph';
+  readonly state: DiskState;
+  /** The most space that the disk may gain. */
+  readonly limitBytes?: number;
+}
+
+export const AGING: Aging = { sizeBytes: 128 * MIB, snapshots: 30, keptSnapshots: 30, writesPerSnapshot: 64 };
 
 const io = (pattern: string, size: string, depth: number) => [`--rw=${pattern}`, `--bs=${size}`, `--iodepth=${depth}`];
 const FINAL_FLUSH = '--end_fsync=1';
@@ -48,7 +109,7 @@ const EACH_FLUSHED = '--fsync=1';
 const FIRST_WRITES = [...io('randwrite', '4k', 16), '--number_ios=1024', FINAL_FLUSH];
 
 const FILE = {
-  store: 'file',
+  fixture: 'file',
   state: 'written',
   sizeBytes: 256 * MIB,
   length: 'timed',
@@ -57,17 +118,35 @@ const FILE = {
 } as const;
 /** nbdkit's file plugin has no clones. */
 const FILE_CLONE = { ...FILE, state: 'clone', peers: ['qcow2'] } as const;
-const FORWARDED = { ...FILE, isForwarded: true, peers: ['owner'] } as const;
+const FORWARDED = { ...FILE, isForwarded: true, peers: [] } as const;
 /** Write-around is librbd's default policy. */
 const CEPH = {
-  store: 'ceph',
+  fixture: 'ceph',
   state: 'written',
   sizeBytes: 768 * MIB,
   length: 'timed',
-  peers: ['librbd, write-around cache'],
+  peers: ['librbd-writearound'],
 } as const;
-const CEPH_WRITE = { ...CEPH, peers: ['librbd, write-around cache', 'librbd, write-back cache'] } as const;
+const CEPH_WRITE = { ...CEPH, peers: ['librbd-writearound', 'librbd-writeback'] } as const;
+const PLAIN = { ...CEPH, peers: ['qsd'], references: ['librbd', 'librbd-writearound'], target: 1 } as const;
+const UNCACHED = {
+  ...CEPH,
+  fixture: 'ceph-uncached',
+  sizeBytes: AGING.sizeBytes,
+  peers: ['librbd'],
+  references: ['librbd-writearound'],
+} as const;
+const NEIGHBOR = { ...UNCACHED, fio: io('randread', '4k', 1), comparesLatency: true, target: 2 } as const;
+const AGED = { ...UNCACHED, state: 'aged' } as const;
+const PGBENCH = {
+  fixture: 'ceph-uncached',
+  latencyMs: 1,
+  transactionsPerSecond: 500,
+  peers: ['qsd'],
+  references: ['qsd-writeback'],
+} as const;
 
+/** On a shared disk, reads must come before the writes that fragment it, and snapshots last. */
 export const LOADS: readonly Load[] = [
   { ...FILE, name: 'file/read', title: '4 KiB random read, cached', fio: io('randread', '4k', 16), target: 1.2 },
   {
@@ -143,9 +222,8 @@ export const LOADS: readonly Load[] = [
     state: 'snapshotted',
     fio: io('randread', '4k', 16),
     target: 0.7,
-    targetBeforeSnapshot: 0.9,
+    freshTarget: 0.9,
   },
-  { ...CEPH, name: 'ceph/large-read', title: '1 MiB sequential read', fio: io('read', '1m', 8), target: 0.9 },
   {
     ...CEPH,
     name: 'ceph/snapshot-large-read',
@@ -154,20 +232,12 @@ export const LOADS: readonly Load[] = [
     fio: io('read', '1m', 8),
     target: 0.9,
   },
-  {
-    ...CEPH_WRITE,
-    name: 'ceph/large-write',
-    title: '1 MiB sequential write',
-    fio: [...io('write', '1m', 8), FINAL_FLUSH],
-    target: 0.9,
-  },
-  {
-    ...CEPH_WRITE,
-    name: 'ceph/flush',
-    title: '4 KiB write + flush',
-    fio: [...io('write', '4k', 1), EACH_FLUSHED],
-    target: 0.95,
-  },
+  { ...PLAIN, name: 'plain/single-read', title: '4 KiB random read, depth 1', fio: io('randread', '4k', 1) },
+  { ...PLAIN, name: 'plain/read', title: '4 KiB random read', fio: io('randread', '4k', 16) },
+  { ...PLAIN, name: 'plain/large-read', title: '1 MiB sequential read', fio: io('read', '1m', 8) },
+  { ...PLAIN, name: 'plain/large-write', title: '1 MiB sequential write', fio: [...io('write', '1m', 8), FINAL_FLUSH] },
+  { ...PLAIN, name: 'plain/flush', title: '4 KiB write + flush', fio: [...io('write', '4k', 1), EACH_FLUSHED] },
+  { ...PLAIN, name: 'plain/write', title: '4 KiB random write', fio: [...io('randwrite', '4k', 16), FINAL_FLUSH] },
   {
     ...CEPH_WRITE,
     name: 'ceph/new-write',
@@ -211,7 +281,74 @@ export const LOADS: readonly Load[] = [
     name: 'ceph/overwrite',
     title: '4 KiB sequential overwrites',
     fio: [...io('write', '4k', 16), FINAL_FLUSH],
-    peers: ['librbd, no cache'],
+    peers: ['librbd'],
     target: 0.8,
   },
+  {
+    ...UNCACHED,
+    name: 'latency/single-read',
+    title: '4 KiB random read, depth 1, +1 ms',
+    latencyMs: 1,
+    fio: io('randread', '4k', 1),
+    target: null,
+  },
+  {
+    ...UNCACHED,
+    name: 'latency/sequential-read',
+    title: '128 KiB sequential read, depth 2, +1 ms',
+    latencyMs: 1,
+    fio: io('read', '128k', 2),
+    target: 2,
+  },
+  {
+    ...NEIGHBOR,
+    name: 'neighbor/read',
+    title: 'p99 latency of 4 KiB reads while a neighbor streams reads',
+    stream: io('read', '1m', 16),
+  },
+  {
+    ...NEIGHBOR,
+    name: 'neighbor/write',
+    title: 'p99 latency of 4 KiB reads while a neighbor streams writes',
+    stream: io('write', '1m', 16),
+  },
+  { ...AGED, name: 'aged/large-read', title: '1 MiB sequential read', fio: io('read', '1m', 8), target: 0.7 },
+  {
+    ...AGED,
+    name: 'aged/read',
+    title: '4 KiB random read',
+    fio: io('randread', '4k', 16),
+    target: null,
+    freshTarget: 0.9,
+  },
+  {
+    ...AGED,
+    name: 'aged/write',
+    title: '4 KiB random writes after another snapshot',
+    takesSnapshot: true,
+    fio: [...io('randwrite', '4k', 4), `--number_ios=${AGING.writesPerSnapshot}`, FINAL_FLUSH],
+    length: 'whole',
+    target: 0.7,
+  },
+  { ...PGBENCH, name: 'pgbench/steady', title: 'pgbench, +1 ms', target: 0.95 },
+  {
+    ...PGBENCH,
+    name: 'pgbench/snapshot',
+    title: 'pgbench just after a snapshot, +1 ms',
+    takesSnapshot: true,
+    target: 0.9,
+  },
 ];
+
+const SCHEDULES = [
+  { name: 'aged', title: '30 snapshots of 128 MiB, with 64 writes after each', limitBytes: 32 * MIB },
+  { name: 'light', title: '30 snapshots of 128 MiB, with 6 writes after each', writesPerSnapshot: 6 },
+  { name: 'rotated', title: '300 snapshots of 128 MiB, of which 24 are kept', snapshots: 300, keptSnapshots: 24 },
+  { name: 'wide', title: '30 snapshots of 64 GiB, with 64 writes after each', state: 'wide', sizeBytes: 64 * GIB },
+] as const;
+
+export const SPACE_LOADS = (['file', 'ceph'] as const).flatMap((store) =>
+  SCHEDULES.map(
+    (each): SpaceLoad => ({ ...AGING, store, state: 'written', ...each, name: `space/${store}/${each.name}` }),
+  ),
+);

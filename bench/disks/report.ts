@@ -1,20 +1,32 @@
 /** The output of `bench/disks.ts`: progress lines, Markdown tables and JSON results. */
 import type { BenchResult } from '../main.ts';
 import { note } from '../support/figures.ts';
-import type { Comparison, Figures, SideResult } from './measure.ts';
+import { median } from '../support/processes.ts';
+import { type Load, MIB } from './loads.ts';
+import type { Comparison, SideResult } from './measure.ts';
+import type { Figures } from './turn.ts';
 
-const COSTS: readonly (readonly [string, (figures: Figures) => number])[] = [
-  ['p99 latency, ms', ({ p99Ms }) => p99Ms],
-  ['CPU, µs', ({ cpuUs }) => cpuUs],
-  ['Store operations', ({ storeOperations }) => storeOperations],
-  ['Store KiB', ({ storeBytes }) => storeBytes / 1024],
+interface Column {
+  readonly title: string;
+  read(figures: Figures): number;
+}
+
+const IOPS: Column = { title: 'IOPS', read: ({ rate }) => rate };
+const TRANSACTIONS: Column = { ...IOPS, title: 'Transactions per second' };
+const P99: Column = { title: 'p99 latency, ms', read: ({ p99Ms }) => p99Ms };
+const STREAM: Column = { title: 'Stream, MiB/s', read: ({ streamBytesPerSecond }) => streamBytesPerSecond / MIB };
+const COSTS: readonly Column[] = [
+  { title: 'CPU, µs', read: ({ cpuUs }) => cpuUs },
+  { title: 'Store operations', read: ({ storeOperations }) => storeOperations },
+  { title: 'Store KiB', read: ({ storeBytes }) => storeBytes / 1024 },
 ];
 
 /** Archipelago and one other side. */
 interface Row {
+  readonly load: Load;
   readonly ours: SideResult;
   readonly other: SideResult | null;
-  readonly target: number | null;
+  readonly ratio: number | null;
 }
 
 export function formatNumber(value: number): string {
@@ -27,50 +39,71 @@ export function printTable(header: readonly string[], rows: readonly (readonly s
   for (const row of rows) note(`| ${row.join(' | ')} |`);
 }
 
-export function printProgress({ load, sides }: Comparison): void {
-  note(`${load.name}: ${load.title}`);
+/** Prints all turns and the finished rows, so that an interrupted run keeps its results. */
+export function printProgress(comparison: Comparison, elapsedMs: number): void {
+  const { load, sides } = comparison;
+  const [compared, ...others] = listColumns(load);
+  note(`${load.name}: ${load.title} (${Math.round(elapsedMs / 1000)} s)`);
   for (const side of sides) {
-    const costs = COSTS.map(([name, read]) => `${name}: ${formatNumber(read(side))}`).join('; ');
-    const turns = side.iopsByTurn.map(formatNumber).join(' ');
-    note(`  ${side.name.padEnd(27)} ${formatNumber(side.iops).padStart(8)} IOPS (${turns}); ${costs}`);
+    const format = (column: Column) => `${column.title}: ${formatNumber(readMedian(side, column))}`;
+    const turns = side.turns.map(compared.read).map(formatNumber).join(' ');
+    note(`  ${side.name.padEnd(37)} ${format(compared)} (${turns}); ${others.map(format).join('; ')}`);
   }
+  for (const row of listRows(comparison)) note(`  | ${formatRow(row).join(' | ')} |`);
 }
 
 export function printTables(comparisons: readonly Comparison[]): void {
-  for (const [group, members] of Map.groupBy(comparisons, ({ load }) => load.name.split('/')[0])) {
-    note(`\n${group}: each pair is Archipelago / peer. CPU and store figures are per request.`);
-    const header = ['Load', 'Peer', 'Ratio', 'Target', 'IOPS', ...COSTS.map(([name]) => name)];
-    printTable(
-      header,
-      members.flatMap((comparison) => listRows(comparison).map((row) => [comparison.load.title, ...formatRow(row)])),
-    );
+  for (const [group, rows] of Map.groupBy(comparisons.flatMap(listRows), ({ load }) => load.name.split('/')[0])) {
+    note(`\n${group}: each pair is Archipelago / peer. CPU and store figures are per request or transaction.`);
+    const titles = listColumns((rows[0] as Row).load).map(({ title }) => title);
+    printTable(['Load', 'Peer', 'Ratio', 'Target', ...titles], rows.map(formatRow));
   }
 }
 
 export function toResults(comparison: Comparison): BenchResult[] {
-  return listRows(comparison).map(({ ours, other }) => ({
-    case: other === null ? comparison.load.name : `${comparison.load.name}: ${other.name}`,
-    ours: Math.round(ours.iops),
-    peer: other && Math.round(other.iops),
-    ratio: other && Number((ours.iops / other.iops).toFixed(3)),
-    unit: 'IOPS',
+  const [compared] = listColumns(comparison.load);
+  const round = (value: number) => Number(value.toPrecision(4));
+  return listRows(comparison).map(({ load, ours, other, ratio }) => ({
+    case: other === null ? load.name : `${load.name}: ${other.name}`,
+    ours: round(readMedian(ours, compared)),
+    peer: other && round(readMedian(other, compared)),
+    ratio: ratio && round(ratio),
+    unit: compared.title,
   }));
+}
+
+/** The ratios are those of the first column. */
+function listColumns(load: Load): readonly [Column, ...Column[]] {
+  return load.comparesLatency ? [P99, IOPS, STREAM] : ['fio' in load ? IOPS : TRANSACTIONS, P99, ...COSTS];
+}
+
+function readMedian({ turns }: SideResult, { read }: Column): number {
+  return median(turns.map(read));
 }
 
 /** Returns one row for the fastest peer, and one for each reference. */
 function listRows({ load, sides }: Comparison): Row[] {
   const ours = sides[0] as SideResult;
-  const fastest = sides.filter(({ role }) => role === 'peer').sort((a, b) => b.iops - a.iops)[0];
+  const [compared] = listColumns(load);
+  const [fastest] = sides
+    .filter(({ role }) => role === 'peer')
+    .sort((a, b) => readMedian(b, IOPS) - readMedian(a, IOPS));
   const rows = sides
     .filter((side) => side === fastest || side.role === 'reference')
-    .map((other) => ({ ours, other, target: other === fastest ? load.target : (other.target ?? null) }));
-  return rows.length > 0 ? rows : [{ ours, other: null, target: null }];
+    .map((other) => ({ load, ours, other, ratio: readMedian(ours, compared) / readMedian(other, compared) }));
+  return rows.length > 0 ? rows : [{ load, ours, other: null, ratio: null }];
 }
 
-function formatRow({ ours, other, target }: Row): string[] {
-  const pair = (read: (figures: Figures) => number) =>
-    (other === null ? [ours] : [ours, other]).map((side) => formatNumber(read(side))).join(' / ');
-  const ratio = other === null ? '-' : (ours.iops / other.iops).toFixed(2);
-  const verdict = target === null ? '-' : `${target}${Number(ratio) < target ? ', missed' : ''}`;
-  return [other?.name ?? '-', ratio, verdict, pair(({ iops }) => iops), ...COSTS.map(([, read]) => pair(read))];
+function formatRow(row: Row): string[] {
+  const { load, ours, other, ratio } = row;
+  const pair = (column: Column) =>
+    (other === null ? [ours] : [ours, other]).map((side) => formatNumber(readMedian(side, column))).join(' / ');
+  return [load.title, other?.name ?? '-', ratio?.toFixed(2) ?? '-', formatTarget(row), ...listColumns(load).map(pair)];
+}
+
+function formatTarget({ load, other, ratio }: Row): string {
+  if (other === null || other.target === null) return '-';
+  const shown = Number(ratio?.toFixed(2));
+  const isMet = load.comparesLatency ? shown <= other.target : shown >= other.target;
+  return `${load.comparesLatency ? 'at most ' : ''}${other.target}${isMet ? '' : ', missed'}`;
 }

@@ -3,8 +3,9 @@ import { statSync } from 'node:fs';
 import { run } from '../../chaos/process/programs.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import { runFio } from '../support/fio.ts';
+import { age } from './aging.ts';
 import type { Access, Backend, Disk, Snapshot } from './backend.ts';
-import { type DiskState, MIB } from './loads.ts';
+import { AGING, type DiskState, MIB } from './loads.ts';
 
 const FLEET_CLONES = 50;
 const FILL = ['--rw=write', '--bs=1m', '--iodepth=8', '--refill_buffers'];
@@ -35,9 +36,12 @@ export class DiskSupply {
     const origin = () => once('snapshotted', () => this.createOrigin(access, sizeBytes));
     switch (state) {
       case 'written':
+      case 'neighbor':
         return once(state, () => this.createFilled(access, sizeBytes));
       case 'snapshotted':
         return origin();
+      case 'aged':
+        return once(state, () => this.createAged(access, sizeBytes));
       case 'wide':
         return once(state, () => this.createWide(access, sizeBytes));
       case 'new':
@@ -80,6 +84,12 @@ export class DiskSupply {
   private async createOrigin(access: Access, sizeBytes: number): Promise<Origin> {
     const filled = await this.createFilled(access, sizeBytes);
     return { ...filled, snapshot: await filled.disks[0].snapshot() };
+  }
+
+  private async createAged(access: Access, sizeBytes: number): Promise<TurnDisks> {
+    const filled = await this.createFilled(access, sizeBytes);
+    await age(this.signal, access.backend, filled.disks[0], { ...AGING, sizeBytes });
+    return filled;
   }
 
   private async createWide(access: Access, sizeBytes: number): Promise<TurnDisks> {

@@ -1,10 +1,10 @@
 /** A real Ceph cluster with one OSD and a pool for RBD images. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { connect } from 'node:net';
+import { dirname, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { ceph, startCeph, stopCeph } from '../../chaos/ceph/cluster.ts';
 import { run } from '../../chaos/process/programs.ts';
-import type { Undoing } from './interruptible.ts';
+import { createDirectory, type Undoing } from './interruptible.ts';
 
 export const RBD_POOL = 'rbd';
 const OSD_BYTES = 32 * 2 ** 30;
@@ -16,14 +16,32 @@ export async function buildBinding(checkout = join(import.meta.dirname, '../..')
 }
 
 /** Returns the path of the cluster's configuration file. */
-export async function startBenchCeph({ atEnd, signal }: Undoing): Promise<string> {
-  // The path is short because it holds admin sockets, whose paths have at most 107 bytes.
-  const directory = mkdtempSync(join(tmpdir(), 'bench-'));
-  atEnd(() => rmSync(directory, { recursive: true, force: true }));
+export async function startBenchCeph({ atEnd, signal }: Undoing, osdEnvironment = {}): Promise<string> {
+  const directory = createDirectory(atEnd);
   atEnd(() => stopCeph(directory, false));
-  const { confFile } = await startCeph({ directory, osds: 1, osdSizeBytes: OSD_BYTES });
+  const { confFile } = await startCeph({ directory, osds: 1, osdSizeBytes: OSD_BYTES, osdEnvironment });
   signal.throwIfAborted();
   await ceph(confFile, 'osd', 'pool', 'create', RBD_POOL, PLACEMENT_GROUPS, PLACEMENT_GROUPS, 'replicated');
   await ceph(confFile, 'osd', 'pool', 'application', 'enable', RBD_POOL, 'rbd');
   return confFile;
+}
+
+/** Uses a daemon's admin socket directly, because the `ceph` command takes a third of a second to start. */
+export async function callDaemon<Response>(
+  confFile: string,
+  daemon: 'osd.0' | 'mon.a',
+  command: object,
+): Promise<Response> {
+  const socket = connect(join(dirname(confFile), `run/ceph-${daemon}.asok`));
+  socket.write(`${JSON.stringify(command)}\0`);
+  // The response starts with its length in four bytes.
+  return JSON.parse((await buffer(socket)).toString('utf8', 4)) as Response;
+}
+
+/** By default the monitor commits one RBD snapshot per second, and the OSD pauses for seconds while it trims them. */
+export async function speedUpSnapshots(confFile: string): Promise<void> {
+  const shorten = (option: string) => ({ prefix: 'config set', var: option, val: ['0.001'] });
+  await callDaemon(confFile, 'mon.a', shorten('paxos_propose_interval'));
+  await callDaemon(confFile, 'mon.a', shorten('paxos_min_wait'));
+  await callDaemon(confFile, 'osd.0', shorten('osd_snap_trim_sleep'));
 }

@@ -1,4 +1,5 @@
 /** Runs the same fio jobs on Archipelago and its peers. */
+import { execFile } from 'node:child_process';
 import { run } from '../../chaos/process/programs.ts';
 
 export interface Target {
@@ -33,11 +34,33 @@ export async function runFio(
   targets: readonly Target[],
   load: readonly string[],
 ): Promise<FioResult> {
-  const jobs = targets.flatMap(({ engine }, place) => [`--name=job-${place}`, ...engine]);
   const environment = targets[0]?.environment ?? {};
-  const common = ['--output-format=json', '--name=global', '--randrepeat=0', '--group_reporting', ...load];
-  const text = await run('fio', [...common, ...jobs], { environment, signal });
-  const job = (JSON.parse(text.slice(text.indexOf('{'))) as { jobs: readonly FioResult[] }).jobs[0];
+  return parseResult(await run('fio', listArguments(targets, load), { environment, signal }), targets);
+}
+
+/** Starts a job that repeats, and returns the function that stops it. */
+export function startFio(target: Target, load: readonly string[]): () => Promise<FioResult> {
+  const output = Promise.withResolvers<string>();
+  const args = listArguments([target], [...load, '--time_based', '--runtime=1h']);
+  // After SIGINT, fio prints its results and exits with an error status.
+  const child = execFile('fio', args, { env: { ...process.env, ...target.environment } }, (_, stdout, stderr) =>
+    output.resolve(stderr + stdout),
+  );
+  return async () => {
+    child.kill('SIGINT');
+    return parseResult(await output.promise, [target]);
+  };
+}
+
+function listArguments(targets: readonly Target[], load: readonly string[]): string[] {
+  const jobs = targets.flatMap(({ engine }, place) => [`--name=job-${place}`, ...engine]);
+  // Jobs in child processes would survive a kill of fio.
+  return ['--output-format=json', '--name=global', '--thread', '--randrepeat=0', '--group_reporting', ...load, ...jobs];
+}
+
+function parseResult(text: string, targets: readonly Target[]): FioResult {
+  const start = text.indexOf('{');
+  const job = start < 0 ? undefined : (JSON.parse(text.slice(start)) as { jobs: readonly FioResult[] }).jobs[0];
   if (job?.error !== 0) throw new Error(`fio failed on ${targets[0]?.name}: ${text}`);
   return job;
 }

@@ -1,4 +1,7 @@
 /** Cleanup for benchmarks that start processes. It runs after success, failure and Ctrl-C. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type AtEnd, Ending } from '../../chaos/process/ending.ts';
 
 export interface Undoing {
@@ -27,4 +30,24 @@ export async function interruptible<Result>(body: (undoing: Undoing) => Promise<
   }
   process.stderr.write('stopped\n');
   process.exit(INTERRUPTED);
+}
+
+/** Runs a part of a benchmark, and then the cleanup steps of that part. */
+export async function withScope<Result>(
+  signal: AbortSignal,
+  body: (undoing: Undoing) => Promise<Result>,
+): Promise<Result> {
+  const ending = new Ending();
+  try {
+    return await body({ atEnd: ending.add, signal });
+  } finally {
+    await ending.run();
+  }
+}
+
+/** Creates a temporary directory. Its path is short, because that of a socket has at most 107 bytes. */
+export function createDirectory(atEnd: AtEnd): string {
+  const directory = mkdtempSync(join(tmpdir(), 'bench-'));
+  atEnd(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }

@@ -20,6 +20,8 @@ export interface CephOptions {
   readonly address?: string;
   /** Marks a paused OSD down after Ceph's default of 20 seconds, not `GRACE_SECONDS`. It needs three OSDs. */
   readonly detectsStalls?: boolean;
+  /** Additional environment variables of the OSDs. */
+  readonly osdEnvironment?: Readonly<Record<string, string>>;
 }
 
 export interface CephCluster {
@@ -61,7 +63,7 @@ export async function startCeph(options: CephOptions): Promise<CephCluster> {
   if (fresh) await makeCluster(directory, confFile, options);
   const osds = osdNumbers(directory);
   if (pidOf(directory, 'mon.a') === null) await run('ceph-mon', ['--conf', confFile, '-i', 'a']);
-  for (const osd of osds) if (pidOf(directory, `osd.${osd}`) === null) await startOsd(directory, osd);
+  for (const osd of osds) if (pidOf(directory, `osd.${osd}`) === null) await startOsd(directory, osd, options);
   await eventually(
     'the OSDs are up',
     async () => (await ceph(confFile, 'osd', 'stat')).includes(`${osds.length} up`),
@@ -78,7 +80,7 @@ export async function startCeph(options: CephOptions): Promise<CephCluster> {
 }
 
 /** Starts a manager without modules, and waits for its first statistics. It ends with the cluster. */
-export async function startManager({ confFile }: CephCluster): Promise<void> {
+export async function startManager({ confFile }: Pick<CephCluster, 'confFile'>): Promise<void> {
   const directory = dirname(confFile);
   if (pidOf(directory, 'mgr.a') !== null) return;
   const data = join(directory, 'mgr');
@@ -176,10 +178,10 @@ async function makeCluster(directory: string, confFile: string, options: CephOpt
   await run('monmaptool', ['--create', '--fsid', fsid, '--addv', 'a', address, map]);
   await run('ceph-mon', ['--conf', confFile, '--mkfs', '-i', 'a', '--monmap', map, '--keyring', keyring]);
   await run('ceph-mon', ['--conf', confFile, '-i', 'a']);
-  for (let osd = 0; osd < osds; osd++) await makeOsd(directory, confFile, osd);
+  for (let osd = 0; osd < osds; osd++) await makeOsd(directory, confFile, osd, options);
 }
 
-async function makeOsd(directory: string, confFile: string, osd: number): Promise<void> {
+async function makeOsd(directory: string, confFile: string, osd: number, options: CephOptions): Promise<void> {
   const data = join(directory, `osd${osd}`);
   mkdirSync(data);
   const uuid = randomUUID();
@@ -199,13 +201,15 @@ async function makeOsd(directory: string, confFile: string, osd: number): Promis
     '--keyring',
     join(data, 'keyring'),
   ]);
-  await startOsd(directory, osd);
+  await startOsd(directory, osd, options);
 }
 
 /** This also covers a daemon that was killed. */
-async function startOsd(directory: string, osd: number): Promise<void> {
+async function startOsd(directory: string, osd: number, { osdEnvironment = {} }: CephOptions): Promise<void> {
   const keyring = join(resolve(directory), `osd${osd}`, 'keyring');
-  await run('ceph-osd', ['--conf', join(resolve(directory), 'ceph.conf'), '-i', String(osd), '--keyring', keyring]);
+  await run('ceph-osd', ['--conf', join(resolve(directory), 'ceph.conf'), '-i', String(osd), '--keyring', keyring], {
+    environment: osdEnvironment,
+  });
 }
 
 function configuration(
