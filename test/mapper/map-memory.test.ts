@@ -46,6 +46,7 @@ test('a checkpoint shrinks the cache, even if no page is ever read', async () =>
 
 test('a page stays loaded while the dirty pages of another map exceed the cache', async () => {
   const { maps, map, openTree } = await storeMap(2);
+  await map.close();
   await dirtyLeaves(await maps.open(2), LEAVES);
   expect(maps.cache.loaded.unwrittenBytes).toBeGreaterThan(LOADED_BYTES);
   const tree = openTree();

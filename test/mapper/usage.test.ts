@@ -6,7 +6,7 @@ import type { SpaceMeter } from '../../src/blocker/index.ts';
 import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
 import type { SpaceScanOptions } from '../../src/mapper/usage/scan.ts';
 import { SEED } from '../support/seed.ts';
-import { partial } from './core/support.ts';
+import { aged, partial } from './core/support.ts';
 import { GcFixture } from './gc/fixture.ts';
 
 /** Each block object has another size, and nothing else takes space, so sums identify sets of objects. */
@@ -269,6 +269,27 @@ describe('a space scan', () => {
     };
     const report = await scan(fixture);
     expect(usageOf(report, later)).toMatchObject({ exclusiveBytes: 0 });
+  });
+
+  it('counts the blocks of a split leaf, without those that the journal has dropped', async () => {
+    const fixture = new GcFixture();
+    const id = fixture.create('volume');
+    const blocks = Array.from({ length: 256 }, (_, at) => 4 * at);
+    for (const _ of ['bases', 'own objects']) {
+      await fixture.open(id);
+      await fixture.write(id, ...blocks);
+      await fixture.release(id);
+    }
+    const map = await fixture.open(id);
+    for (const index of blocks) await map.recordChange(aged(index, [blocks]));
+    const before = map.pageSequence;
+    await map.checkpoint();
+    expect(map.pageSequence - before).toBe(17);
+    await map.recordChange({ kind: 'absent', index: 100 });
+    await map.recordChange({ kind: 'truncate', index: 900 });
+    const kept = blocks.filter((index) => index !== 100 && index < 900);
+    const exclusiveBytes = bytesOf(kept.flatMap((index) => [`1/${index}`, `2/${index}`]));
+    expect(usageOf(await scan(fixture), id)).toMatchObject({ exclusiveBytes });
   });
 
   it('marks a lost log and a missing page, and fails on any other error of the store', async () => {

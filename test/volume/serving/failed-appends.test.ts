@@ -53,7 +53,7 @@ describe.each([false, true])('with sharedDirectory = %s', (sharedDirectory) => {
     removeDirectory(directory);
   });
 
-  test.each(['io-error', 'no-space'] as const)('%s erases nothing that a successor has replayed', async (code) => {
+  test.each(['io-error', 'no-space'] as const)('%s erases nothing that a successor may replay', async (code) => {
     const { map } = served;
     // A takeover seals and reads the log before it installs its own, which the previous owner could detect.
     failNextAppend(served, code, async () => {
