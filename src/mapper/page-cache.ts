@@ -11,7 +11,6 @@ import { DirtyBudget } from './dirty-budget.ts';
 
 export interface PageLimits {
   /** Memory for decoded pages. Unwritten pages may exceed it. */
-  readonly limits: PageLimits;
   readonly loadedBytes: number;
   /** Memory for unwritten pages; see `DirtyBudget`. */
   readonly dirtyBytes: number;
@@ -31,6 +30,7 @@ const DEFAULT_LIMITS: PageLimits = {
 const CLEAN_SHARE = 1 / 4;
 
 export class PageCache {
+  readonly limits: PageLimits;
   readonly loaded = new LoadedPages();
   readonly dirty: DirtyBudget;
   /** Encoded pages. */
