@@ -6,12 +6,13 @@
  * files under qemu-nbd, with a backing file in place of a clone. A ratio is that of the median pair, and the two runs
  * of a pair are consecutive. The whole benchmark takes less than ten minutes on an idle machine.
  *
- * Arguments: `--only a,b` (snapshot, depth, open, remove, bytes); `--depth N` of the clone chain (default
+ * Arguments: `--only a,b` (snapshot, depth, open, remove, bytes, fragmented); `--depth N` of the clone chain (default
  * 1000); `--blocks N` of the removed volume (default 100000).
  */
 import { parseArgs } from 'node:util';
 import type { BenchResult } from './main.ts';
 import { measureDepth } from './maps/depth.ts';
+import { measureFragmented } from './maps/fragmented.ts';
 import { measureOpening, measureSize } from './maps/in-process.ts';
 import { measureRemoval } from './maps/removal.ts';
 import { measureSnapshots } from './maps/snapshots.ts';
@@ -31,6 +32,7 @@ const CASES: Record<string, Case> = {
   open: (directory) => measureOpening(directory),
   remove: (directory, { blocks }) => withCluster(directory, (cluster) => measureRemoval(cluster, blocks)),
   bytes: (directory) => measureSize(directory),
+  fragmented: (directory) => measureFragmented(directory),
 };
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {

@@ -26,7 +26,18 @@ const TEN_TIB_BLOCKS = (10 * 2 ** 40) / BLOCK_BYTES;
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
-class Volume {
+/** Returns the bytes that the process retains. */
+export async function measureMemory(): Promise<number> {
+  // Collects repeatedly, with an event loop iteration in between, so that finalizers have run.
+  for (let i = 0; i < 3; i++) {
+    collect();
+    await sleep(20);
+  }
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
+}
+
+export class Volume {
   private epoch = 0;
   private generation = 0;
   private sequence = 0;
@@ -75,7 +86,7 @@ class Volume {
   }
 }
 
-const openStore = (directory: string) =>
+export const openStore = (directory: string) =>
   openFileStore({ directory, clusterId: 'bench', clock: systemClock, sharedDirectory: false });
 
 export async function measureOpening(directory: string): Promise<BenchResult[]> {
@@ -83,25 +94,16 @@ export async function measureOpening(directory: string): Promise<BenchResult[]> 
   const volume = new Volume(store, 1);
   const prng = new Prng(1);
   await volume.fill(() => prng.below(TEN_TIB_BLOCKS));
-  const memory = async () => {
-    // Collects repeatedly, with an event loop iteration in between, so that finalizers have run.
-    for (let i = 0; i < 3; i++) {
-      collect();
-      await sleep(20);
-    }
-    const { heapUsed, external } = process.memoryUsage();
-    return heapUsed + external;
-  };
   // The first run is a warm-up.
   const warm = await volume.open(true);
-  const before = await memory();
+  const before = await measureMemory();
   const [times, maps]: [number[], OpenMap[]] = [[], []];
   for (let open = 0; open < OPENS; open++) {
     const began = performance.now();
     maps.push(await volume.open(true));
     times.push(performance.now() - began);
   }
-  const bytes = ((await memory()) - before) / maps.length;
+  const bytes = ((await measureMemory()) - before) / maps.length;
   const unclean: number[] = [];
   for (let open = 0; open < 10; open++) {
     const began = performance.now();
@@ -175,7 +177,11 @@ export async function measureSize(directory: string): Promise<BenchResult[]> {
 }
 
 /** Returns the size of the pages that are reachable from the root. */
-async function sizeOf(store: BlockStore, path: string, root: PageRef): Promise<{ bytes: number; allocated: number }> {
+export async function sizeOf(
+  store: BlockStore,
+  path: string,
+  root: PageRef,
+): Promise<{ bytes: number; allocated: number }> {
   let [bytes, allocated] = [0, 0];
   const walk = new PageWalk({ page: () => undefined, object: () => undefined });
   walk.add(root);
