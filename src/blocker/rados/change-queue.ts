@@ -39,13 +39,14 @@ export class ChangeQueue {
   /** The queues that send at the end of this turn of the event loop. */
   private static due: ChangeQueue[] = [];
 
+  /** True if the changes in flight use the client for streams. */
+  isStream = false;
   private readonly target: ChangeTarget;
   /** The changes that have not been sent, oldest first. */
   private readonly waiting: Change[] = [];
   /** The number of changes at the head of `waiting` that must go alone. */
   private separate = 0;
   private inFlight = 0;
-  private isStream = false;
   /** A joined operation may have to be repeated, so no later change may follow it before its result. */
   private isJoinedInFlight = false;
   private isDue = false;

@@ -86,7 +86,10 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     this.volume?.operationStarted();
     const operation = this.begin(waiter, length >= STREAM_OPERATION_BYTES);
     // The OSD holds this read until the change has been replicated, so it can stall like a write.
-    if (this.volume !== null && this.changes?.isBusy) operation.volume = this.volume.volume;
+    if (this.volume !== null && this.changes?.isBusy) {
+      operation.volume = this.volume.volume;
+      operation.isStream = this.changes.isStream;
+    }
     return operation;
   }
 

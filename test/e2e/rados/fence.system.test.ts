@@ -44,7 +44,8 @@ suite('a stopped owner', () => {
   daemonTest('cannot change data that its successor has read, wherever its writes are queued', async () => {
     const ceph = await sharedCeph();
     const place = newPlace(ceph);
-    const stale = startOwner(place);
+    // With one librados client, the small changes queue behind the large ones, and so arrive after the takeover.
+    const stale = startOwner({ ...place, isolatesStreams: false });
     expect(await nextMessage(stale)).toBe('made');
     const store = await openAt({ ...place, mustExist: true });
     atTestEnd(() => store.close());

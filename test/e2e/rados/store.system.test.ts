@@ -2,7 +2,7 @@
 import { beforeAll, expect, it, vi } from 'vitest';
 import { type CephCluster, createErasureCodedPool } from '../../../chaos/ceph/cluster.ts';
 import { type PoolReport, RadosInspector } from '../../../src/blocker/index.ts';
-import { loadBinding, type NativeBinding } from '../../../src/blocker/rados/binding.ts';
+import type { NativeBinding } from '../../../src/blocker/rados/binding.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
 import {
@@ -19,13 +19,6 @@ import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from '../support/ceph.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 import { newPlace, openAt } from '../support/rados.ts';
-
-// The functions of the binding itself cannot be spied on.
-vi.mock(import('../../../src/blocker/rados/binding.ts'), async (importOriginal) => {
-  const original = await importOriginal();
-  let copy: NativeBinding | undefined;
-  return { ...original, loadBinding: () => (copy ??= { ...original.loadBinding() }) };
-});
 
 requireTools(CEPH_TOOLS)('the rados store', () => {
   let ceph: CephCluster;
@@ -84,13 +77,16 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
 
   it("sends a stream through its own client, and limits it beside another volume's small reads", async () => {
     const { object, second } = await createObject();
-    const started = vi.spyOn(loadBinding(), 'read');
+    const { client } = second as unknown as { client: { binding: NativeBinding } };
+    // The binding's own properties are read-only.
+    client.binding = { ...client.binding };
+    const started = vi.spyOn(client.binding, 'read');
     const time = vi.spyOn(systemClock, 'nowMs').mockReturnValue(systemClock.nowMs());
     const read = (volume: number, offset: number, length: number) =>
       readOf(second.immutableObject(object.generation, object.index, volumeId(volume)), offset, length);
     const stream = (...places: number[]) => places.map((place) => read(1, place << 22, 4 << 20));
     const reads = [read(1, 0, 4096), ...stream(1, 2), read(2, 8192, 4096), ...stream(3, 4), read(2, 16_384, 4096)];
-    const clients = started.mock.calls.map(([client]) => (client === started.mock.calls[0]![0] ? 'main' : 'stream'));
+    const clients = started.mock.calls.map(([used]) => (used === started.mock.calls[0]![0] ? 'main' : 'stream'));
     for (const spy of [started, time]) spy.mockRestore();
     await Promise.all(reads);
     expect(clients).toEqual(['main', 'stream', 'stream', 'main', 'main']);
