@@ -10,6 +10,8 @@
  * With `--s3` one node runs against one node each of MinIO and Garage, over S3, for 1.5 seconds a turn. Both must be on
  * the PATH (`micromamba create --prefix DIR --channel conda-forge minio-server garage`). Two more cases measure the
  * gateway's peak memory during an upload of 5 GiB. `--processes N` sets `objects.processes`. It needs 20 GiB of space.
+ * With `--s3 --store rados` the peer is radosgw, and those two cases do not run. The block cache is off, because
+ * radosgw has none.
  *
  * With `--against FOLDER` the peer is another installed checkout of Archipelago, on the file store. Every measured PUT
  * has new content in each block, so deduplication saves nothing.
@@ -23,11 +25,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { parse, stringify } from 'smol-toml';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
+import type { AtEnd } from '../chaos/process/ending.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { nodePaths } from '../src/daemon/layout.ts';
 import { groupMembers } from '../src/daemon/processes.ts';
 import type { BenchResult } from './main.ts';
+import { buildBinding } from './support/ceph.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { type Bar, figure, middlePair } from './support/figures.ts';
 import { interruptible } from './support/interruptible.ts';
@@ -43,10 +48,12 @@ import { BenchCluster, inDirectory, sleep, withCluster } from './support/process
 
 const SMALL_BYTES = 4096;
 const LARGE_BODIES = new Bodies(64 << 20);
+/** Neither system frees overwritten objects during a run. */
+const OSD_BYTES = 32 * 2 ** 30;
 const LISTED = 300;
 const PREPARED = 2000;
 const IDLE_MS = 2500;
-/** Each case first runs unmeasured: until V8 has optimized the code, or briefly on MinIO and Garage. */
+/** Each case first runs unmeasured: until V8 has optimized the code, or briefly on the S3 peers. */
 const WARM_UP_SECONDS = 4;
 const NATIVE_WARM_UP_SECONDS = 0.5;
 
@@ -147,7 +154,7 @@ const CASES: readonly Case[] = [
     parallel: 2,
     besideSwift: { cpu: most(1 / 1.5) },
     besideRadosgw: least(1),
-    overS3: { MinIO: least(0.9) },
+    overS3: { MinIO: least(0.9), radosgw: least(0.85) },
     leastOfVersion: 0.75,
     work: ({ client }, place) => putLarge(client, `large/${place % 8}`),
   },
@@ -156,7 +163,7 @@ const CASES: readonly Case[] = [
     parallel: 2,
     besideSwift: { cpu: most(1 / 5) },
     besideRadosgw: least(1),
-    overS3: { MinIO: least(0.9) },
+    overS3: { MinIO: least(0.9), radosgw: least(1) },
     work: ({ client }) => client.ask('GET', 'large/0'),
   },
 ];
@@ -173,7 +180,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   } as const;
   const { only, store, against, s3, ...given } = parseArgs({ args: [...args], options }).values;
   const settings = { only, seconds: Number(given.seconds ?? (s3 ? 1.5 : 3)), turns: Number(given.turns) };
-  if (s3) return overS3(settings, Number(given.processes));
+  if (s3) return overS3(settings, Number(given.processes), store === 'rados');
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
     if (only === 'disks')
@@ -191,17 +198,16 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
 }
 
-function overS3(settings: Settings, processes: number): Promise<BenchResult[]> {
-  requireS3Peers();
+function overS3(settings: Settings, processes: number, isOnCeph: boolean): Promise<BenchResult[]> {
+  requireS3Peers(isOnCeph);
   return interruptible(async ({ atEnd, signal }) => {
     const directory = mkdtempSync(join(tmpdir(), 'bench-'));
     atEnd(() => rmSync(directory, { recursive: true, force: true }));
     const cases = CASES.filter(({ name, overS3: bars }) => name.includes(settings.only) && bars !== undefined);
-    const cluster = new BenchCluster(join(directory, 'data'));
-    await cluster.up(1);
-    atEnd(() => cluster.kill());
-    const servers = [await s3ServerOf(cluster, processes)];
-    if (cases.length > 0)
+    const servers = isOnCeph
+      ? await startS3OnCeph(directory, processes, atEnd)
+      : [await startS3Node(directory, processes, atEnd)];
+    if (!isOnCeph && cases.length > 0)
       servers.push(
         await startMinio(join(directory, 'minio'), atEnd),
         await startGarage(join(directory, 'garage'), atEnd),
@@ -211,18 +217,38 @@ function overS3(settings: Settings, processes: number): Promise<BenchResult[]> {
     const results: BenchResult[] = [];
     for (const each of cases)
       results.push(...(await compare(each, ({ name }) => ({ rate: each.overS3![name!] }), systems, settings)));
+    if (isOnCeph) return results;
     const { client, pids } = systems[0]!;
     const gateways = pids().filter((pid) => readFileSync(`/proc/${pid}/cmdline`).includes('/node/objects/main.ts'));
     return [...results, ...(await uploadMemory(client, gateways, settings.only))];
   });
 }
 
-async function s3ServerOf(cluster: BenchCluster, processes: number): Promise<S3Server> {
+/** Returns a node and radosgw. Ceph's CPU time counts for both. */
+async function startS3OnCeph(directory: string, processes: number, atEnd: AtEnd): Promise<S3Server[]> {
+  const ceph = join(directory, 'ceph');
+  await buildBinding();
+  atEnd(() => stopCeph(ceph, false));
+  const { confFile, osdPids, monitorPid } = await startCeph({ directory: ceph, osds: 1, osdSizeBytes: OSD_BYTES });
+  const gateway = await startRadosgw(confFile);
+  atEnd(gateway.stop);
+  const node = await startS3Node(directory, processes, atEnd, confFile);
+  const servers = [node, { ...gateway, name: 'radosgw' }];
+  return servers.map((server) => ({ ...server, pids: () => [...server.pids(), ...osdPids, monitorPid] }));
+}
+
+async function startS3Node(directory: string, processes: number, atEnd: AtEnd, confFile?: string): Promise<S3Server> {
+  const cluster = new BenchCluster(join(directory, 'data'));
+  await cluster.up(1, confFile === undefined ? [] : ['--store', 'rados', '--ceph-conf', confFile]);
+  atEnd(() => cluster.kill());
   const { name } = cluster.nodes[0]!;
-  if (processes > 1) {
-    const { config } = nodePaths(cluster.directory, name);
+  if (processes > 1 || confFile !== undefined) {
+    const file = nodePaths(cluster.directory, name).config;
+    const config = parse(readFileSync(file, 'utf8'));
+    Object.assign(config['objects']!, { processes });
+    if (confFile !== undefined) Object.assign(config['store']!, { cacheBytes: 0 });
     await cluster.down();
-    writeFileSync(config, readFileSync(config, 'utf8').replace('[objects]\n', `$&processes = ${processes}\n`));
+    writeFileSync(file, stringify(config));
     await cluster.up(1);
   }
   const { s3 } = (await cluster.cli(0, 'account', 'create', ACCOUNT)) as { s3: S3Access };

@@ -1,10 +1,12 @@
 /** Other object stores with the Swift API, from Debian's packages. */
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { run } from '../../../chaos/process/programs.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
+import type { S3Access } from './s3-client.ts';
 
 /** The credentials for every system, including Archipelago. */
 export const ACCOUNT = 'demo';
@@ -41,16 +43,26 @@ export async function startSwift(directory: string): Promise<Peer> {
   return { authUrl: `http://127.0.0.1:${ports[0]}/auth/v1.0`, key: KEY, pids: () => pids, stop };
 }
 
-/** Starts radosgw on a running Ceph cluster. */
-export async function startRadosgw(confFile: string): Promise<Peer> {
+/** Starts radosgw on a running Ceph cluster. It serves S3 too. */
+export async function startRadosgw(confFile: string): Promise<Peer & S3Access> {
+  const [accessKey, secretKey] = [randomBytes(10).toString('hex'), randomBytes(20).toString('hex')];
   const [port = 0] = await freePorts(1, '127.0.0.1');
   const admin = (...args: readonly string[]) => run('radosgw-admin', ['--conf', confFile, ...args]);
   await admin('user', 'create', `--uid=${ACCOUNT}`, `--display-name=${ACCOUNT}`);
+  await admin('key', 'create', `--uid=${ACCOUNT}`, `--access-key=${accessKey}`, `--secret-key=${secretKey}`);
   await admin('subuser', 'create', `--uid=${ACCOUNT}`, `--subuser=${USER}`, '--access=full');
   await admin('key', 'create', `--subuser=${USER}`, '--key-type=swift', `--secret-key=${KEY}`);
   const child = spawn(
     'radosgw',
-    ['--conf', confFile, '-n', 'client.admin', '-f', '--rgw-frontends', `beast endpoint=127.0.0.1:${port}`],
+    [
+      '--conf',
+      confFile,
+      '-n',
+      'client.admin',
+      '-f',
+      '--rgw-frontends',
+      `beast endpoint=127.0.0.1:${port} tcp_nodelay=1`,
+    ],
     {
       stdio: 'ignore',
     },
@@ -60,5 +72,14 @@ export async function startRadosgw(confFile: string): Promise<Peer> {
     child.kill('SIGKILL');
     await exited;
   };
-  return { authUrl: `http://127.0.0.1:${port}/auth/v1.0`, key: KEY, pids: () => [child.pid as number], stop };
+  const endpoint = `http://127.0.0.1:${port}`;
+  return {
+    endpoint,
+    accessKey,
+    secretKey,
+    authUrl: `${endpoint}/auth/v1.0`,
+    key: KEY,
+    pids: () => [child.pid as number],
+    stop,
+  };
 }

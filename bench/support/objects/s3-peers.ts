@@ -18,10 +18,12 @@ export interface S3Server extends S3Access {
 const HOST = '127.0.0.1';
 const randomHex = (bytes: number) => randomBytes(bytes).toString('hex');
 
-export function requireS3Peers(): void {
+export function requireS3Peers(isOnCeph: boolean): void {
   const directories = (process.env['PATH'] ?? '').split(delimiter);
-  const missing = ['minio', 'garage'].filter((name) => !directories.some((each) => existsSync(join(each, name))));
+  const programs = isOnCeph ? ['radosgw'] : ['minio', 'garage'];
+  const missing = programs.filter((name) => !directories.some((each) => existsSync(join(each, name))));
   if (missing.length === 0) return;
+  if (isOnCeph) throw new Error('cannot find radosgw on the PATH: run `apt-get install radosgw`');
   throw new Error(
     `cannot find ${missing.join(' and ')} on the PATH: run ` +
       '`micromamba create --prefix DIR --channel conda-forge minio-server garage`, and add DIR/bin to the end of PATH',
