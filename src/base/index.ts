@@ -1,5 +1,6 @@
 export { AssertionFailure, assert, broken, unreachable } from './assert.ts';
 export { BoundedMap } from './bounded-map.ts';
+export { BufferPool } from './buffer-pool.ts';
 export {
   concatBytes,
   crc32,

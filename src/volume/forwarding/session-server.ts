@@ -6,6 +6,7 @@
 import {
   ArchipelagoError,
   assert,
+  BufferPool,
   EMPTY,
   type Epoch,
   type LivenessEpoch,
@@ -14,7 +15,6 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import type { Handler, Link, Responder } from '../../net/index.ts';
-import { BufferPool } from '../buffer-pool.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS, VolumeIo } from '../device.ts';
 import type { AttemptMessage } from '../preparation.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';

@@ -1,6 +1,5 @@
 /** The memory that the sequential streams of all volumes of a process share, and their statistics. */
-import type { Clock, Timer } from '../../base/index.ts';
-import { BufferPool } from '../buffer-pool.ts';
+import { BufferPool, type Clock, type Timer } from '../../base/index.ts';
 
 /** A stream loses its data after a whole interval without a read. */
 export const IDLE_INTERVAL_MS = 1000;

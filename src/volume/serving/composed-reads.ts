@@ -2,10 +2,9 @@
  * Reads of a block that has several sources, with one store operation for each. The caller must have locked the range,
  * which keeps those sources in the entry. A read that fails ends only after all of its operations have.
  */
-import { EMPTY, settleAll } from '../../base/index.ts';
+import { BufferPool, EMPTY, settleAll } from '../../base/index.ts';
 import { type BlockObject, type ObjectRange, storeCall } from '../../blocker/index.ts';
 import { type BlockEntry, type Extent, extentsOf } from '../../mapper/index.ts';
-import { BufferPool } from '../buffer-pool.ts';
 
 /** Shared by all volumes. A new buffer for each request would cause frequent full garbage collections. */
 export const copyBuffers = new BufferPool();

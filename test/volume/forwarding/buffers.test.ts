@@ -1,9 +1,8 @@
 /** The buffers of forwarded I/O are reused, but never while a link or the store still needs them. */
 import { expect, test, vi } from 'vitest';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
-import { ArchipelagoError, EMPTY } from '../../../src/base/index.ts';
+import { ArchipelagoError, BufferPool, EMPTY } from '../../../src/base/index.ts';
 import type { Completion, Link } from '../../../src/net/index.ts';
-import { BufferPool } from '../../../src/volume/buffer-pool.ts';
 import { VolumeIo } from '../../../src/volume/device.ts';
 import { RemoteVolume, type RemoteVolumeOptions } from '../../../src/volume/forwarding/remote-volume.ts';
 import { SentSequences } from '../../../src/volume/forwarding/sequences.ts';
