@@ -1,8 +1,6 @@
 /** Reusable buffers for I/O. New ones cost page faults and garbage collections. */
 
 const MIN_SIZE_POWER = 12;
-/** The limit on free buffers. When it is reached they are all dropped, so the pool follows the sizes in use. */
-const MAX_FREE_BYTES = 16 * 1024 * 1024;
 
 export class BufferPool {
   /** Free buffers, indexed by log2 of their capacity. */
@@ -10,6 +8,12 @@ export class BufferPool {
   private freeBytes = 0;
   /** A buffer that is never released is left to the garbage collector. */
   private readonly taken = new WeakSet<Uint8Array>();
+  private readonly maxFreeBytes: number;
+
+  /** When the free buffers reach the limit they are all dropped, so the pool follows the sizes in use. */
+  constructor(maxFreeBytes = 16 << 20) {
+    this.maxFreeBytes = maxFreeBytes;
+  }
 
   /** Returns a buffer of exactly this length, with arbitrary content. */
   take(length: number): Uint8Array {
@@ -26,8 +30,8 @@ export class BufferPool {
   readonly release = (bytes: Uint8Array): void => {
     if (!this.taken.delete(bytes)) return;
     const power = sizePower(bytes.byteLength);
-    if (2 ** power > MAX_FREE_BYTES) return;
-    if (this.freeBytes + 2 ** power > MAX_FREE_BYTES) {
+    if (2 ** power > this.maxFreeBytes) return;
+    if (this.freeBytes + 2 ** power > this.maxFreeBytes) {
       for (const buffers of this.free) buffers.length = 0;
       this.freeBytes = 0;
     }

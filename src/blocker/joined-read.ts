@@ -1,10 +1,12 @@
 /** Reads nearby ranges of an object as one, where another request would cost more than the bytes between them. */
-import { assert } from '../base/index.ts';
+import { assert, BufferPool } from '../base/index.ts';
 import { measureRanges } from './ranges.ts';
 import type { ObjectRange, StoreWaiter } from './store.ts';
 
 /** A range of this size is read into its own buffer, because copying it would cost more than another request. */
 const DIRECT_BYTES = 256 << 10;
+
+const scratchBuffers = new BufferPool();
 
 /** Implements `readRanges` with `read`, which receives fewer ranges. Those that were joined have scratch buffers. */
 export function readJoined(
@@ -46,12 +48,13 @@ function groupNearby(ranges: readonly ObjectRange[], maxGapBytes: number): Objec
 function spanOf(group: readonly ObjectRange[]): ObjectRange {
   const first = group[0]!;
   if (group.length === 1) return first;
-  return { offset: first.offset, bytes: Buffer.allocUnsafeSlow(endOf(group.at(-1)!) - first.offset) };
+  return { offset: first.offset, bytes: scratchBuffers.take(endOf(group.at(-1)!) - first.offset) };
 }
 
 function copyOut(span: ObjectRange, group: readonly ObjectRange[]): void {
   for (const range of group)
     range.bytes.set(span.bytes.subarray(range.offset - span.offset, endOf(range) - span.offset));
+  scratchBuffers.release(span.bytes);
 }
 
 function endOf({ offset, bytes }: ObjectRange): number {

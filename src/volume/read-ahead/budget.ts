@@ -35,7 +35,8 @@ export class ReadAheadBudget {
   private readonly clock: Clock;
   private readonly limitBytes: number;
   private readonly users = new Set<BudgetUser>();
-  private buffers = new BufferPool();
+  /** Null while no stream is active. */
+  private buffers: BufferPool | null = null;
   private timer: Timer | null = null;
 
   constructor(clock: Clock, limitBytes: number, sizes = SIZES) {
@@ -59,12 +60,13 @@ export class ReadAheadBudget {
   take(bytes: number): Uint8Array | null {
     if (this.statistics.memoryBytes + bytes > this.limitBytes) return null;
     this.statistics.memoryBytes += bytes;
+    this.buffers ??= new BufferPool(this.limitBytes);
     return this.buffers.take(bytes);
   }
 
   release(buffer: Uint8Array): void {
     this.statistics.memoryBytes -= buffer.byteLength;
-    this.buffers.release(buffer);
+    this.buffers?.release(buffer);
   }
 
   /** Must be called when a block object may have been healed, which changes data without a write to a volume. */
@@ -78,6 +80,6 @@ export class ReadAheadBudget {
       else user.isIdle = true;
     }
     this.timer = this.users.size > 0 ? this.clock.setTimer(IDLE_INTERVAL_MS, () => this.dropIdle()) : null;
-    if (this.timer === null) this.buffers = new BufferPool();
+    if (this.timer === null) this.buffers = null;
   }
 }
