@@ -273,7 +273,7 @@ export const AGED_BUGS: readonly FileBug[] = [
   {
     name: 'fence-copy-ends-at-hole',
     mistake: 'the copy that fences an object lacks the data after its first inner hole',
-    seed: 1,
+    seed: 2,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const write = calls.writeSync.bind(calls);

@@ -22,6 +22,8 @@ export interface CallFaults {
   syncError: number;
   /** The probability that a write to a journal takes effect, and fails nevertheless, as it can on a file server. */
   ambiguousAppend?: number;
+  /** A further failure probability of reads alone. */
+  readError?: number;
 }
 
 interface Opened {
@@ -249,7 +251,7 @@ export class FileCalls implements FileSystem {
 
   readSync(fd: number, into: Uint8Array, offset: number, length: number, position: number): number {
     const file = this.file(fd);
-    if (this.prng.chance(this.faults.ioError)) throw failure('EIO');
+    if (this.prng.chance(this.faults.ioError + (this.faults.readError ?? 0))) throw failure('EIO');
     const count = Math.max(0, Math.min(length, file.length - position));
     file.read(position, into.subarray(offset, offset + count));
     return count;

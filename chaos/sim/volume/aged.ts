@@ -19,6 +19,7 @@ export function drawAgedOptions(seed: number): Partial<SimulationOptions> {
   const pick = <Value>(values: readonly Value[]): Value => values[random.below(values.length)]!;
   return {
     steps: 300,
+    faults: random.chance(0.5),
     geometry: pick([SMALL_BLOCKS, LARGE_BLOCKS]),
     deaths: pick([0.004, 0.01]),
     failovers: pick([0.01, 0.04]),

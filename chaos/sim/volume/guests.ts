@@ -94,6 +94,28 @@ export function submit(
   served.submit(io);
 }
 
+/** Reads a sector at an owner whose lease has expired. It need not respond, but must not return stale data. */
+export function readAtStaleOwner(
+  sim: VolumeSimulation,
+  { reference }: Disk,
+  owner: ServedVolume,
+  sector: number,
+): void {
+  const words = new Uint32Array(SECTOR_BYTES / 4);
+  const start = reference.now();
+  const io = new SimIo((error) => {
+    try {
+      if (error === null) reference.checkRead(sector, words, start);
+    } catch (violation) {
+      sim.failure ??= violation;
+    }
+  });
+  io.offset = sector * SECTOR_BYTES;
+  io.length = SECTOR_BYTES;
+  io.data = new Uint8Array(words.buffer);
+  owner.submit(io);
+}
+
 /** Checks that a read could have returned zeros for each hole. */
 export async function checkRandomExtents(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, reference } = volume;

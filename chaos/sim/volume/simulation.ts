@@ -22,7 +22,7 @@ import { AgedGuests } from './aged-guests.ts';
 import { expectNothingDead, SimCollector } from './collector.ts';
 import { DEFAULT_GEOMETRY, type Geometry } from './geometry.ts';
 import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
-import { cloneOne, fold, handOver, release, remove, snapshot, truncate } from './maintenance.ts';
+import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
 import { addPlacedVolume } from './placed-image.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { SimRegistry } from './registry.ts';
@@ -180,7 +180,6 @@ export class VolumeSimulation {
     if (this.mergeWaits.length > 0 && prng.chance(aging ? 0.015 : 0.005)) await this.favorMerges(volume);
     if (prng.chance(0.02)) this.guard(fold(this, volume));
     if (prng.chance(aging?.snapshots ?? 0.015)) this.guard(snapshot(this, volume));
-    if (aging && prng.chance(0.006)) this.guard(truncate(this, volume));
     if (prng.chance(this.options.handOvers ?? 0.01)) this.guard(handOver(this, volume));
     if (prng.chance(0.01) && this.snapshots.length > 0) await this.checkSnapshot(this.pick(this.snapshots));
     // Also reads a snapshot soon after its creation, while a stale owner may have I/O in flight.
@@ -194,7 +193,7 @@ export class VolumeSimulation {
       for (const { reference } of this.volumes) reference.forgetPages();
     }
     if (prng.chance(0.05)) this.cache.loaded.evict(0);
-    if (prng.chance(0.02)) this.changeFaultRates();
+    if (prng.chance(aging ? 0.04 : 0.02)) this.changeFaultRates();
     // Removals are short and rare.
     const deaths = (this.options.deaths ?? 0.004) + ((this.inFlightOperations.get('remove') ?? 0) > 0 ? 0.1 : 0);
     if (prng.chance(deaths) || this.volumes.some(({ map }) => map?.failed && prng.chance(0.05)))
@@ -220,6 +219,11 @@ export class VolumeSimulation {
   /** Lets enough time pass for regions to cool, while the store completes nothing. */
   private passCoolingIntervals(): void {
     this.process.clock.advance((1 + this.prng.below(4)) * COOLING_INTERVAL_MS);
+  }
+
+  /** Returns true if the owner's process still runs, but has lost its lease. */
+  isStale({ owned }: ServedVolume): boolean {
+    return this.stale.some(({ lease }) => lease === owned?.lease);
   }
 
   /** Advances the stale owners slowly, and eventually kills them. */
@@ -256,7 +260,9 @@ export class VolumeSimulation {
     store.faults.noSpace = this.pick([0, 0.02, 0.3]);
     store.faults.ioError = this.pick([0, 0, 0.01]);
     store.faults.syncError = this.pick([0, 0, 0, 0.2]);
-    if (this.options.aging) store.faults.ambiguousAppend = this.pick([0, 0.05, 0.2]);
+    if (!this.options.aging) return;
+    store.faults.ambiguousAppend = this.pick([0, 0.05, 0.2]);
+    store.faults.readError = this.pick([0, 0.2]);
   }
 
   private calm(): void {
@@ -265,6 +271,7 @@ export class VolumeSimulation {
     faults.ioError = 0;
     faults.syncError = 0;
     faults.ambiguousAppend = 0;
+    faults.readError = 0;
   }
 
   pick<Value>(values: readonly Value[]): Value {

@@ -33,6 +33,8 @@ export interface SimFaults {
   syncError: number;
   /** The probability that a journal append takes effect, and fails nevertheless. */
   ambiguousAppend?: number;
+  /** A further failure probability of reads alone, which unlike other errors do not stop the volume. */
+  readError?: number;
 }
 
 export class SimStore implements SteppedStore {
@@ -97,7 +99,8 @@ export class SimStore implements SteppedStore {
   fault(kind: OperationKind): ArchipelagoError | null {
     if ((kind === 'change' || kind === 'write') && this.prng.chance(this.faults.noSpace))
       return new ArchipelagoError('no-space', 'simulated: no space');
-    if (this.prng.chance(this.faults.ioError)) return new ArchipelagoError('io-error', 'simulated: I/O error');
+    const ioError = this.faults.ioError + (kind === 'read' ? (this.faults.readError ?? 0) : 0);
+    if (this.prng.chance(ioError)) return new ArchipelagoError('io-error', 'simulated: I/O error');
     return null;
   }
 

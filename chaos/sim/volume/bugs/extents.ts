@@ -38,22 +38,22 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'record-rounds-to-sub-blocks',
     mistake: 'a record assigns the start of a sub-block to the own object, which has only a later extent of it',
-    seed: 1,
-    caughtBy: 'snapshots-never-change',
+    seed: 3,
+    caughtBy: 'reads-are-current',
     hooks: alterRecords(roundToSubBlocks),
   },
   {
     name: 'record-swaps-sources',
     mistake: 'the record of a block with eight sources lists two of them in the wrong order',
-    seed: 1,
-    caughtBy: 'snapshots-never-change',
+    seed: 3,
+    caughtBy: 'reads-are-current',
     hooks: alterRecords(swapNewestBases),
   },
   {
     name: 'fold-omits-extent',
     mistake: 'a fold does not write its last extent',
     seed: 1,
-    caughtBy: 'snapshots-never-change',
+    caughtBy: 'reads-are-current',
     hooks: alterObjects((object, block) => {
       const create = object.createRanges.bind(object);
       if (isFolding(block)) object.createRanges = (ranges, waiter) => create(ranges.slice(0, -1), waiter);
@@ -62,8 +62,8 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'fold-recorded-before-its-data',
     mistake: 'a fold does not wait for the creation of its object',
-    seed: 1,
-    caughtBy: 'no-live-object-freed',
+    seed: 3,
+    caughtBy: 'acknowledged-survives-death',
     hooks: alterObjects((object, block) => {
       const create = object.createRanges.bind(object);
       if (!isFolding(block)) return;
@@ -77,7 +77,7 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'aged-block-not-fenced',
     mistake: 'the own object of a block with several bases is not fenced',
-    seed: 1,
+    seed: 19,
     caughtBy: 'reads-are-current',
     hooks: alterObjects((object, block) => {
       const fence = object.fence.bind(object);
@@ -103,7 +103,7 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'walk-marks-one-base',
     mistake: 'GC marks only the own object and the newest base of a block',
-    seed: 1,
+    seed: 5,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

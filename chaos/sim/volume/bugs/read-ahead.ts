@@ -19,21 +19,21 @@ export const READ_AHEAD_BUGS: readonly Bug[] = [
   {
     name: 'read-ahead-outlives-write',
     mistake: 'a write does not drop the prefetches that it overlaps',
-    seed: 1,
+    seed: 2,
     caughtBy: 'reads-are-current',
     hooks: ignoreChanges(IO_WRITE),
   },
   {
     name: 'read-ahead-outlives-discard',
     mistake: 'zeroing does not drop the prefetches that it overlaps',
-    seed: 1,
+    seed: 6,
     caughtBy: 'reads-are-current',
     hooks: ignoreChanges(IO_ZERO),
   },
   {
     name: 'read-ahead-outlives-shrink',
     mistake: 'prefetches survive the drain before a truncation',
-    seed: 1,
+    seed: 2,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
@@ -42,9 +42,22 @@ export const READ_AHEAD_BUGS: readonly Bug[] = [
     },
   },
   {
+    name: 'read-ahead-outlives-lease',
+    mistake: 'a read of prefetched data skips the check of the lease',
+    seed: 1,
+    caughtBy: 'reads-are-current',
+    hooks: {
+      served(served) {
+        const readAhead = served['readAhead']!;
+        const respond = readAhead['respond'].bind(readAhead);
+        readAhead['respond'] = (hit) => (hit.hasFailed ? respond(hit) : served['responses']['end'](hit.io, null));
+      },
+    },
+  },
+  {
     name: 'failed-prefetch-serves-read',
     mistake: 'a read succeeds although the prefetch that it has waited for has failed',
-    seed: 1,
+    seed: 2,
     caughtBy: 'never-torn-nor-foreign',
     hooks: {
       served(served) {

@@ -7,7 +7,7 @@ export const AGED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'read-ahead-outlives-ownership',
     mistake: 'a node that regains a volume still has the prefetches of its earlier ownership',
-    seed: 1,
+    seed: 10,
     caughtBy: 'reads-are-current',
     data(bugTarget) {
       let earlier: ReadAhead | null = null;
@@ -20,21 +20,9 @@ export const AGED_BUGS: readonly RandomizedBug[] = [
     },
   },
   {
-    name: 'read-ahead-outlives-lease',
-    mistake: 'a read of prefetched data skips the check of the lease',
-    seed: 1,
-    caughtBy: 'reads-are-current',
-    data: (bugTarget) =>
-      watchServed(bugTarget, (served) => {
-        const readAhead = served['readAhead']!;
-        const respond = readAhead['respond'].bind(readAhead);
-        readAhead['respond'] = (hit) => (hit.hasFailed ? respond(hit) : served['responses']['end'](hit.io, null));
-      }),
-  },
-  {
     name: 'extents-before-upgrade',
     mistake: 'an owner writes extents whatever the feature level',
-    seed: 1,
+    seed: 4,
     caughtBy: 'formats-follow-level',
     data: (bugTarget) =>
       watchServed(bugTarget, ({ rules }) => {
