@@ -3,8 +3,10 @@
  * a new way to read.
  */
 
+import { SECTOR_BYTES } from '../../src/base/index.ts';
 import { type StatusRecord, statusRecordStore } from '../../src/cluster/status-records/status-record.ts';
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
+import { MAX_SOURCES } from '../../src/mapper/index.ts';
 import { REGION_BLOCKS } from '../../src/volume/serving/hot-set.ts';
 import * as bucket from './bucket.ts';
 import type { Client } from './client.ts';
@@ -54,10 +56,20 @@ async function addBulkyContainers(client: Client, name: string): Promise<void> {
 }
 
 /**
- * The blocks of the objects `object-2` and `journaled`, by the value that fills them. The sweep damages no other block,
+ * The blocks of the objects `object-2` and `journaled`, by the value that fills them. The sweep alters no other block,
  * because volumes have no checksums.
  */
 export const isVerifiedBlock = (data: Uint8Array): boolean => data[0] === 32 || data[0] === 41;
+
+/** The aged volume gets one sector on each day, at ascending offsets and with ascending values. */
+const FIRST_DAY_VALUE = 121;
+const writeDay = (client: Client, day: number) => client.write('aged', 0, FIRST_DAY_VALUE + day, 4 * day + 1);
+
+/** Two bases of the aged volume, by their last sector. A deleted base must not read as zeros. */
+export const isAgedBase = (data: Uint8Array): boolean =>
+  [0, MAX_SOURCES].some(
+    (day) => data.length > 0 && data.subarray(-SECTOR_BYTES).every((byte) => byte === FIRST_DAY_VALUE + day),
+  );
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
   'a volume with several map pages, a checkpoint and a journal': {
@@ -192,6 +204,21 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       await client.moveToTrash('trashed');
     },
     collected: (client) => client.restoreFromTrash('trashed'),
+  },
+  'an aged volume: a folded block with several sources, in a split leaf and in the journal': {
+    async checkpointed(client) {
+      await client.create('aged', 8);
+      for (const block of [0, 7]) await client.write('aged', block, 120);
+      for (let day = 0; day <= MAX_SOURCES; day++) {
+        await writeDay(client, day);
+        if (day > 0) await client.removeDisk('aged-snapshot');
+        await client.snapshot('aged', 'aged-snapshot');
+      }
+    },
+    inherited: (client) => writeDay(client, MAX_SOURCES + 1),
+    journaled: (client) => writeDay(client, MAX_SOURCES + 2),
+    last: (client) => writeDay(client, MAX_SOURCES + 3),
+    damaged: (client) => writeDay(client, MAX_SOURCES + 4),
   },
   'a node status record': {
     async checkpointed({ cluster }) {

@@ -8,7 +8,7 @@ import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import type { AllowanceName } from './allowances.ts';
 import type { Contents } from './contents.ts';
 import { applyDamage, type Damage, damagesOf, describeDamage, putBack } from './damages.ts';
-import { isVerifiedBlock } from './features.ts';
+import { isAgedBase, isVerifiedBlock } from './features.ts';
 import { type Situation, situationsOf } from './situations.ts';
 import type { SweptStore } from './store.ts';
 import { type SavedCluster, Trial } from './trial.ts';
@@ -101,8 +101,10 @@ async function* runCases(
   await first.trial.cluster.killAll();
   for (const [object, content] of [...saved.image].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const kind = store.kindOf(object);
-    if (kind === 'block' && !isVerifiedBlock(content.data)) continue;
+    const hasNoChecksum = kind === 'block' && !isVerifiedBlock(content.data);
+    if (hasNoChecksum && !isAgedBase(content.data)) continue;
     for (const damage of damagesOf(store, object, content)) {
+      if (hasNoChecksum && (damage.kind !== 'deleted' || damage.attribute !== null)) continue;
       const name = `${situation.name}: ${describeDamage(damage)}`;
       if (!isChosen(name) || (situation.concernsOnlyLogs && (kind !== 'log' || damage.attribute !== null))) continue;
       // Where no node runs, the saved cluster is all the state.

@@ -1,6 +1,8 @@
 /** A cluster on the swept store, and the checks of its results. */
+
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
+import { useTinyLeaves } from '../sim/aging.ts';
 import type { RegistryState } from '../sim/model/cluster/registry-log.ts';
 import { ALLOWANCES, type AllowanceName, type Circumstances } from './allowances.ts';
 import { Client } from './client.ts';
@@ -32,6 +34,7 @@ export class Trial {
   constructor(store: SweptStore, saved: SavedCluster | null) {
     this.store = store;
     this.cluster = new SweptCluster(store, saved?.registry ?? null);
+    this.cluster.onNode = ({ data }) => useTinyLeaves(data.services.volumes);
     this.client = new Client(this.cluster, saved === null ? noContents() : structuredClone(saved.contents));
   }
 

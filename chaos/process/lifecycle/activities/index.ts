@@ -1,5 +1,7 @@
 /** Everything that operators do. A new command joins a file of this directory, or adds one. */
+
 import type { Activities } from './activity.ts';
+import { agingActivities } from './aging.ts';
 import { discardActivities } from './discards.ts';
 import { lockActivities } from './locks.ts';
 import { maintenanceActivities } from './maintenance.ts';
@@ -9,6 +11,7 @@ import { transferActivities } from './transfers.ts';
 
 export const ACTIVITIES: Activities = {
   ...snapshotActivities,
+  ...agingActivities,
   ...discardActivities,
   ...lockActivities,
   ...settingActivities,
