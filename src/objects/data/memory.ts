@@ -50,6 +50,11 @@ export class UploadMemory {
     return this.waiting.size > 0;
   }
 
+  /** True while an upload may hold more than it needs, and leave enough shared buffers for others. */
+  get isPlentiful(): boolean {
+    return 2 * this.heldBytes <= Math.min(this.limitBytes, MAX_SHARED * this.usualBytes);
+  }
+
   /** The buffer is not cleared. The requests of one account are granted in order. */
   async take(bytes: number, account = ''): Promise<Uint8Array> {
     assert(bytes <= this.limitBytes, 'there is memory for a block');

@@ -15,6 +15,7 @@ import { UploadMemory } from './memory.ts';
 import { DraftRefused, PieceDraft } from './piece-draft.ts';
 import { PieceWriter, type PieceWriterOptions } from './piece-writer.ts';
 import type { ScanCalls } from './scanned-content.ts';
+import { type BlockSink, storeBlocks } from './store-blocks.ts';
 import type { StoredObject } from './stored-object.ts';
 import { newUploadId } from './upload-ids.ts';
 import { verifyObject } from './verification.ts';
@@ -26,6 +27,8 @@ import { verifyObject } from './verification.ts';
 const FEW_BLOCKS = 4;
 /** The further reads, of up to 1 MiB each, that all downloads share. For the `file` store, the kernel reads ahead. */
 const SPARE_READS = 64;
+/** The writes that an upload has in flight while few others need memory. */
+const RADOS_WRITES = 3;
 
 /** The ids under which an object is committed. */
 export interface CommitIds {
@@ -48,8 +51,8 @@ export interface UploadTarget {
   readonly isDeduplicated: boolean;
 }
 
-/** Stores one block of a body, and calls `release` when it no longer needs the bytes. */
-type StoreBlock = (block: ObjectName, bytes: Uint8Array, release: () => void) => Promise<void>;
+/** Stores all blocks of a body, and returns their number. */
+type StoreAll = <Written>(sink: BlockSink<Written>) => Promise<number>;
 
 /** Stores `length` bytes, at most one block, as a new piece. `fill` must set all of them. */
 export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<void>) => Promise<NewPiece>;
@@ -62,7 +65,7 @@ export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOpti
   readonly threads?: DigestThreads;
   readonly names: GenerationSource;
   readonly clock: Clock;
-  /** The total buffer memory of all uploads. Each has up to two blocks in flight. */
+  /** The total buffer memory of all uploads. Each receives one block while it writes others. */
   readonly uploadBytes: number;
 }
 
@@ -116,11 +119,13 @@ export class ObjectData {
     commit: (piece: NewPiece, generation: Generation) => Promise<Refused | null>,
   ): Promise<{ readonly count: number } | Refused> {
     return this.receive(body, length, account, async (storeAll, { generation }) => ({
-      count: await storeAll(async (block, bytes, release) => {
-        const piece = await this.writer.write(block, bytes, true).finally(release);
-        const deduplicated = await this.writer.deduplicate(piece, account, { findPending: () => undefined });
-        const refusal = await commit(deduplicated, generation);
-        if (refusal !== null) throw new DraftRefused(refusal);
+      count: await storeAll({
+        write: (block, bytes) => this.writer.write(block, bytes, true),
+        record: async (piece) => {
+          const deduplicated = await this.writer.deduplicate(piece, account, { findPending: () => undefined });
+          const refusal = await commit(deduplicated, generation);
+          if (refusal !== null) throw new DraftRefused(refusal);
+        },
       }),
     }));
   }
@@ -131,13 +136,14 @@ export class ObjectData {
     length: number | null,
     tenant: string,
     use: (
-      storeAll: (store: StoreBlock) => Promise<number>,
+      storeAll: StoreAll,
       ids: CommitIds & Pick<BlockIdRange, 'first'>,
       blocks: BodyBlocks,
     ) => Promise<Result | Refused>,
   ): Promise<Result | Refused> {
     const { memory } = this;
-    const { uploads } = this.options.blockStore;
+    const { uploads, kind } = this.options.blockStore;
+    const maxWrites = () => (kind === 'rados' && memory.isPlentiful ? RADOS_WRITES : 1);
     if (uploads !== undefined) await uploads.admitData(length ?? 0);
     const { clock, threads } = this.options;
     const blocks = new BodyBlocks({ body, length, memory, tenant, clock, threads });
@@ -150,7 +156,7 @@ export class ObjectData {
           : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
       return await this.withIds(count, (ids) => {
         const firstBlock = { generation: ids.generation, index: ids.first };
-        return use((store) => storeBlocks(firstBlock, first, blocks, store), ids, blocks);
+        return use((sink) => storeBlocks(firstBlock, first, blocks, sink, maxWrites), ids, blocks);
       });
     } finally {
       await blocks.end();
@@ -158,29 +164,27 @@ export class ObjectData {
   }
 
   private async storePieces(
-    storeAll: (store: StoreBlock) => Promise<number>,
+    storeAll: StoreAll,
     { account, tenancy, isDeduplicated }: UploadTarget,
     { upload, generation }: CommitIds,
   ): Promise<NewContent> {
     const ids = { account, tenancy, list: upload, generation };
     const draft = new PieceDraft(this.options.index, ids, (pieces) => this.writer.deduplicateRest(pieces, account));
-    await storeAll(async (block, bytes, release) => {
-      const piece = await this.writer.write(block, bytes, isDeduplicated).finally(release);
-      await draft.add(await this.writer.deduplicate(piece, account, draft));
+    await storeAll({
+      write: (block, bytes) => this.writer.write(block, bytes, isDeduplicated),
+      record: async (piece) => draft.add(await this.writer.deduplicate(piece, account, draft)),
     });
     return draft.finish();
   }
 
   /** The format of version 0.3.0. */
   private async storeRun(
-    storeAll: (store: StoreBlock) => Promise<number>,
+    storeAll: StoreAll,
     { generation, index: first }: ObjectName,
     body: BodyBlocks,
   ): Promise<NewContent> {
     const { blockStore } = this.options;
-    const count = await storeAll(({ index }, bytes, release) =>
-      blockStore.writeBlock(generation, index, bytes).finally(release),
-    );
+    const count = await storeAll({ write: ({ index }, bytes) => blockStore.writeBlock(generation, index, bytes) });
     return { size: body.size, blockBytes: BLOCK_BYTES, blocks: count === 0 ? [] : [{ generation, first, count }] };
   }
 
@@ -270,31 +274,5 @@ export class ObjectData {
   /** See `ContentReader.read`. */
   read(content: Content, start: number, end: number): AsyncGenerator<Uint8Array> {
     return this.reader.read(content, start, end);
-  }
-}
-
-/** Stores each block while the next one is received. Returns the number of blocks. */
-async function storeBlocks(
-  { generation, index }: ObjectName,
-  first: Uint8Array | null,
-  body: BodyBlocks,
-  store: StoreBlock,
-): Promise<number> {
-  let count = 0;
-  let storing: Promise<void> = Promise.resolve();
-  try {
-    for (let block = first; block !== null; block = await body.next()) {
-      await storing;
-      // A failed write must return its memory too: this upload may be waiting for memory for its next block.
-      storing = store({ generation, index: index + count }, block, () => body.written());
-      // The error is thrown when the next block has arrived.
-      storing.catch(() => undefined);
-      count++;
-    }
-    await storing;
-    return count;
-  } finally {
-    // The store uses the buffer until the write has settled. An error is already propagating.
-    await storing.catch(() => undefined);
   }
 }

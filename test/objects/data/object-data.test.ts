@@ -17,10 +17,13 @@ let released: number[];
 let openHandles: number;
 let data: ObjectData;
 
-beforeEach(() => {
+beforeEach(() => start('memory', 2));
+
+function start(kind: BlockStore['kind'], uploadBlocks: number): void {
   let last = 0;
   [store, calls, released, openHandles] = [openMemoryStore(), new Interceptor(), [], 0];
   const blockStore: BlockStore = Object.assign(Object.create(store), {
+    kind,
     // The uploads of this file are never read, so their bytes need not be stored.
     writeBlock: (_: Generation, index: number) => calls.run(`write ${index}`, () => undefined),
     immutableObject: (generation: Generation, index: number) => {
@@ -37,10 +40,10 @@ beforeEach(() => {
     blockStore,
     names,
     clock: new TestClock(),
-    uploadBytes: 2 * BLOCK_BYTES,
+    uploadBytes: uploadBlocks * BLOCK_BYTES,
     pageCache: new PageCache(),
   });
-});
+}
 
 /** A body of that many zeros, which ends with `error` if there is one. */
 async function* zeros(length: number, error?: Error): AsyncGenerator<Uint8Array> {
@@ -50,6 +53,21 @@ async function* zeros(length: number, error?: Error): AsyncGenerator<Uint8Array>
 const commit = (written: WrittenObject) => calls.run('commit', () => written);
 const put = (size: number, length: number | null = size) =>
   data.write(zeros(size), length, commit, TARGET) as Promise<WrittenObject>;
+
+describe('an upload to RADOS', () => {
+  it.each([
+    [3, 32],
+    [1, 3],
+  ])('has %i writes in flight with memory for %i blocks, and commits after all', async (writes, blocks) => {
+    start('rados', blocks);
+    const resume = calls.hold('write 0');
+    const upload = put(5 * BLOCK_BYTES);
+    await settle();
+    expect(calls.started).toEqual(['take', 'write 0', 'write 1', 'write 2'].slice(0, 1 + writes));
+    resume();
+    expect(await upload).toMatchObject({ blocks: [{ count: 5 }] });
+  });
+});
 
 describe('an upload', () => {
   it('writes one block at a time, and commits only after the last write', async () => {
@@ -223,6 +241,14 @@ describe('a download', () => {
     const lengths: number[] = [];
     for await (const { byteLength } of data.read(large, MIB - 5, 2 * MIB + 7)) lengths.push(byteLength);
     expect(lengths).toEqual([5, MIB, 7]);
+  });
+
+  it('has several reads in flight on RADOS', async () => {
+    start('rados', 2);
+    await store.writeBlock(large.blocks[0]!.generation, large.blocks[0]!.first, BLOCK);
+    const buffers = new Set<ArrayBufferLike>();
+    for await (const { buffer } of data.read(large, 0, BLOCK_BYTES)) buffers.add(buffer);
+    expect(buffers.size).toBe(4);
   });
 
   it('uses smaller pieces while there are many downloads, to bound their memory', async () => {
