@@ -1,6 +1,6 @@
 /** What all changes of a map entry share: creating a block's own object, and copying data into it. */
-import { ArchipelagoError, EMPTY, isZero, settleAll } from '../../base/index.ts';
-import { type ObjectRange, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
+import { ArchipelagoError, EMPTY, settleAll } from '../../base/index.ts';
+import { dataRanges, type ObjectRange, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
 
 /** A change to a range of one block, in bytes from the start of the block. */
@@ -63,11 +63,5 @@ export async function writeSparse(object: WritableBlockObject, range: ObjectRang
 
 /** Divides a range into pieces of `holeBytes`, and returns the runs of those that are not all zeros. */
 export function withoutZeros({ offset, bytes }: ObjectRange, holeBytes: number): ObjectRange[] {
-  const runs: ObjectRange[] = [];
-  for (let at = 0; at < bytes.byteLength; at += holeBytes) {
-    const start = at;
-    while (at < bytes.byteLength && !isZero(bytes.subarray(at, at + holeBytes))) at += holeBytes;
-    if (at > start) runs.push({ offset: offset + start, bytes: bytes.subarray(start, at) });
-  }
-  return runs;
+  return dataRanges(bytes, holeBytes).map((run) => ({ ...run, offset: offset + run.offset }));
 }
