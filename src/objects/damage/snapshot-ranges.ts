@@ -55,6 +55,7 @@ export async function examineRange(
       return [hashedReport(block, sha256)];
   }
   if (entries.flat().some((name) => record.isDamaged(name) && record.entryOf(name)?.sha256)) return [];
-  // Bases are left out: their other users would be named for damage that may well be in this snapshot's own object.
-  return entries.map(([own]) => ({ ...own!, sha256: null, failedDigest: range.sha256 }));
+  // Any source may be damaged. The oldest base is left out: otherwise one clone implicates all clones of its image.
+  const suspects = entries.flatMap((sources) => (sources.length > 1 ? sources.slice(0, -1) : sources));
+  return suspects.map((source) => ({ ...source, sha256: null, failedDigest: range.sha256 }));
 }

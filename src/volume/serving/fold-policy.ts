@@ -4,7 +4,7 @@ import { type BlockEntry, countUnits, extentsOf, UNITS, type UnitRange } from '.
 /** A source joins a fold unless it has more than this many times the units of the smaller ones together. */
 const SIMILAR_SIZE = 2;
 /** Limits the latency of the write. The smallest source is folded whatever its size. */
-const MAX_FOLDED_UNITS = UNITS / 4;
+export const MAX_FOLDED_UNITS = UNITS / 4;
 
 /**
  * Returns positions in `entry.sources`: the smallest source, and the next ones while they are of similar size. Folding

@@ -1,11 +1,11 @@
 /** Reads the sources that a first write folds into its new object. The caller has exclusive access to the block. */
 import { ArchipelagoError, settleAll } from '../../base/index.ts';
 import type { ObjectRange } from '../../blocker/index.ts';
-import { extentsOf, type UnitRange } from '../../mapper/index.ts';
+import { countUnits, extentsOf, type UnitRange } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { readExtents } from './composed-reads.ts';
 import type { CopyRules } from './copy-rules.ts';
-import { selectBitmapFold, selectFold } from './fold-policy.ts';
+import { MAX_FOLDED_UNITS, selectBitmapFold, selectFold } from './fold-policy.ts';
 import { withoutZeros } from './own-object.ts';
 
 export interface Fold {
@@ -55,15 +55,19 @@ function selectSources(
     const sources = selectBitmapFold(entry);
     return sources.every(isReadable) ? sources : null;
   }
-  const sound = selectFold(entry, written, (source) => isReadable(source) && rules.mayCopyFrom(entry.sources[source]!));
+  const isSound = (source: number) => isReadable(source) && rules.mayCopyFrom(entry.sources[source]!);
+  const units = countUnits(entry);
+  const hasSmallSound = units.some((count, source) => count <= MAX_FOLDED_UNITS && isSound(source));
+  const sound = selectFold(entry, written, (source) => hasSmallSound && isSound(source));
   if (sound !== null) return sound;
-  // A failed hash puts all sources of a block on the record, and the guest must still be able to overwrite it. The
-  // other sources stay in the entry, so the scrub keeps naming the volume.
+  // A failed hash puts all sources but the oldest on the record. Avoiding them would copy most of the block after each
+  // snapshot. The other sources stay in the entry, so the scrub keeps naming the volume.
   const smallest = selectFold(entry, written, isReadable)?.[0];
   if (smallest === undefined) return null;
+  if (isSound(smallest)) return [smallest];
   rules.log.warn(
     { block: index, generation: entry.sources[smallest]!.generation },
-    'copying from a block object on the damage record: the block has no sound source to fold',
+    'copying from a block object on the damage record: the block has no small sound source to fold',
   );
   return [smallest];
 }

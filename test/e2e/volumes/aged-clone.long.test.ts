@@ -34,7 +34,7 @@ daemonTest('an aged clone is scrubbed, and frees the space of its snapshots whil
   await cluster.json('volume', 'hash', 'day4');
   const flipEnd = (block: Buffer) => Buffer.concat([block.subarray(0, -1), Buffer.of(block.at(-1)! ^ 1)]);
   await damageFiles(cluster)(writes[1]!.subarray(0, KIB), flipEnd);
-  expect((await scrub(cluster)).names).toEqual(['day4', 'vm']);
+  expect((await scrub(cluster)).names).toEqual(['day4', 'vm', 'day0', 'day1', 'day2', 'day3']);
   await damageFiles(cluster)(writes[1]!.subarray(0, KIB), flipEnd);
   expect(await scrub(cluster)).toMatchObject({ ok: true, snapshots: 1 });
 

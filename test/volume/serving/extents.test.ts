@@ -100,9 +100,9 @@ test('a fold leaves a source on the damage record in the entry', async () => {
   expect(volume.warn).not.toHaveBeenCalled();
 });
 
-test('with all sources on the damage record, a fold takes only the smallest, and logs that', async () => {
+test.each([7, 8])('with %i sources on the damage record, a fold takes the smallest, and logs that', async (count) => {
   const volume = await aged();
-  for (const { generation } of volume.entry().sources) volume.damaged.add(generation);
+  for (const { generation } of volume.entry().sources.slice(0, count)) volume.damaged.add(generation);
   await volume.write(UNTOUCHED);
   expect(volume.units()).toEqual([2, 1, 2, 12, 20, 30, 30, 927]);
   expect(volume.warn).toHaveBeenCalledOnce();
