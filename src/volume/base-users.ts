@@ -138,7 +138,7 @@ function isFounder({ kind, originId }: VolumeRecord): boolean {
  * always counts as shared. A founder has a root if it was cloned from an object, or reverted.
  */
 function mayBelongToObject(source: MergeSource, index: number, ancestor: VolumeRecord): boolean {
-  return source.index !== index || (isFounder(ancestor) && mayInherit(ancestor, source));
+  return source.index !== index || (source.isOldest && isFounder(ancestor) && mayInherit(ancestor, source));
 }
 
 /** Returns true if the first map of the volume or snapshot is recent enough to refer to the source. */

@@ -346,6 +346,26 @@ test.each([
   expect(await host.changed('vm')).toEqual([...Array(24).keys()]);
 });
 
+test('removing the snapshots of a reverted volume frees what it had overwritten', async () => {
+  const host = await Host.withImage();
+  const nights = [0, 1, 2, 3];
+  for (const night of nights) {
+    await host.write('source', 6 * night * SUB, 2, 8 * SUB);
+    await host.snapshot('source', `night-${night}`);
+  }
+  await host.close('source');
+  const { id, epoch } = host.record('source');
+  host.harness.do({ type: 'revert', id, epoch, snapshotId: host.record('night-3').id });
+  await host.device('source');
+  await host.wait(1);
+  expect(await host.usedBytes()).toBe(BLOCKS * BLOCK + 32 * SUB);
+  await host.remove(...nights.map((night) => `night-${night}`));
+  await host.wait(1);
+  await host.collect();
+  expect(await host.usedBytes()).toBe(BLOCKS * BLOCK + 26 * SUB);
+  expect(await host.changed('source')).toEqual([...Array(26).keys()]);
+});
+
 test('a clone of an object never merges the blocks of the object', async () => {
   const host = new Host();
   const { harness, store } = host;

@@ -10,6 +10,8 @@ export interface MergeSource extends ObjectName {
   readonly hasDeadUnits: boolean;
   /** Merging it copies no more than the volume has overwritten, so it pays even if the volume's snapshots use it. */
   readonly isMostlyDead: boolean;
+  /** It is the last source of its entry. A volume has written all the others. */
+  readonly isOldest: boolean;
 }
 
 export interface MergeCandidate {
@@ -27,7 +29,7 @@ export function toCandidate(index: number, entry: BlockEntry, isLive: boolean, u
     const deadUnits = peakUnits - units;
     // Two immutable halves would otherwise take turns in being merged after every snapshot.
     const isMostlyDead = deadUnits >= Math.max(MIN_DEAD_UNITS, isLive ? units : units + 1);
-    return { ...name, hasDeadUnits: deadUnits > 0, isMostlyDead };
+    return { ...name, hasDeadUnits: deadUnits > 0, isMostlyDead, isOldest: position === entry.sources.length - 1 };
   });
   return { index, sources: sources.slice(isLive ? 1 : 0), isDivisible: usesExtents };
 }
