@@ -11,7 +11,7 @@ export { ObjectNames } from './object-names.ts';
 export { type PoolReport, RadosInspector } from './rados/inspect.ts';
 export { findKeyring } from './rados/keyring.ts';
 export { openRadosStore, type RadosStoreOptions } from './rados/store.ts';
-export { createThenWrite, dataRanges, readEachRange } from './ranges.ts';
+export { ALLOCATION_BYTES, createThenWrite, dataRanges, readEachRange } from './ranges.ts';
 export type { SpaceMeter } from './space-meter.ts';
 export type {
   BlockObject,

@@ -4,7 +4,7 @@ import { refuse } from './errors.ts';
 import type { BlockObject, ObjectRange, StoreWaiter, WritableBlockObject } from './store.ts';
 
 /** The unit in which file systems and OSDs allocate space. */
-const ALLOCATION_BYTES = 4096;
+export const ALLOCATION_BYTES = 4096;
 
 /** Returns the parts of `bytes` that remain without the pieces that are all zeros. */
 export function dataRanges(bytes: Uint8Array, pieceBytes = ALLOCATION_BYTES): ObjectRange[] {

@@ -3,12 +3,10 @@
  * starts, so the level may rise at any time.
  */
 import { type Log, silentLog } from '../../base/index.ts';
-import type { ObjectName } from '../../blocker/index.ts';
+import { ALLOCATION_BYTES, type ObjectName } from '../../blocker/index.ts';
 import { type BlockEntry, hasBitmapForm, MAX_SOURCES, SUB_BLOCKS, UNITS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 
-/** Stores allocate at least this much, so a smaller copy would save no space. */
-const ALLOCATION_BYTES = 4096;
 const BITMAP_SOURCES = 2;
 
 export interface CopyOptions {
@@ -34,7 +32,7 @@ export class CopyRules {
     return this.options.allowsExtents?.() === true || !hasBitmapForm(entry);
   }
 
-  /** Returns the size and alignment of the smallest copy. */
+  /** Returns the size and alignment of the smallest copy. Less than an allocation would save no space. */
   granuleBytes(entry: BlockEntry): number {
     const subBlockBytes = this.options.blockSizeBytes / SUB_BLOCKS;
     if (!this.usesExtents(entry)) return subBlockBytes;
