@@ -82,7 +82,7 @@ export interface RegistryTable {
   readonly nodes: NodeRecord[];
   /** The cluster's feature level. */
   readonly level: number;
-  /** The `damageKey` of each block on the damage record. The index process does not receive them. */
+  /** The `damageKey` of each entry for which `isDamageTracked` holds. The index process does not receive them. */
   readonly damageKeys?: readonly string[];
 }
 

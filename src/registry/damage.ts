@@ -47,6 +47,9 @@ export const damageKey = ({ generation, index }: z.output<typeof name>): string 
 export const isDamageInUse = ({ isHealed, run }: DamageEntry, { last }: ScrubRecord): boolean =>
   !isHealed && run >= (last?.run ?? 0);
 
+/** True while the scrub looks for the block's users: until it is healed, and afterwards for copies of its damage. */
+export const isDamageTracked = ({ isHealed, samples }: DamageEntry): boolean => !isHealed || samples !== undefined;
+
 /** Each returns the entries of the blocks that have become damaged or healed. */
 export const damageCommands = {
   recordDamage: command(

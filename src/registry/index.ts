@@ -4,7 +4,7 @@ export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
 export { tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
-export { type DamageEntry, type DamageReport, damageKey, MAX_DAMAGE_ENTRIES } from './damage.ts';
+export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
 export { drainEndedError, resumptionsOf } from './drains.ts';
 export { withMember } from './entries.ts';

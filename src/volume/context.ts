@@ -75,7 +75,7 @@ export interface VolumeContext {
   readonly linkTo: (node: string) => Link | null;
   /** The rate limiter for merging partial blocks; null disables merging. */
   readonly mergeRateLimiter: MergeRateLimiter | null;
-  /** Whether the damage record has the block object, healed or not. */
+  /** Whether the damage record has the block object as damaged, or as healed with samples of its damage. */
   readonly isOnDamageRecord?: (block: ObjectName) => boolean;
   /** How long I/O is held while no node can serve it, before it fails. */
   readonly ioTimeoutMs: number;

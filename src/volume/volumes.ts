@@ -143,6 +143,11 @@ export class Volumes implements DeviceDirectory {
     for (const { served } of this.open.values()) served?.merger?.mapEnded(logOf(record));
   }
 
+  /** Merges have skipped the block object while it was on the damage record. */
+  damageCleared(): void {
+    for (const { served } of this.open.values()) served?.merger?.examineWholeMap();
+  }
+
   /** Returns the records of all volumes, snapshots and tables that this process has received. */
   allRecords(): VolumeRecord[] {
     return [...this.records.values()];

@@ -211,12 +211,15 @@ test('an idle clone is not scanned again, also when an unrelated snapshot is rem
   expect(host.pauses).not.toHaveBeenCalled();
 });
 
-test('a base on the damage record is not merged', async () => {
+test('a base on the damage record is not merged until it is cleared', async () => {
   const host = await Host.withImage();
   host.damagedIndex = 1;
   await host.touch('source', 3);
   await host.remove('image');
   expect(await host.growth()).toBe(BLOCKS - 1);
+  host.damagedIndex = null;
+  host.volumes.damageCleared();
+  expect(await host.growth()).toBe(1);
 });
 
 test('the bases of a removed image are freed when one clone is left, and not before', async () => {

@@ -7,6 +7,7 @@ import {
   type Command,
   type CommandValues,
   damageKey,
+  isDamageTracked,
   type Registry,
   type RegistryChange,
 } from '../../registry/index.ts';
@@ -116,7 +117,7 @@ export class NodeLiveness {
 
   private table(): RegistryTable {
     const { registry } = this.options;
-    const damageKeys = (registry.damageEntries() ?? []).map(damageKey);
+    const damageKeys = (registry.damageEntries() ?? []).filter(isDamageTracked).map(damageKey);
     return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level, damageKeys };
   }
 

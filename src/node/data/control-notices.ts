@@ -9,7 +9,7 @@ import type { IndexChild } from '../../cluster/index-child.ts';
 import type { IndexRoutes } from '../../cluster/index-routes.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
-import { damageKey } from '../../registry/index.ts';
+import { type DamageEntry, damageKey, isDamageTracked } from '../../registry/index.ts';
 import type { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
 
@@ -76,9 +76,9 @@ export class ControlNotices {
     else this.peers.update(notice.node);
   }
 
-  damageChanged(block: ObjectName, isDropped: boolean): void {
-    if (isDropped) this.damageKeys.delete(damageKey(block));
-    else this.damageKeys.add(damageKey(block));
+  damageChanged(entry: DamageEntry, isDropped: boolean): void {
+    if (!isDropped && isDamageTracked(entry)) this.damageKeys.add(damageKey(entry));
+    else if (this.damageKeys.delete(damageKey(entry)) && !isDropped) this.volumes.damageCleared();
   }
 
   isOnDamageRecord(block: ObjectName): boolean {
