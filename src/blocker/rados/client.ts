@@ -10,9 +10,9 @@
  * therefore get a second librados client. Both use the same windows and slots. RADOS orders the operations on an object
  * only within one of them.
  */
-import { assert, type Clock, type Log, type Timer, type VolumeId } from '../../base/index.ts';
+import { assert, type Clock, type Log, pause, type Timer, type VolumeId } from '../../base/index.ts';
 import { BLOCK, type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
-import { BLOCKLISTED, connectError } from './errors.ts';
+import { BLOCKLISTED, CLOSED, connectError } from './errors.ts';
 import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, streamLimits, WRITE_SLOTS, writeLimits } from './limits.ts';
 import { StreamLimiter } from './stream-limiter.ts';
 import { Window, type WindowLimits } from './window.ts';
@@ -20,6 +20,7 @@ import { Window, type WindowLimits } from './window.ts';
 /** A slower operation is logged but not abandoned: only its completion determines its outcome. */
 const SLOW_MS = 10_000;
 const SLOW_CHECK_MS = 2000;
+const CLOSE_CHECK_MS = 10;
 
 /** `read` is asynchronous in librados. Each of the others blocks its own threads of the binding. */
 type CallKind = 'read' | 'monitors' | 'listing' | 'extents';
@@ -110,6 +111,7 @@ export class RadosClient {
   private readonly log: Log;
   private timer: Timer | null = null;
   private slowReported = false;
+  private isClosing = false;
   private readonly onBlocklisted: () => void;
 
   private constructor(clock: Clock, log: Log, { onBlocklisted, isolatesStreams }: RadosConnection) {
@@ -167,6 +169,10 @@ export class RadosClient {
   }
 
   submit(operation: RadosOperation): void {
+    if (this.isClosing) {
+      process.nextTick(refuseClosed, operation);
+      return;
+    }
     operation.startedMs = this.clock.nowMs();
     if (operation.isStream) {
       this.streams.submit(operation);
@@ -298,10 +304,21 @@ export class RadosClient {
     });
   }
 
-  /** Must be called only after all operations have completed. */
+  /**
+   * Waits for the submitted operations, whose completions use the pools, and fails later ones: a prefetch can outlast
+   * its client. No `call` may follow.
+   */
   async close(): Promise<void> {
+    this.isClosing = true;
+    // An operation waits, in a window or in the limiter, only while another is in flight.
+    while ([this.reads, this.writes].some(({ slots }) => slots.some((operation) => operation !== null)))
+      await pause(this.clock, CLOSE_CHECK_MS);
     this.timer?.cancel();
     await this.callEach((cluster, slot, binding) => binding.close(cluster, slot));
     for (const cluster of this.clusters) this.binding.dispose(cluster);
   }
+}
+
+function refuseClosed(operation: RadosOperation): void {
+  operation.target?.completed(operation, CLOSED);
 }

@@ -15,6 +15,8 @@ export const EXISTS = -ERRNO.EEXIST;
 export const NO_DATA = -ERRNO.ENODATA;
 /** The client is on the cluster's blocklist. */
 export const BLOCKLISTED = -ERRNO.ESHUTDOWN;
+/** The client has been closed. */
+export const CLOSED = -ERRNO.ENOTCONN;
 /** An epoch guard failed. */
 export const STALE = -ERRNO.ECANCELED;
 
@@ -22,6 +24,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
   [ERRNO.ENOENT, { code: 'not-found', what: 'does not exist' }],
   [ERRNO.EEXIST, { code: 'exists', what: 'already exists' }],
   [ERRNO.ECANCELED, { code: 'stale-epoch', what: 'belongs to an owner with a higher epoch' }],
+  [-CLOSED, { code: 'unavailable', what: 'failed, because the connection to Ceph is closed' }],
   [
     ERRNO.ENXIO,
     {

@@ -92,6 +92,21 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expect(clients).toEqual(['main', 'stream', 'stream', 'main', 'main']);
   });
 
+  it('completes the reads in flight and in the limiter before it closes, and fails later ones', async () => {
+    const store = await openAt({ ...newPlace(ceph), cacheBytes: 0 });
+    const data = pattern(1, 1 << 20);
+    await store.writeBlock(generationOf(1), 1, data);
+    const read = (volume: number, length: number) =>
+      readOf(store.immutableObject(generationOf(1), 1, volumeId(volume)), 0, length);
+    await read(1, 512);
+    const results: Uint8Array[] = [];
+    for (let count = 0; count < 16; count++) void read(2, data.byteLength).then((bytes) => results.push(bytes));
+    await store.close();
+    expect(results.length).toBe(16);
+    for (const bytes of results) expectBytes(bytes, data);
+    await expectCode(read(1, 512), 'unavailable');
+  });
+
   it('sends concurrent writes to an object as one operation', async () => {
     const { object } = await createObject();
     // Adjacent small and large extents, gaps, descending offsets, and a later write over an earlier one.
