@@ -23,8 +23,9 @@ type DiskState = Omit<LogDiskProbe, 'holdsStore'>;
 export async function testLogDisk(raftDirectory: string): Promise<number> {
   const flag = constants.O_WRONLY | constants.O_CREAT | constants.O_DSYNC;
   await writeFile(join(raftDirectory, 'probe'), new Uint8Array(PROBE_BYTES), { flag });
-  const { bavail, bsize } = await statfs(raftDirectory);
-  return bavail * bsize;
+  const { blocks, bavail, bsize } = await statfs(raftDirectory);
+  // Some file systems report no size.
+  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
 }
 
 /** Accesses the store, so the control process must not call it. */
