@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 5,
+    seed: 23,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -55,7 +55,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 38,
+    seed: 51,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -70,7 +70,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 89,
+    seed: 20,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -94,21 +94,21 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 6,
+    seed: 23,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
   {
     name: 'names-of-objects-not-synced',
     mistake: 'a flush does not sync the directories of new objects',
-    seed: 6,
+    seed: 23,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 12,
+    seed: 41,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -117,7 +117,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 101,
+    seed: 23,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {

@@ -409,10 +409,7 @@ export class VolumeSimulation {
       readAheadBudget: this.options.aging && this.process.readAheadBudget,
       fencing: { clock: this.process.clock, log: silentLog },
     });
-    // Merges are not awaited. A broken invariant in one crashes the process in production, and fails the run here.
-    const { merger } = served as unknown as { merger: { run(): Promise<void> } };
-    const run = merger.run.bind(merger);
-    merger.run = () => Promise.resolve(this.guard(run()));
+    this.guardBackgroundWork(served);
     served.merger?.examineWholeMap();
     this.agingWatch.watch(served);
     this.options.hooks?.served?.(served);
@@ -421,6 +418,28 @@ export class VolumeSimulation {
     volume.servedUnder = epoch;
     if (isReloaded) volume.reference.reopened();
     this.everServed.push(served);
+  }
+
+  /**
+   * Merges and the updates of cached entries are not awaited. A broken invariant in them crashes the process in
+   * production, and fails the run here.
+   */
+  private guardBackgroundWork(served: ServedVolume): void {
+    const [merger, blocks] = [served.merger!, served['blocks']];
+    const [run, remember] = [merger['run'].bind(merger), blocks.remember.bind(blocks)];
+    merger['run'] = () => Promise.resolve(this.guard(run()));
+    blocks.remember = (index, generation) => {
+      const block = remember(index, generation);
+      const update = block.update.bind(block);
+      block.update = (entry, own) => {
+        try {
+          update(entry, own);
+        } catch (error) {
+          this.failure ??= error;
+        }
+      };
+      return block;
+    };
   }
 
   // ---- crashes ----

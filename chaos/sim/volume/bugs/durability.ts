@@ -18,7 +18,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'write-answered-before-its-record',
     mistake: 'a change is recorded after its write was acknowledged',
-    seed: 5,
+    seed: 4,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -53,7 +53,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'presence-bit-too-many',
     mistake: 'a presence bitmap has a bit too many',
-    seed: 6,
+    seed: 4,
     caughtBy: 'reads-are-current',
     hooks: alterRecords((entry) => {
       const { first } = extentsOf(entry).find(({ source }) => source > 0)!;
@@ -108,7 +108,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
-    seed: 2,
+    seed: 12,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -121,7 +121,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'handover-forgets-unsynced',
     mistake: "the new owner does not sync the previous owner's writes",
-    seed: 13,
+    seed: 9,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

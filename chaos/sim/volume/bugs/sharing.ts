@@ -44,7 +44,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-does-not-keep-guest-away',
     mistake: 'a merge does not block guest I/O to its block',
-    seed: 24,
+    seed: 18,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {
@@ -58,7 +58,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-overwrites-newer-write',
     mistake: 'a merge copies base data over sub-blocks written since it started',
-    seed: 7,
+    seed: 21,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
