@@ -181,7 +181,7 @@ export const LOADS: readonly Load[] = [
     state: 'new',
     sizeBytes: 2 * GIB,
     fio: [...io('randwrite', '4k', 16), FINAL_FLUSH],
-    target: 0.7,
+    target: 0.8,
   },
   {
     ...FILE,
