@@ -75,17 +75,23 @@ async function measureGrowth(signal: AbortSignal, load: SpaceLoad, side: Side, r
   const [disk] = (await new DiskSupply(signal).provide(side.access, load.state, load.sizeBytes)).disks;
   const before = await side.measure();
   const snapshots = await age(signal, side.access.backend, disk, load);
-  const stages: (StoreSpace | null)[] = [await side.measure(), await settle(signal, side)];
-  await side.forceTakeover?.(disk);
-  await side.forceTakeover?.(disk);
-  stages.push(side.forceTakeover ? await settle(signal, side) : null);
+  const growth: (StoreSpace | null)[] = [];
+  const record = ({ bytes, metadataBytes }: StoreSpace) => {
+    const added = { bytes: bytes - before.bytes, metadataBytes: metadataBytes - before.metadataBytes };
+    note(`${load.name}: ${STAGES[growth.length]}: ${toMib(added)} MiB`);
+    growth.push(added);
+  };
+  record(await side.measure());
+  record(await settle(signal, side));
+  if (side.forceTakeover) {
+    await side.forceTakeover(disk);
+    await side.forceTakeover(disk);
+    record(await settle(signal, side));
+  } else growth.push(null);
   for (const snapshot of snapshots) await snapshot.remove();
   await sleep(restSeconds * 1000, undefined, { signal });
-  stages.push(await settle(signal, side));
-  return stages.map(
-    (space) =>
-      space && { bytes: space.bytes - before.bytes, metadataBytes: space.metadataBytes - before.metadataBytes },
-  );
+  record(await settle(signal, side));
+  return growth;
 }
 
 /** Waits for merges and GC, or for the OSD to trim snapshots. */
