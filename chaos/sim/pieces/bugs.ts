@@ -80,7 +80,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-drafts-are-never-removed',
     mistake: 'the draft of an upload that failed stays for ever',
-    seed: 3,
+    seed: 2,
     caughtBy: 'index-is-consistent',
     hooks: whenOpen(({ service: { lists, options } }) => {
       const inside = lists as unknown as { abandon(list: string): Promise<string | null> };

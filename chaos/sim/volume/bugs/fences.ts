@@ -34,7 +34,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'nothing-claimed',
     mistake: 'no object is fenced',
-    seed: 16,
+    seed: 5,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B writes v2, acknowledged; v1 lands',
     hooks: {
@@ -74,7 +74,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'failover-goes-on-naming',
     mistake: 'a failover keeps the previous naming generation',
-    seed: 1,
+    seed: 18,
     caughtBy: 'snapshots-never-change',
     history: 'A submits v1 to a new name; takeover; B writes v2 to the same name, acknowledged; v1 lands',
     hooks: {
@@ -88,8 +88,8 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
-    seed: 10,
-    caughtBy: 'flushed-survives-power-loss',
+    seed: 18,
+    caughtBy: 'snapshots-never-change',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),
   },
