@@ -14,6 +14,7 @@ import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts'
 import { finding, problems } from '../support/doctor.ts';
 import { objectFaults, WORKER_FAULTS } from '../support/health/data-faults.ts';
 import { type Fault, ownDisk, PATIENCE } from '../support/health/fault.ts';
+import { IO_FAULTS, moveToNamespace, prepareIoFaults } from '../support/health/io-faults.ts';
 import {
   LONELY_JOIN,
   MEMBER_FAULTS,
@@ -81,10 +82,16 @@ function testFaults(faults: readonly Fault[], clusterOf: () => Cluster | Promise
   }
 }
 
-requireTools(['root', 'fsfreeze', 'chattr', ...DISK_TOOLS])('health findings', () => {
+requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK_TOOLS])('health findings', () => {
   describe('of members', () => testFaults(MEMBER_FAULTS, shareCluster({ store: 'file', prepare: ownDisk('.') })));
 
   describe('of a node', () => testFaults([...STORE_FAULTS, ...NODE_FAULTS], shareCluster(SINGLE)));
+
+  describe('of I/O', () => {
+    const cluster = shareCluster({ store: 'file', prepare: prepareIoFaults });
+    beforeAll(() => moveToNamespace(cluster()));
+    testFaults(IO_FAULTS, cluster);
+  });
 
   describe('of data', () => {
     const cluster = shareCluster(SINGLE);

@@ -30,7 +30,7 @@ export const configOf = (cluster: Cluster, node: string) => join(cluster.directo
 /** Mounts a file system that tests can fill and freeze, and whose free space does not depend on the machine. */
 export function ownDisk(subdirectory: string): PrepareDirectory {
   return async (directory, atEnd) => {
-    const [image, path] = [`${directory}.image`, join(directory, subdirectory)];
+    const [image, path] = [`${directory}.${subdirectory}.image`, join(directory, subdirectory)];
     await run('mke2fs', ['-q', '-t', 'ext4', '-m', '0', image, '1G']);
     await run('mount', ['--mkdir', '-o', 'loop', image, path]);
     atEnd(() => run('umount', ['--lazy', path]));

@@ -1,0 +1,62 @@
+import { expect, it, vi } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { type ErrorCode, type LivenessEpoch, nextTurn, type VolumeId } from '../../../src/base/index.ts';
+import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { recentIoErrors } from '../../../src/services/probes/io-errors.ts';
+import { LinkWatch } from '../../../src/services/probes/links.ts';
+import { LogDiskWatch } from '../../../src/services/probes/log-disk.ts';
+import type { VolumeIo } from '../../../src/volume/device.ts';
+import { IoMeter, VolumeCatalog } from '../../../src/volume/index.ts';
+import { VolumeCounters } from '../../../src/volume/load/counters.ts';
+
+it('reports a link only after it has stayed down within one liveness epoch of its peer', () => {
+  const peer = { alive: true, livenessEpoch: 1 as LivenessEpoch };
+  const watch = new LinkWatch({ node: (name) => (name === 'n2' ? peer : null) });
+  const after = (samples: number, disconnected = ['n2', 'removed']) => {
+    for (let count = 0; count < samples; count++) watch.sample(disconnected);
+    return watch.unreachablePeers.join();
+  };
+  expect([after(7), after(1, []), after(7), after(1)]).toEqual(['', '', '', 'n2']);
+  peer.livenessEpoch++;
+  expect([after(7), after(1)]).toEqual(['', 'n2']);
+  peer.alive = false;
+  expect(after(20)).toBe('');
+});
+
+it('reports a log disk that fails twice, is full or hangs, with one test in flight', async () => {
+  const test = vi.fn<() => Promise<number>>();
+  const watch = new LogDiskWatch(test);
+  const after = async (samples: number) => {
+    for (let count = 0; count < samples; count++) {
+      watch.sample();
+      await nextTurn();
+    }
+    return Object.values(watch.probe).join();
+  };
+  test.mockRejectedValue({ code: 'EIO' });
+  expect([await after(1), await after(1)]).toEqual(['ok', 'failing,EIO']);
+  test.mockRejectedValueOnce({ code: 'EDQUOT' }).mockResolvedValueOnce(4096).mockResolvedValueOnce(1e9);
+  expect([await after(1), await after(1), await after(1)]).toEqual(['full', 'full', 'ok']);
+  test.mockClear().mockReturnValue(new Promise(() => undefined));
+  expect([await after(19), await after(1)]).toEqual(['ok', 'unresponsive']);
+  expect(test).toHaveBeenCalledOnce();
+});
+
+it('lists I/O errors for five minutes, without invalid requests, lack of space and removed volumes', () => {
+  const clock = new ManualClock();
+  const meter = new IoMeter(clock);
+  const records = new Map<VolumeId, VolumeRecord>();
+  const codes: ErrorCode[] = ['io-error', 'corrupt', 'invalid-argument', 'read-only', 'no-space'];
+  for (const [place, code] of codes.entries()) {
+    const id = (place + 1) as VolumeId;
+    if (place > 0) records.set(id, { id, name: `v${id}`, kind: 'volume' } as VolumeRecord);
+    const io = { kind: 0, isAbandoned: () => false } as VolumeIo;
+    meter.began(io, new VolumeCounters(id));
+    meter.ended(io, code);
+  }
+  const catalog = new VolumeCatalog(records, new Map());
+  clock.advance(299_000);
+  expect(recentIoErrors(meter, catalog)).toEqual([{ kind: 'volume', name: 'v2', code: 'corrupt' }]);
+  clock.advance(1000);
+  expect(recentIoErrors(meter, catalog)).toEqual([]);
+});
