@@ -475,7 +475,7 @@ export class Volume {
     let opened = false;
     let endedEarly = (): void => undefined;
     const ended = new Promise<never>((_, reject) => {
-      endedEarly = () => reject(new ArchipelagoError('unavailable', `node ${node} is no longer the owner`));
+      endedEarly = () => reject(new ArchipelagoError('unavailable', `node ${node} is unreachable or not the owner`));
     });
     const livenessEpoch = this.context.livenessEpoch();
     const session = nextSession(livenessEpoch);
