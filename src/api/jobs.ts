@@ -1,10 +1,9 @@
 /** Operations on jobs. Any node lists, shows and cancels the jobs of all nodes. */
 import { errorBody, flag, timestamp } from './fields.ts';
+import { DEFAULT_LISTED_JOBS, MAX_LISTED_JOBS } from './job-limits.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { ROLES } from './roles.ts';
 
-export const DEFAULT_LISTED_JOBS = 100;
-export const MAX_LISTED_JOBS = 1000;
 const MAX_WAIT_MS = 60_000;
 const olderNodeHint = 'update the node';
 

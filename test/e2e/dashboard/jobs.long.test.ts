@@ -70,6 +70,10 @@ requireTools(['chromium'])('the Jobs page', () => {
     });
 
     await cluster.cli(['volume', 'check', 'missing']);
+    await cluster.createVolume('sound', '1M');
+    for (let count = 0; count < 100; count++) await cluster.admin('n1').request('checkVolume', { name: 'sound' });
+    await page.getByText('Among the latest 100 jobs').waitFor();
+    await row('Finished jobs', 'Check of missing').waitFor({ state: 'detached' });
     await click('Problems');
     await click('Details of Check of missing');
     await page.getByRole('dialog').getByText("There is no volume or snapshot 'missing'").waitFor();

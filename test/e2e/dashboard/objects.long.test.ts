@@ -68,6 +68,7 @@ requireTools(['chromium'])('the dashboard', () => {
     ] as const) {
       await button(page, turn).click();
       await expectNames(page, LOGS.slice(start, start + 100));
+      expect((await page.locator('td.main').first().boundingBox())!.y, 'the first row is in view').toBeGreaterThan(0);
     }
     await page.getByRole('searchbox').fill('day-100');
     await expectNames(page, LOGS.slice(0, 10));

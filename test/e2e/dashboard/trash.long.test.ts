@@ -56,6 +56,14 @@ requireTools(['chromium'])('the dashboard', () => {
     await button(page, `Purge ${HOSTILE}`).click();
     await button(dialog, 'Purge').click();
     await sees(card(page, 'Status'), /^1$/);
+
+    const admin = cluster.admin('n1');
+    for (let count = 0; count < 200; count++) {
+      await admin.request('createVolume', { body: { name: 'later', size: 512 } });
+      await admin.request('removeVolume', { name: 'later' });
+    }
+    await button(page, 'Next').click();
+    await expect.poll(() => page.locator('td.main .name').allInnerTexts(), { timeout: 30_000 }).toEqual(['monday']);
     await button(page, 'Empty trash').click();
     await dialog.getByRole('textbox').fill('empty');
     await button(dialog, 'Empty trash').click();

@@ -9,6 +9,7 @@ import { useResource } from '../resource.ts';
 import { Button } from './button.tsx';
 import { Search } from './form.tsx';
 import { Icon } from './icon.tsx';
+import { CursorPager, showFirstRow } from './pager.tsx';
 import { Empty, Loaded, Loading } from './states.tsx';
 import { type Column, Table } from './table.tsx';
 import { Name, Time } from './text.tsx';
@@ -36,6 +37,7 @@ export function ObjectBrowser(props: BrowserProps) {
   const onOpen = (location: ObjectLocation) => {
     // The button that has the focus is about to disappear.
     root.current!.focus({ preventScroll: true });
+    showFirstRow(root.current!);
     props.onOpen(location);
   };
   return (
@@ -71,11 +73,6 @@ function Listing(props: BrowserProps) {
     ) : (
       <Empty icon="search" title={`No ${noun} has this prefix`} />
     );
-  const turn = (text: string, isPossible: boolean, target: string[]) => (
-    <Button small disabled={!isPossible || page.isPrevious} onClick={() => show(search, target)}>
-      {text}
-    </Button>
-  );
   const table = { empty: page.isPrevious ? <Loading /> : empty, rowKey: ({ name }: { name: string }) => name };
   return (
     <>
@@ -94,16 +91,12 @@ function Listing(props: BrowserProps) {
           }
         </Loaded>
       </div>
-      {isPaged && (
-        <div class="card-footer">
-          <span>Page {formatCount(markers.length + 1)}</span>
-          <nav class="row" aria-label="Pages">
-            {turn('First', markers.length > 0, [])}
-            {turn('Previous', markers.length > 0, markers.slice(0, -1))}
-            {turn('Next', next !== null, [...markers, next ?? ''])}
-          </nav>
-        </div>
-      )}
+      <CursorPager
+        markers={markers}
+        next={next}
+        isLoading={page.isPrevious}
+        onTurn={(target) => show(search, target)}
+      />
     </>
   );
 }

@@ -1,12 +1,16 @@
 /** The running and the finished jobs of all nodes. */
 import { useSignal } from '@preact/signals';
-import { formatList } from '../format.ts';
+import { DEFAULT_LISTED_JOBS, MAX_LISTED_JOBS } from '../../../../api/job-limits.ts';
+import { api } from '../api.ts';
+import { formatCount, formatList } from '../format.ts';
+import { useResource } from '../resource.ts';
 import { connection, jobs } from '../stream.ts';
 import {
   Button,
   Card,
   type Column,
   Empty,
+  Loaded,
   Loading,
   Name,
   Notice,
@@ -21,6 +25,7 @@ import { durationText, JobDetails } from './jobs/details.tsx';
 import { GarbageCollection, Scrub } from './jobs/maintenance.tsx';
 import { CancelButton, JobProgress, JobState, jobTitle } from './jobs/parts.tsx';
 
+const PROBLEMS_REFRESH_MS = 10_000;
 const FILTERS = [
   [false, 'All'],
   [true, 'Problems'],
@@ -29,7 +34,7 @@ const FILTERS = [
 const TITLE: Column<JobView> = {
   header: 'Job',
   kind: 'main',
-  cell: (job) => <Name text={jobTitle(job)} />,
+  cell: (job) => <Name wrap text={jobTitle(job)} />,
   sortBy: jobTitle,
 };
 const ORIGIN: Column<JobView>[] = [
@@ -143,33 +148,65 @@ function Running() {
       rows={all.filter(({ state }) => state === 'running')}
     />
   );
-  const unknown = <Empty title="The running jobs are unknown">The list returns when the page has reconnected.</Empty>;
-  const isCut = jobs.value !== null && connection.value !== 'live';
+  const isCut = jobs.value === null ? connection.value === 'cut' : connection.value !== 'live';
   return (
     <Card title="Running" flush>
-      {isCut ? unknown : jobs.value === null ? <Loading /> : table(jobs.value)}
+      {isCut ? <Unknown state="running" /> : jobs.value === null ? <Loading /> : table(jobs.value)}
     </Card>
   );
 }
 
+const isProblem = ({ state, ok }: JobView) => state === 'failed' || ok === false;
+
 function Finished() {
   const onlyProblems = useSignal(false);
-  const rows = jobs.value?.jobs.filter(({ state, ok }) =>
-    onlyProblems.value ? state === 'failed' || ok === false : state !== 'running',
-  );
   const choose = (value: boolean) => {
     onlyProblems.value = value;
   };
   const filter = <Segments label="Show" options={FILTERS} value={onlyProblems.value} onChange={choose} />;
-  const emptyTitle = onlyProblems.value ? 'No recent job has failed or found damage' : 'No recent jobs';
-  const empty = <Empty title={emptyTitle}>A node keeps its finished jobs for a day, or until it restarts.</Empty>;
+  const latest = jobs.value?.jobs;
+  const isTruncated = latest !== undefined && latest.length >= DEFAULT_LISTED_JOBS;
+  const limit = onlyProblems.value ? MAX_LISTED_JOBS : DEFAULT_LISTED_JOBS;
+  const content = () => {
+    if (latest === undefined) return connection.value === 'cut' ? <Unknown state="finished" /> : <Loading />;
+    if (isTruncated && onlyProblems.value) return <EarlierProblems />;
+    return <FinishedTable all={latest} onlyProblems={onlyProblems.value} />;
+  };
   return (
-    <Card title="Finished" actions={filter} flush>
-      {rows === undefined ? (
-        <Loading />
-      ) : (
-        <Table label="Finished jobs" columns={FINISHED} rows={rows} rowKey={idOf} empty={empty} />
-      )}
+    <Card
+      title="Finished"
+      description={isTruncated && `Among the latest ${formatCount(limit)} jobs.`}
+      actions={filter}
+      flush
+    >
+      {content()}
     </Card>
   );
+}
+
+/** The stream has only the latest jobs, so successful ones soon displace a failure. */
+function EarlierProblems() {
+  const query = { limit: MAX_LISTED_JOBS };
+  const list = useResource((signal) => api('listJobs', { query }, signal), [], { everyMs: PROBLEMS_REFRESH_MS });
+  return <Loaded resource={list}>{({ jobs: all }) => <FinishedTable all={all} onlyProblems />}</Loaded>;
+}
+
+function FinishedTable({ all, onlyProblems }: { all: readonly JobView[]; onlyProblems: boolean }) {
+  const rows = all.filter((job) => (onlyProblems ? isProblem(job) : job.state !== 'running'));
+  const emptyTitle = onlyProblems ? 'No recent job has failed or found damage' : 'No recent jobs';
+  const empty = <Empty title={emptyTitle}>A node keeps its finished jobs for a day, or until it restarts.</Empty>;
+  return (
+    <Table
+      label="Finished jobs"
+      columns={FINISHED}
+      rows={rows}
+      rowKey={idOf}
+      empty={empty}
+      pageRows={DEFAULT_LISTED_JOBS}
+    />
+  );
+}
+
+function Unknown({ state }: { state: string }) {
+  return <Empty title={`The ${state} jobs are unknown`}>The list returns when the page has reconnected.</Empty>;
 }

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { TrashEntryView, TrashView } from '../../../../api/admin.ts';
 import { api } from '../api.ts';
+import { CursorPager } from '../components/pager.tsx';
 import { formatBytes, formatCount, formatDateTime, formatDuration, plural } from '../format.ts';
 import { useResource } from '../resource.ts';
 import { can } from '../session.ts';
@@ -53,7 +54,7 @@ export function TrashPage() {
   const content = (view: TrashView) => (
     <>
       <TotalsCard key={`${view.entries}/${view.allocatedBytes}`} trash={view} />
-      <EntriesCard trash={view} />
+      <EntriesCard key={view.entries === 0} trash={view} />
     </>
   );
   return (
@@ -98,20 +99,26 @@ function TotalsCard({ trash: { retentionMs, entries, allocatedBytes } }: { trash
 }
 
 function EntriesCard({ trash }: { trash: TrashView }) {
-  const search = useSignal('');
-  const query = { search: search.value || undefined, limit: ROWS };
-  const entries = useResource((signal) => api('listTrash', { query }, signal), [search.value], { refreshOn });
-  const setSearch = (text: string) => {
-    search.value = text;
+  const position = useSignal({ search: '', markers: [] as string[] });
+  const { search, markers } = position.value;
+  // The extra entry shows whether another page follows.
+  const query = { search: search || undefined, after: markers.at(-1), limit: ROWS + 1 };
+  const options = { refreshOn, keepPrevious: true };
+  const entries = useResource((signal) => api('listTrash', { query }, signal), [search, query.after], options);
+  const show = (search: string, markers: string[] = []) => {
+    position.value = { search, markers };
   };
-  const emptyTitle = trash.entries > 0 ? 'No matching entries' : 'The trash is empty';
+  const last = entries.data?.[ROWS] && entries.data[ROWS - 1];
+  const next = last ? `${last.removedAt}/${last.id}` : null;
+  const isPaged = markers.length > 0 || next !== null;
+  const emptyTitle = trash.entries === 0 ? 'The trash is empty' : `No ${isPaged ? 'further' : 'matching'} entries`;
   const empty = <Empty icon="remove" title={emptyTitle} />;
   const table = (rows: TrashEntryView[]) => (
     <Table
       label="Trash"
       stacked
-      columns={[...(rows.length < ROWS ? COLUMNS : UNSORTED_COLUMNS), can('restoreFromTrash') && ACTIONS]}
-      rows={rows}
+      columns={[...(isPaged ? UNSORTED_COLUMNS : COLUMNS), can('restoreFromTrash') && ACTIONS]}
+      rows={rows.slice(0, ROWS)}
       rowKey={({ id }) => id}
       empty={empty}
     />
@@ -120,10 +127,16 @@ function EntriesCard({ trash }: { trash: TrashView }) {
     <Card
       flush
       title="Entries"
-      description={entries.data?.length === ROWS && `The last ${ROWS} removals. Search to find earlier ones.`}
-      actions={<Search label="Search the trash" value={search.value} onChange={setSearch} />}
+      description={isPaged && 'The latest removals come first.'}
+      actions={<Search label="Search the trash" value={search} onChange={show} />}
     >
       <Loaded resource={entries}>{table}</Loaded>
+      <CursorPager
+        markers={markers}
+        next={next}
+        isLoading={entries.isPrevious}
+        onTurn={(target) => show(search, target)}
+      />
     </Card>
   );
 }
@@ -135,7 +148,7 @@ const COLUMNS: readonly Column<TrashEntryView>[] = [
     sortBy: ({ name }) => name,
     cell: ({ name, kind }) => (
       <span class="row nowrap">
-        <Name text={name} />
+        <Name wrap text={name} />
         {kind === 'snapshot' && <Badge>Snapshot</Badge>}
       </span>
     ),
@@ -150,7 +163,7 @@ const COLUMNS: readonly Column<TrashEntryView>[] = [
   },
 ];
 
-/** For a list that is cut off: its first row by size would pass for the largest entry. */
+/** For one page of a longer list: its first row by size would pass for the largest entry. */
 const UNSORTED_COLUMNS = COLUMNS.map(({ sortBy: _, ...column }) => column);
 
 const ACTIONS: Column<TrashEntryView> = {
