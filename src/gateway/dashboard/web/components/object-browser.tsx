@@ -140,7 +140,7 @@ function objectColumns({ location, onOpen, action, onPick }: BrowserProps): Colu
   const nameCell = ({ kind, name }: ObjectEntryView) => {
     if (name === folder) return <span class="muted">The marker object of this folder</span>;
     const text = name.slice(folder.length);
-    if (kind === 'object') return <Name text={text} />;
+    if (kind === 'object') return <Name wrap text={text} />;
     return <Opener text={text} icon={<Icon name="folder" />} onClick={() => onOpen({ ...location, folder: name })} />;
   };
   const ofObject =
