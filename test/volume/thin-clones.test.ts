@@ -369,6 +369,21 @@ test('removing the snapshots of a reverted volume frees what it had overwritten'
   expect(await host.changed('source')).toEqual([...Array(26).keys()]);
 });
 
+test('discarding the same range after every snapshot copies the rest of the block only once', async () => {
+  const host = await Host.withImage(1);
+  const device = await host.device('source');
+  for (const night of [0, 1, 2, 3]) {
+    await submit(device, IO_ZERO, 16 * SUB, new Uint8Array(48 * SUB));
+    await host.wait(1);
+    await host.snapshot('source', `night-${night}`);
+    expect(await host.usedBytes()).toBe(BLOCK + 16 * SUB);
+  }
+  await host.remove('image');
+  await host.collect();
+  expect(await host.usedBytes()).toBe(16 * SUB);
+  expect(await host.changed('source')).toEqual([...Array(64).keys()].slice(16));
+});
+
 test('a clone of an object never merges the blocks of the object', async () => {
   const host = new Host();
   const { harness, store } = host;

@@ -28,6 +28,7 @@ import {
 import type { Block } from './block.ts';
 import { readExtents } from './composed-reads.ts';
 import type { CopyRules } from './copy-rules.ts';
+import { checkDeadData, SAMPLED_UNITS } from './dead-data.ts';
 import { type MergeCandidate, toCandidate } from './merge-candidates.ts';
 import { createObject, writeSparse } from './own-object.ts';
 
@@ -223,7 +224,7 @@ export class Merger {
     // A new snapshot shares every base, so it voids the selection.
     const mayContinue = () => volume.admits && volume.map.naming === naming;
     if (!mayContinue()) return false;
-    const selected = await policy.select(candidates);
+    const selected = await this.select(candidates);
     for (let at = 0; at < selected.length; at += BATCH) {
       const batch = selected.slice(at, at + BATCH);
       if (!(await policy.hasSpaceFor(batch.length * volume.blockSizeBytes))) {
@@ -243,6 +244,35 @@ export class Merger {
       if (batch.length === BATCH && volume.admits) await policy.releaseBases(false);
     }
     return true;
+  }
+
+  /** The policy decides again on a block if a source proves not to be mostly dead. */
+  private async select(candidates: readonly MergeCandidate[]): Promise<readonly MergeCandidate[]> {
+    const confirmed: MergeCandidate[] = [];
+    const corrected: MergeCandidate[] = [];
+    for (const candidate of await this.policy.select(candidates)) {
+      const needsSample = candidate.isDivisible && candidate.sources.some(({ isMostlyDead }) => isMostlyDead);
+      const checked = needsSample
+        ? await this.sample(candidate).catch((error: unknown) => this.fail(error))
+        : candidate;
+      if (checked === null) this.retry(candidate.index);
+      else (checked === candidate ? confirmed : corrected).push(checked);
+    }
+    return corrected.length === 0 ? confirmed : [...confirmed, ...(await this.policy.select(corrected))];
+  }
+
+  /** Returns null if the block is in use, or its page is not loaded. */
+  private async sample(candidate: MergeCandidate): Promise<MergeCandidate | null> {
+    const { volume } = this;
+    const { unitBytes } = volume.rules;
+    if (volume.admits) await this.policy.rateLimiter.take(SAMPLED_UNITS * unitBytes);
+    if (!volume.admits || volume.pages.generationOf(candidate.index) !== PARTIAL) return null;
+    const block = volume.blockOf(candidate.index);
+    let checked: MergeCandidate | null = null;
+    await volume.withBlock(block, async () => {
+      checked = await checkDeadData(block, candidate, unitBytes);
+    });
+    return checked;
   }
 
   /** Copies the units of the candidate's sources. Returns null if the block is in use, or has changed too much. */
