@@ -19,7 +19,8 @@ const STAGES = ['After the writes', 'After GC', 'After two takeovers', 'Without 
 /** Background work counts as finished once the space changes by less than `SETTLED_BYTES` in this time. */
 const SETTLED_MS = 3000;
 const SETTLED_BYTES = 64 * 1024;
-const MAX_SETTLING_ROUNDS = 40;
+/** At the default rate, the merges of the wide loads take about ten minutes. */
+const MAX_SETTLING_ROUNDS = 400;
 
 export interface SpaceOptions extends FixtureOptions {
   readonly restSeconds: number;
