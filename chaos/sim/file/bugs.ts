@@ -117,7 +117,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 23,
+    seed: 71,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
@@ -138,7 +138,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 371,
+    seed: 309,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -149,7 +149,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 12,
+    seed: 5,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -160,7 +160,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'remount-not-noticed',
     mistake: 'the page cache is assumed to be intact until a reboot, even after a remount',
-    seed: 81,
+    seed: 3,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       calls.mountOf = () => 'the same';
@@ -169,7 +169,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'mount-noted-too-early',
     mistake: 'a copied log is marked with the current mount before its owner has recorded the takeover',
-    seed: 3,
+    seed: 6,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -181,7 +181,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'failed-whole-sync-forgotten',
     losesWrites: true,
     mistake: 'a file system sync does not check whether another process has consumed a write-back error',
-    seed: 24,
+    seed: 42,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -192,7 +192,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'unsynced-object-closed',
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
-    seed: 396,
+    seed: 735,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -205,7 +205,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'damaged-copy-used',
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
-    seed: 195,
+    seed: 30,
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -217,7 +217,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'written-to-own-cache',
     isShared: true,
     mistake: "a write is acknowledged while it is only in the client host's page cache",
-    seed: 22,
+    seed: 10,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const [openSync, open] = [calls.openSync.bind(calls), calls.open];

@@ -136,7 +136,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-outlive-what-they-count-on',
     mistake: 'a change is journaled although an earlier one was not',
-    seed: 166,
+    seed: 247,
     caughtBy: 'assertion: what is counted was counted before',
     hooks: whenOpen((owned) => {
       insideTable(owned).names.isOrdered = false;

@@ -62,7 +62,7 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'fold-recorded-before-its-data',
     mistake: 'a fold does not wait for the creation of its object',
-    seed: 3,
+    seed: 42,
     caughtBy: 'acknowledged-survives-death',
     hooks: alterObjects((object, block) => {
       const create = object.createRanges.bind(object);
@@ -77,7 +77,7 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'aged-block-not-fenced',
     mistake: 'the own object of a block with several bases is not fenced',
-    seed: 19,
+    seed: 242,
     caughtBy: 'reads-are-current',
     hooks: alterObjects((object, block) => {
       const fence = object.fence.bind(object);

@@ -17,7 +17,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'scope-lacks-descendants',
     mistake: 'a scoped cycle marks only the volume and its own snapshots',
-    seed: 18,
+    seed: 9,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -65,7 +65,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
-    seed: 18,
+    seed: 38,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

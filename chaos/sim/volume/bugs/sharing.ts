@@ -83,7 +83,7 @@ export const SHARING_BUGS: readonly Bug[] = [
     name: 'merge-outlives-first-write',
     mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
     seed: 21,
-    caughtBy: 'flushed-survives-power-loss',
+    caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
         const blockOf = served.blockOf.bind(served);
