@@ -9,7 +9,7 @@ import type { MergeCandidate, MergeSource } from './merge-candidates.ts';
 
 export const SAMPLED_UNITS = 32;
 
-/** Clears `isMostlyDead` where a sample disproves it, and otherwise returns the same candidate. Needs a locked block. */
+/** Clears `isMostlyDead` where a sample disproves it, or else returns the same candidate. Needs a locked block. */
 export async function checkDeadData(
   block: ComposedBlock,
   candidate: MergeCandidate,
