@@ -315,8 +315,8 @@ describe('a response', () => {
 
   it('leaves no record of its request behind, whether that has succeeded or failed', async () => {
     const { inFlight } = (a.owner as unknown as { present: { inFlight: Set<unknown> } }).present;
-    a.calls.fail('appendJournal');
-    await expect(a.put('y')).rejects.toMatchObject({ code: 'io-error' });
+    a.calls.fail('appendJournal', 'no-space');
+    await expect(a.put('y')).rejects.toMatchObject({ code: 'no-space' });
     expect(inFlight.size).toBe(0);
   });
 
@@ -347,9 +347,9 @@ describe('a response', () => {
 describe('a store failure', () => {
   beforeEach(storeAtA);
 
-  it('of one append fails that change and keeps the ownership', async () => {
-    a.calls.fail('appendJournal');
-    await expect(a.put('x')).rejects.toMatchObject({ code: 'io-error' });
+  it('of an append without space fails that change and keeps the ownership', async () => {
+    a.calls.fail('appendJournal', 'no-space');
+    await expect(a.put('x')).rejects.toMatchObject({ code: 'no-space' });
     expect(await a.stat('x')).toMatchObject({ upload: stored.upload });
     await a.put('y');
     expect(cluster.record.owner).toEqual({ node: 'a', epoch: 1 });
@@ -365,9 +365,11 @@ describe('a store failure', () => {
     expect(a.takeovers.at(-1)).toEqual({ epoch: 2, clean: false });
   });
 
-  it('of an append that cannot be truncated releases the index too', async () => {
-    a.calls.fail('appendJournal');
-    a.calls.fail('appendJournal');
+  it.each([
+    ['may still take effect', ['io-error']],
+    ['cannot be truncated', ['no-space', 'io-error']],
+  ] as const)('of an append that %s releases the index too', async (_, codes) => {
+    for (const code of codes) a.calls.fail('appendJournal', code);
     await expect(a.put('x')).rejects.toMatchObject({ code: OUTCOME_UNKNOWN, cause: { code: 'io-error' } });
     expect(cluster.record).toMatchObject({ owner: null, clean: false });
     expect(await b.stat('x')).toMatchObject({ upload: stored.upload });

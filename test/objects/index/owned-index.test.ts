@@ -217,8 +217,8 @@ describe('the snapshot of an object', () => {
     await copySnapshot('live');
     await remove(await copySnapshot('deleted'));
     const referenced = cluster.keptSnapshots();
-    a.calls.fail('appendJournal');
-    await expect(copySnapshot('failed')).rejects.toMatchObject({ code: 'io-error' });
+    a.calls.fail('appendJournal', 'no-space');
+    await expect(copySnapshot('failed')).rejects.toMatchObject({ code: 'no-space' });
     expect(cluster.keptSnapshots()).toHaveLength(3);
     cluster.expire(a);
     await b.owner.own();
