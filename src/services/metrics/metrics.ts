@@ -114,8 +114,8 @@ export class NodeMetrics {
       ...this.ofNode(remote, this.sources.registry.indexes.byTrait.count('unclean')),
       ...this.ofRaft(),
       ...this.ofLinks(remote),
-      ...(data === null ? [] : [...ofIo(data), ...volumeMetrics(data.series, this.sources.registry)]),
-      ...(data === null ? [] : readAheadMetrics(data.readAhead)),
+      ...(data === null ? [] : [...ofIo(data), ...readAheadMetrics(data.readAhead)]),
+      ...(data === null ? [] : volumeMetrics(data.series, this.sources.registry)),
       ...ofStore(remote),
       gauge(
         'lost_writes_timestamp_seconds',
