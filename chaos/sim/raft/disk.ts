@@ -245,6 +245,8 @@ class DiskStorage implements RaftStorage {
   }
 
   write(batch: StorageBatch): Promise<void> {
+    // A crash cancels timers, but the process's pending promises may set new ones. It must not write after a restart.
+    if (this.starts !== this.disk.durable.starts) return new Promise(() => undefined);
     const { bug } = this.disk;
     assert(!this.disk.isWriting || bug.early, 'one write at a time');
     const stored = bug.alter?.(batch) ?? batch;
