@@ -168,7 +168,7 @@ export async function openFileStore(
     bootId,
     files,
     isNfs,
-    padsFiles: !isShared && (await padsFiles(directory)),
+    padsFiles: !isShared && (await padsFiles(files, directory)),
     space,
     warnings,
     process,

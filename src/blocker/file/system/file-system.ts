@@ -75,7 +75,13 @@ export interface FileSystem {
     stat(path: string): Promise<{ readonly blocks: number }>;
     statfs(
       path: string,
-    ): Promise<{ readonly bsize: number; readonly blocks: number; readonly bfree: number; readonly bavail: number }>;
+    ): Promise<{
+      readonly type?: number;
+      readonly bsize: number;
+      readonly blocks: number;
+      readonly bfree: number;
+      readonly bavail: number;
+    }>;
     unlink(path: string): Promise<void>;
     writeFile(path: string, data: string | Uint8Array, options: WriteOptions): Promise<void>;
   };
