@@ -229,7 +229,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'other-host-taken-for-dead',
     isShared: true,
     mistake: 'an owner counts as dead because its log names another boot',
-    seed: 34,
+    seed: 7,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);

@@ -139,7 +139,9 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     } catch (error) {
       const refusal = this.logError(error, 'replacing the header');
       // The rename may have succeeded anyway. The header would then refer to pages that a retry would overwrite.
-      throw refusal.code === 'io-error' ? this.fail(error, 'replacing the header') : refusal;
+      // In a shared directory it includes a sync, so that holds for every error, also if the log is gone.
+      const isUnknown = this.parts.isShared || refusal.code === 'io-error';
+      throw isUnknown ? this.fail(error, 'replacing the header') : refusal;
     }
     await this.orFail(syncDirectory(files, this.logDirectory), `syncing ${this.logDirectory}`);
   }

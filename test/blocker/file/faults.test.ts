@@ -64,6 +64,25 @@ it('a volume is removed only after its takeover has settled and creates no more 
   expect(await volume.settled).toBeNull();
 });
 
+it.each([
+  ['ENOENT', 'stale-epoch'],
+  ['ENOSPC', 'io-error'],
+] as const)('a shared directory takes no page after a header was replaced with the error %s', async (code, failure) => {
+  const { promises } = systemFiles;
+  const rename = async (from: string, to: string) => {
+    await promises.rename(from, to);
+    if (to.endsWith('/header')) throw Object.assign(new Error(code), { code });
+  };
+  const files = { ...systemFiles, promises: { ...promises, rename } };
+  const shared = await openFiles(`${directory}/shared`, { files, sharedDirectory: true });
+  const volume = await owner(shared);
+  await volume.writePage(generation, 1, pattern(1, 512));
+  await expectCode(volume.writeHeader(pattern(2, 64)), failure);
+  // The retry of a checkpoint would truncate a page that the next owner uses.
+  await expectCode(volume.writePage(generation, 1, pattern(1, 512)), failure);
+  await shared.close();
+});
+
 it('a fence renames its copy only once the takeover is durable', async () => {
   await written(await owner(store), 1);
   syncs.holding = /directory .*volumes\/\w+\/\w+$/;
