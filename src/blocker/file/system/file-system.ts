@@ -73,9 +73,7 @@ export interface FileSystem {
     rm(path: string, options: RemoveOptions): Promise<void>;
     rmdir(path: string): Promise<void>;
     stat(path: string): Promise<{ readonly blocks: number }>;
-    statfs(
-      path: string,
-    ): Promise<{
+    statfs(path: string): Promise<{
       readonly type?: number;
       readonly bsize: number;
       readonly blocks: number;
