@@ -53,6 +53,6 @@ export async function runRandomized(simulation: OwnershipSimulation): Promise<Re
   const pauses = faults.pauses + faults.dataPauses + faults.controlPauses;
   return {
     totals: { events, crashes, partitions, pauses, elections, failovers: expirations, handovers, acknowledgedWrites },
-    counts: { worlds: 1, ...faults, ...disk, ...network, ...counts },
+    counts: { worlds: 1, ...disk, ...faults, ...network, ...counts },
   };
 }
