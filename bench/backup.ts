@@ -17,7 +17,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import type { CreatedBackup } from '../src/api/backup-views.ts';
 import { ChunkIndex, chunkKey } from '../src/backup/chunks.ts';
 import { readManifest } from '../src/backup/manifest.ts';
-import { withTarget } from '../src/backup/target.ts';
+import { withTarget } from '../src/backup/target/target.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import type { BenchResult } from './main.ts';
 import { figure, note } from './support/figures.ts';

@@ -1,8 +1,8 @@
 /** The label of a base snapshot, which is also the cluster's record of a volume's last backup. */
 import { ArchipelagoError } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
-import { sha256 } from './format.ts';
-import type { Target } from './target.ts';
+import { sha256 } from './target/format.ts';
+import type { Target } from './target/target.ts';
 
 const BASE_LABEL = 'archipelago/backup-base.';
 const TIMEOUT_MS = 5000;

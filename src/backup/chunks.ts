@@ -5,9 +5,9 @@
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
 import { MAX_BLOCK_BYTES } from '../base/index.ts';
-import { hasCode } from './errors.ts';
-import { CHUNKS, readTargetId, sha256 } from './format.ts';
-import type { FileEntry, Target } from './target.ts';
+import { hasCode } from './target/errors.ts';
+import { CHUNKS, readTargetId, sha256 } from './target/format.ts';
+import type { FileEntry, Target } from './target/target.ts';
 
 export const CHUNK_NAME = /^[0-9a-f]{64}\.[0-9a-f]{16}$/;
 const HASH_LENGTH = 64;

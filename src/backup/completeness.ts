@@ -3,9 +3,9 @@ import { forEachBounded } from '../base/index.ts';
 import { hashOf, listChunks, shardOf } from './chunks.ts';
 import { PARALLEL_REQUESTS } from './context.ts';
 import { readDeletionLists } from './deletion-lists.ts';
-import { CHUNKS, DAMAGED, listNames } from './format.ts';
 import type { ChunkHashes } from './manifest.ts';
-import type { Target } from './target.ts';
+import { CHUNKS, DAMAGED, listNames } from './target/format.ts';
+import type { Target } from './target/target.ts';
 
 /** Returns the names of the chunk files that are damaged, or that a prune may delete. */
 export async function readUnusable(target: Target): Promise<Set<string>> {

@@ -2,7 +2,7 @@
 import type { AdminClient } from '../api/client.ts';
 import type { TransferProgress } from '../api/transfer-job.ts';
 import type { Clock } from '../base/index.ts';
-import type { Target } from './target.ts';
+import type { Target } from './target/target.ts';
 
 /** The number of concurrent requests to a target. */
 export const PARALLEL_REQUESTS = 16;

@@ -3,10 +3,10 @@ import type { BackupView, CreatedBackup } from '../api/backup-views.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
 import type { ClusterContext } from './context.ts';
-import { initializeTarget } from './format.ts';
 import { viewOf } from './manifest.ts';
 import { planBackup } from './plan.ts';
 import { inSession, refuseOlderNode } from './session.ts';
+import { initializeTarget } from './target/format.ts';
 import { type BackupSource, BackupWriter } from './writer.ts';
 
 export interface BackupRequest {

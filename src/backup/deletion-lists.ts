@@ -4,8 +4,8 @@
  */
 import { ArchipelagoError } from '../base/index.ts';
 import { CHUNK_NAME } from './chunks.ts';
-import { DELETING, listNames, randomId } from './format.ts';
-import type { Target } from './target.ts';
+import { DELETING, listNames, randomId } from './target/format.ts';
+import type { Target } from './target/target.ts';
 
 export const MAX_LIST_ENTRIES = 1024;
 const MAX_LIST_BYTES = MAX_LIST_ENTRIES * 100;

@@ -3,10 +3,10 @@ import { BACKUP_ID, type BackupList } from '../api/backup-views.ts';
 import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { findMissingChunks, syncChunks } from './completeness.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from './context.ts';
-import { hasCode, isUnreadable } from './errors.ts';
-import { listNames, MANIFESTS, readTargetId, UNCONFIRMED } from './format.ts';
 import { expectRemoved, type Header, readHeader, readManifest, viewOf } from './manifest.ts';
-import type { Target } from './target.ts';
+import { hasCode, isUnreadable } from './target/errors.ts';
+import { listNames, MANIFESTS, readTargetId, UNCONFIRMED } from './target/format.ts';
+import type { Target } from './target/target.ts';
 
 export async function listBackups({ target, signal, onProgress }: TargetContext): Promise<BackupList> {
   await readTargetId(target);

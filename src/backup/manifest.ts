@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { BACKUP_ID, type BackupView, backupView } from '../api/backup-views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
-import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './format.ts';
-import type { Target } from './target.ts';
+import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './target/format.ts';
+import type { Target } from './target/target.ts';
 
 export const MAX_CHUNKS = 2 ** 21;
 /** The first two lines. */

@@ -4,9 +4,9 @@ import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { CHUNK_NAME, chunkKey, hashOf, listChunks, shardOf, tagOf } from './chunks.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from './context.ts';
 import { MAX_LIST_ENTRIES, readDeletionLists, writeDeletionList } from './deletion-lists.ts';
-import { hasCode } from './errors.ts';
-import { DAMAGED, INCOMPLETE, listNames, MANIFESTS, PENDING, RUNNING } from './format.ts';
 import { expectRemoved, readManifest } from './manifest.ts';
+import { hasCode } from './target/errors.ts';
+import { DAMAGED, INCOMPLETE, listNames, MANIFESTS, PENDING, RUNNING } from './target/format.ts';
 
 /** A wrong clock makes these expire early or late. That costs time or space, but never a finished backup. */
 const HEARTBEAT_EXPIRY_MS = 10 * 60_000;

@@ -2,11 +2,11 @@
 import { BACKUP_ID, type BackupRemoval } from '../api/backup-views.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
-import { hasCode, isUnreadable, noSuchBackup, notATarget } from './errors.ts';
-import { listNames, MANIFESTS, readTargetId } from './format.ts';
 import { readHeader } from './manifest.ts';
 import { Pruner } from './pruner.ts';
 import { LEASE_MINUTES, sweepRestoreLeases } from './restore-leases.ts';
+import { hasCode, isUnreadable, noSuchBackup, notATarget } from './target/errors.ts';
+import { listNames, MANIFESTS, readTargetId } from './target/format.ts';
 
 export interface RemovalOptions {
   /** Keeps the backups that are being restored, and removes the others. */

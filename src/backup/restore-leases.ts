@@ -3,8 +3,8 @@ import { readFile, readlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
-import { RESTORING, randomId, sha256 } from './format.ts';
 import { withHeartbeat } from './heartbeat.ts';
+import { RESTORING, randomId, sha256 } from './target/format.ts';
 
 /** Well above the clock skew of 15 minutes that S3 servers accept. */
 export const LEASE_MINUTES = 30;

@@ -3,12 +3,12 @@ import type { VolumeView } from '../api/admin.ts';
 import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { ChunkIndex, missingChunk, readChunk, wrongLength } from './chunks.ts';
 import { type ClusterContext, parallelChunks, type TargetContext } from './context.ts';
-import { noSuchBackup } from './errors.ts';
-import { readTargetId } from './format.ts';
 import { chunkLength, type Manifest, readHeader, readManifest } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { inSession, refuseOlderNode } from './session.ts';
-import type { Target } from './target.ts';
+import { noSuchBackup } from './target/errors.ts';
+import { readTargetId } from './target/format.ts';
+import type { Target } from './target/target.ts';
 
 const CLEANUP_MS = 5000;
 

@@ -3,7 +3,7 @@ import { type AdminStream, olderNode } from '../api/client.ts';
 import { TransferJob, type TransferProgress } from '../api/transfer-job.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { ClusterContext } from './context.ts';
-import { hasCode } from './errors.ts';
+import { hasCode } from './target/errors.ts';
 
 export interface SessionContext extends ClusterContext {
   readonly disk: NbdClient;

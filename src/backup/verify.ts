@@ -3,9 +3,9 @@ import { BACKUP_ID, type BackupVerification } from '../api/backup-views.ts';
 import { ArchipelagoError, EMPTY, forEachBounded } from '../base/index.ts';
 import { ChunkIndex, missingChunk, readChunk, wrongLength } from './chunks.ts';
 import { PARALLEL_REQUESTS, parallelChunks, type TargetContext } from './context.ts';
-import { isUnreadable, noSuchBackup, notATarget } from './errors.ts';
-import { DAMAGED, listNames, MANIFESTS, readTargetId } from './format.ts';
 import { chunkLength, expectRemoved, readHeader, readManifest } from './manifest.ts';
+import { isUnreadable, noSuchBackup, notATarget } from './target/errors.ts';
+import { DAMAGED, listNames, MANIFESTS, readTargetId } from './target/format.ts';
 
 const MAX_PROBLEMS = 100;
 

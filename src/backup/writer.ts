@@ -7,9 +7,9 @@ import { ArchipelagoError, EMPTY, forEachBounded, isZero } from '../base/index.t
 import { ChunkIndex, writeChunk } from './chunks.ts';
 import { findMissingChunks, readUnusable, syncChunks } from './completeness.ts';
 import { parallelChunks, type TargetContext } from './context.ts';
-import { listNames, MANIFESTS, PENDING, RUNNING, randomId, sha256, UNCONFIRMED } from './format.ts';
 import { withHeartbeat } from './heartbeat.ts';
 import { type ChunkHashes, chunkLength, encodeManifest, type Header, totalLength } from './manifest.ts';
+import { listNames, MANIFESTS, PENDING, RUNNING, randomId, sha256, UNCONFIRMED } from './target/format.ts';
 
 export interface BackupSource {
   readonly header: Omit<Header, 'dataBytes'>;

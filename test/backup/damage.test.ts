@@ -12,13 +12,13 @@ import {
 import { join } from 'node:path';
 import { zstdCompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { DirectoryTarget } from '../../src/backup/directory-target.ts';
-import { sha256 } from '../../src/backup/format.ts';
 import { listBackups } from '../../src/backup/list.ts';
-import { parseLocation } from '../../src/backup/location.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { readBackup } from '../../src/backup/restore.ts';
+import { DirectoryTarget } from '../../src/backup/target/directory-target.ts';
+import { sha256 } from '../../src/backup/target/format.ts';
+import { parseLocation } from '../../src/backup/target/location.ts';
 import { verifyBackups } from '../../src/backup/verify.ts';
 import { expectTargetContract } from '../contract/backup-target.ts';
 import { MemoryFiles } from './memory-target.ts';

@@ -1,6 +1,6 @@
 /** A target in memory, whose clients a test can pause before any request, and which can lose unsynced changes. */
 import { dirname } from 'node:path';
-import type { Target } from '../../src/backup/target.ts';
+import type { Target } from '../../src/backup/target/target.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 
 export class MemoryFiles {

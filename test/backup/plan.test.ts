@@ -1,9 +1,9 @@
 /** Which base a backup trusts, and which chunks it reads. Offsets and sizes are in MiB, the size of a chunk here. */
 import { expect, it } from 'vitest';
 import type { AdminClient } from '../../src/api/client.ts';
-import { sha256 } from '../../src/backup/format.ts';
 import { encodeManifest, type Header, MAX_CHUNKS } from '../../src/backup/manifest.ts';
 import { planBackup } from '../../src/backup/plan.ts';
+import { sha256 } from '../../src/backup/target/format.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { type Session, sessionOf } from './fake-node.ts';
 import { MemoryFiles } from './memory-target.ts';

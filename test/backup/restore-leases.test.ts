@@ -4,9 +4,9 @@ import { readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { DirectoryTarget } from '../../src/backup/directory-target.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { withRestoreLease } from '../../src/backup/restore-leases.ts';
+import { DirectoryTarget } from '../../src/backup/target/directory-target.ts';
 import { waitFor } from '../support/wait.ts';
 import { backUp, contextOf, imageOf, restoresAs, temporaryDirectory } from './support.ts';
 

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { listNames } from '../../src/backup/format.ts';
-import { type Target, withTarget } from '../../src/backup/target.ts';
+import { listNames } from '../../src/backup/target/format.ts';
+import { type Target, withTarget } from '../../src/backup/target/target.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { temporaryDirectory } from './support.ts';
 

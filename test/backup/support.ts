@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { TargetContext } from '../../src/backup/context.ts';
-import { initializeTarget, randomId } from '../../src/backup/format.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
 import { readBackup } from '../../src/backup/restore.ts';
-import type { Target } from '../../src/backup/target.ts';
+import { initializeTarget, randomId } from '../../src/backup/target/format.ts';
+import type { Target } from '../../src/backup/target/target.ts';
 import { type BackupSource, BackupWriter } from '../../src/backup/writer.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 

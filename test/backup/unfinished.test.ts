@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { listBackups } from '../../src/backup/list.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
-import type { Target } from '../../src/backup/target.ts';
+import type { Target } from '../../src/backup/target/target.ts';
 import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
 

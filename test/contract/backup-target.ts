@@ -1,7 +1,7 @@
 /** What backups require of a target. */
 import { expect } from 'vitest';
-import { initializeTarget, listNames, readTargetId } from '../../src/backup/format.ts';
-import type { Target } from '../../src/backup/target.ts';
+import { initializeTarget, listNames, readTargetId } from '../../src/backup/target/format.ts';
+import type { Target } from '../../src/backup/target/target.ts';
 import { EMPTY } from '../../src/base/index.ts';
 
 export async function expectTargetContract(target: Target): Promise<void> {

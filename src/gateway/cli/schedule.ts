@@ -1,7 +1,7 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_KEEP, type ScheduleView } from '../../api/schedules.ts';
-import { parseLocation } from '../../backup/location.ts';
+import { parseLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
 import { formatTime } from '../../terminal/times.ts';

@@ -1,7 +1,7 @@
 /** The handlers for operations on a backup target. */
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { startJob } from '../../api/job.ts';
-import { parseLocation } from '../../backup/location.ts';
+import { parseLocation } from '../../backup/target/location.ts';
 import type { TargetReference } from './methods.ts';
 import type { BackupProcesses } from './processes.ts';
 

@@ -1,8 +1,8 @@
 /** Ensures that a node accesses the target that the admin meant. A path can mean another directory in each process. */
-import { hasCode } from '../../backup/errors.ts';
-import { readTargetId } from '../../backup/format.ts';
-import { parseLocation } from '../../backup/location.ts';
-import type { Target } from '../../backup/target.ts';
+import { hasCode } from '../../backup/target/errors.ts';
+import { readTargetId } from '../../backup/target/format.ts';
+import { parseLocation } from '../../backup/target/location.ts';
+import type { Target } from '../../backup/target/target.ts';
 import { ArchipelagoError, hasSystemd, isSystemError } from '../../base/index.ts';
 import { resolvedPath } from '../../daemon/layout.ts';
 import { refuseUnmounted } from '../../daemon/systemd.ts';

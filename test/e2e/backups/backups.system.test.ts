@@ -8,7 +8,7 @@ import { listBackups } from '../../../src/backup/list.ts';
 import { encodeManifest, readManifest } from '../../../src/backup/manifest.ts';
 import { removeBackups } from '../../../src/backup/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
-import { withTarget } from '../../../src/backup/target.ts';
+import { withTarget } from '../../../src/backup/target/target.ts';
 import { expectTargetContract } from '../../contract/backup-target.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ROOT } from '../../tiers.ts';

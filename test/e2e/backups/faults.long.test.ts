@@ -4,9 +4,9 @@ import { chownSync, globSync, readFileSync, renameSync, rmdirSync, statSync } fr
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createBackup } from '../../../src/backup/create.ts';
-import { DirectoryTarget } from '../../../src/backup/directory-target.ts';
 import { removeBackups } from '../../../src/backup/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
+import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs, temporaryDirectory } from '../../backup/support.ts';
 import { blocksOf } from '../../support/manual.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';

@@ -3,9 +3,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
 import type { AdminClient } from '../../../src/api/client.ts';
 import { createBackup } from '../../../src/backup/create.ts';
-import { DirectoryTarget } from '../../../src/backup/directory-target.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
-import type { Target } from '../../../src/backup/target.ts';
+import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts';
+import type { Target } from '../../../src/backup/target/target.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { contextOf, temporaryDirectory } from '../../backup/support.ts';
 

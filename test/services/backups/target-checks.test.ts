@@ -1,6 +1,6 @@
 /** A schedule must neither fill nor prune whatever else a node finds at the location of its target. */
 import { expect, it } from 'vitest';
-import { initializeTarget } from '../../../src/backup/format.ts';
+import { initializeTarget } from '../../../src/backup/target/format.ts';
 import { checkTarget } from '../../../src/services/backups/target-checks.ts';
 import { MemoryFiles } from '../../backup/memory-target.ts';
 

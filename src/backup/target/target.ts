@@ -2,7 +2,7 @@
  * A backup target: a set of files by key. It needs no locks and no conditional writes. A read or a listing must
  * reflect every write and removal that completed before it started.
  */
-import type { Clock } from '../base/index.ts';
+import type { Clock } from '../../base/index.ts';
 import { DirectoryTarget } from './directory-target.ts';
 import { parseLocation } from './location.ts';
 

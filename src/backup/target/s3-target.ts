@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import type { Readable } from 'node:stream';
 import { S3 } from '@aws-sdk/client-s3';
-import { ArchipelagoError, type Clock, pause } from '../base/index.ts';
+import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { fullTarget } from './errors.ts';
 import type { S3Location } from './location.ts';
 import type { FileEntry, Target, TargetOptions } from './target.ts';

@@ -1,6 +1,6 @@
 /** The syntax of a backup target: a directory, or `s3://BUCKET/PREFIX`. */
 import { resolve } from 'node:path';
-import { ArchipelagoError, refuseProblem, textProblem } from '../base/index.ts';
+import { ArchipelagoError, refuseProblem, textProblem } from '../../base/index.ts';
 
 /** Leaves space for our own keys within the 1,024 bytes of an S3 key. */
 const MAX_LOCATION_BYTES = 800;

@@ -1,6 +1,6 @@
 /** The layout of a target, and its version. docs/reference/backup-format.md specifies both. */
 import { hash, randomBytes } from 'node:crypto';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import { hasCode } from './errors.ts';
 import type { Target } from './target.ts';
 

@@ -1,5 +1,5 @@
 /** The errors that several backup operations share. */
-import { ArchipelagoError, type ErrorCode } from '../base/index.ts';
+import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 import type { Target } from './target.ts';
 
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is ArchipelagoError {

@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs';
 import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../base/index.ts';
+import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../../base/index.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import type { FileEntry, Target } from './target.ts';
