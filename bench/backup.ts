@@ -13,7 +13,7 @@ import { mkdirSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { S3 } from '@aws-sdk/client-s3';
+import { awsEnvironment, type Minio, startMinio } from '../chaos/process/minio.ts';
 import type { CreatedBackup } from '../src/api/backup-views.ts';
 import { ChunkIndex, chunkKey } from '../src/backup/chunks.ts';
 import { readManifest } from '../src/backup/manifest.ts';
@@ -22,8 +22,6 @@ import { systemClock } from '../src/daemon/clock.ts';
 import type { BenchResult } from './main.ts';
 import { figure, note } from './support/figures.ts';
 import { BLOCK_BYTES, withNbd } from './support/nbd.ts';
-import { REGION } from './support/objects/s3-client.ts';
-import { startMinio, whenUp } from './support/objects/s3-peers.ts';
 import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
@@ -74,17 +72,11 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
 }
 
 /** Also sets the AWS environment, which the CLI and restic inherit. */
-async function createBucket({ endpoint, accessKey, secretKey }: Awaited<ReturnType<typeof startMinio>>) {
+async function createBucket(minio: Minio) {
   for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
-  Object.assign(process.env, {
-    AWS_ENDPOINT_URL: endpoint,
-    AWS_ACCESS_KEY_ID: accessKey,
-    AWS_SECRET_ACCESS_KEY: secretKey,
-    AWS_EC2_METADATA_DISABLED: 'true',
-  });
-  const s3 = new S3({ endpoint, region: REGION });
-  await whenUp(() => s3.createBucket({ Bucket: 'backups' })).finally(() => s3.destroy());
-  return { target: 's3://backups/ours', repository: `s3:${endpoint}/backups/restic` };
+  Object.assign(process.env, awsEnvironment(minio));
+  await minio.s3.createBucket({ Bucket: 'backups' });
+  return { target: 's3://backups/ours', repository: `s3:${minio.endpoint}/backups/restic` };
 }
 
 /** Returns the ids of the first and the last backup, whose images are `0.raw` and `1.raw`. */

@@ -28,6 +28,7 @@ import { parseArgs } from 'node:util';
 import { parse, stringify } from 'smol-toml';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
 import type { AtEnd } from '../chaos/process/ending.ts';
+import { type S3Access, startMinio } from '../chaos/process/minio.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { nodePaths } from '../src/daemon/layout.ts';
 import { groupMembers } from '../src/daemon/processes.ts';
@@ -41,8 +42,8 @@ import { ObjectClient } from './support/objects/client.ts';
 import { disks } from './support/objects/disks.ts';
 import { growth } from './support/objects/growth.ts';
 import { ACCOUNT, type Door, startRadosgw, startSwift, USER } from './support/objects/peers.ts';
-import { type S3Access, S3Client } from './support/objects/s3-client.ts';
-import { requireS3Peers, type S3Server, startGarage, startMinio, whenUp } from './support/objects/s3-peers.ts';
+import { S3Client } from './support/objects/s3-client.ts';
+import { requireS3Peers, type S3Server, startGarage, whenUp } from './support/objects/s3-peers.ts';
 import { uploadMemory } from './support/objects/upload-memory.ts';
 import { BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
 

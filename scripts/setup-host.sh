@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
-# With --long it also installs Ganeti hosts, Kubernetes and S3 applications, which only `npm run test:long` uses. That needs micromamba.
+# With --long it also installs Ganeti hosts, Kubernetes, MinIO and S3 applications, which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
 
 case "$*" in
@@ -88,6 +88,15 @@ if [ -n "$micromamba" ] && [ ! -e "$applications/complete" ]; then
   "${sudo[@]}" rm -rf "$applications"
   "${sudo[@]}" "$micromamba" create --yes --prefix "$applications" --override-channels -c conda-forge s5cmd=2 pyarrow postgresql=15
   "${sudo[@]}" touch "$applications/complete"
+fi
+
+# The S3 server of the backup tests, and its client. `mc` is also the name of Midnight Commander.
+if [ -n "$micromamba" ] && ! { command -v minio && command -v mcli; } >/dev/null; then
+  folder=$(mktemp -d)
+  "$micromamba" create --yes --prefix "$folder/env" --override-channels -c conda-forge minio-server minio-client
+  "${sudo[@]}" install "$folder/env/bin/minio" /usr/local/bin/minio
+  "${sudo[@]}" install "$folder/env/bin/mc" /usr/local/bin/mcli
+  rm -rf "$folder"
 fi
 
 # What the Linux guests of tests boot from (chaos/process/qemu/linux.ts). The directory gets its name only when it is complete.

@@ -15,6 +15,8 @@ export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 const LONG_TOOLS = [
   'host-variants',
   'kubernetes-packages',
+  'mcli',
+  'minio',
   'pgbackrest',
   'prometheus',
   's3-applications',

@@ -4,9 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import type { S3Access } from '../../../chaos/process/minio.ts';
 import { run } from '../../../chaos/process/programs.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
-import type { S3Access } from './s3-client.ts';
 
 /** The credentials for every system, including Archipelago. */
 export const ACCOUNT = 'demo';

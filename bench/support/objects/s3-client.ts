@@ -4,6 +4,7 @@
  */
 import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
+import type { S3Access } from '../../../chaos/process/minio.ts';
 
 export const REGION = 'us-east-1';
 /** Larger bodies are unsigned, as SDKs send them over TLS. The client would otherwise spend its time on SHA-256. */
@@ -13,12 +14,6 @@ const KEPT_BYTES = 4096;
 const EMPTY_HASH = hash('sha256', '');
 /** Each read is processed before the next one, so all connections share this buffer. */
 const RECEIVED = Buffer.allocUnsafe(1 << 20);
-
-export interface S3Access {
-  readonly endpoint: string;
-  readonly accessKey: string;
-  readonly secretKey: string;
-}
 
 /** A body that does not fit into memory. Each chunk is valid until the next one is requested. */
 interface StreamedBody {

@@ -4,11 +4,12 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { AtEnd } from '../../../chaos/process/ending.ts';
+import type { S3Access } from '../../../chaos/process/minio.ts';
 import { retryUntil } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
 import { run } from '../processes.ts';
-import { REGION, type S3Access } from './s3-client.ts';
+import { REGION } from './s3-client.ts';
 
 export interface S3Server extends S3Access {
   readonly name: string;
@@ -43,21 +44,6 @@ function startServer(atEnd: AtEnd, program: string, args: readonly string[], env
     await exited;
   });
   return () => [child.pid!];
-}
-
-export async function startMinio(directory: string, atEnd: AtEnd): Promise<S3Server> {
-  const [port] = await freePorts(1, HOST);
-  const [accessKey, secretKey] = [randomHex(10), randomHex(20)];
-  mkdirSync(directory);
-  const pids = startServer(atEnd, 'minio', ['server', '--address', `${HOST}:${port}`, join(directory, 'data')], {
-    HOME: directory,
-    MINIO_ROOT_USER: accessKey,
-    MINIO_ROOT_PASSWORD: secretKey,
-    MINIO_UPDATE: 'off',
-    MINIO_CALLHOME_ENABLE: 'off',
-    MINIO_BROWSER: 'off',
-  });
-  return { name: 'MinIO', endpoint: `http://${HOST}:${port}`, accessKey, secretKey, pids };
 }
 
 export async function startGarage(directory: string, atEnd: AtEnd): Promise<S3Server> {

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../e2e/support/clients.ts';
 import { requireTools } from '../../support/tools.ts';
 
 const CHECK = `
-  import { DirectoryTarget } from './src/backup/directory-target.ts';
+  import { DirectoryTarget } from './src/backup/target/directory-target.ts';
   import { checkTarget } from './src/services/backups/target-checks.ts';
   for (const location of process.argv.slice(1))
     console.log(await checkTarget(new DirectoryTarget(location), { location }).then(() => 'ok', ({ code }) => code));`;
