@@ -1,7 +1,7 @@
 /** Operations on a backup target. The node that receives the request accesses the target, with its own credentials. */
 import { backupId, backupList, backupRemoval, backupVerification, createdBackup } from './backup-views.ts';
 import { accountName, flag, volumeName } from './fields.ts';
-import type { Operations, Zod } from './operation.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
 import { volumeView } from './volumes.ts';
 
 const MAX_IDS = 1000;
@@ -11,6 +11,19 @@ export const backupTarget = (z: Zod) =>
     .string()
     .regex(/^(\/|s3:\/\/)/, 'a target is an absolute path on the node, or s3://BUCKET/PREFIX')
     .describe('an absolute path on the node, or s3://BUCKET/PREFIX');
+
+/** The fields with which every operation selects and accesses its target. */
+export type TargetFields = Infer<typeof targetFields>;
+export type TargetAccess = Omit<TargetFields, 'target'>;
+export const targetFields = (z: Zod) =>
+  z.object({
+    target: backupTarget(z),
+    keyFile: z
+      .string()
+      .regex(/^\//, 'a key file is an absolute path on the node')
+      .optional()
+      .describe("an absolute path on the node; default: the node's own keys"),
+  });
 
 const backupIds = (z: Zod) => z.array(backupId(z)).max(MAX_IDS);
 
@@ -22,7 +35,7 @@ export const backupOperations = {
     body: (z) =>
       z.strictObject({
         volume: volumeName(z),
-        target: backupTarget(z),
+        ...targetFields(z).shape,
         full: flag(z, 'read all data, even if there is a base'),
       }),
     response: createdBackup,
@@ -32,7 +45,7 @@ export const backupOperations = {
     summary: 'List the backups in a target',
     query: (z) =>
       z.strictObject({
-        target: backupTarget(z),
+        ...targetFields(z).shape,
         volume: volumeName(z).optional().describe('only backups that were made under this volume name'),
       }),
     response: backupList,
@@ -41,7 +54,7 @@ export const backupOperations = {
     route: 'POST /v1/backups/verify',
     summary: 'Read backups, and name their damaged chunks',
     kind: 'job',
-    body: (z) => z.strictObject({ target: backupTarget(z), ids: backupIds(z).default([]).describe('default: all') }),
+    body: (z) => z.strictObject({ ...targetFields(z).shape, ids: backupIds(z).default([]).describe('default: all') }),
     response: backupVerification,
   },
   removeBackups: {
@@ -49,7 +62,7 @@ export const backupOperations = {
     summary: 'Remove backups, and the chunks that no other backup needs',
     kind: 'job',
     body: (z) =>
-      z.strictObject({ target: backupTarget(z), ids: backupIds(z).describe('if empty, only chunks are removed') }),
+      z.strictObject({ ...targetFields(z).shape, ids: backupIds(z).describe('if empty, only chunks are removed') }),
     response: backupRemoval,
   },
   restoreBackup: {
@@ -58,7 +71,7 @@ export const backupOperations = {
     kind: 'job',
     body: (z) =>
       z.strictObject({
-        target: backupTarget(z),
+        ...targetFields(z).shape,
         id: backupId(z),
         name: volumeName(z),
         account: accountName(z).optional().describe('default: none'),

@@ -19,6 +19,7 @@ import { readBackup } from '../../src/backup/restore.ts';
 import { DirectoryTarget } from '../../src/backup/target/directory-target.ts';
 import { sha256 } from '../../src/backup/target/format.ts';
 import { parseLocation } from '../../src/backup/target/location.ts';
+import { plainTarget } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify.ts';
 import { expectTargetContract } from '../contract/backup-target.ts';
 import { MemoryFiles } from './memory-target.ts';
@@ -32,14 +33,14 @@ const edit = (path: string, from: string | RegExp, to: string) =>
 
 async function start() {
   const root = temporaryDirectory();
-  const target = new DirectoryTarget(root);
+  const target = plainTarget(new DirectoryTarget(root));
   const id = await backUp(target, IMAGE);
   const chunks = (hash = '') => globSync(`${root}/chunks/*/${hash}*`);
   return { root, target, context: contextOf(target), id, chunks, manifest: join(root, 'manifests', id) };
 }
 
 it('meets the contract of a target, as does the one in memory', async () => {
-  await expectTargetContract(new DirectoryTarget(temporaryDirectory()));
+  await expectTargetContract(plainTarget(new DirectoryTarget(temporaryDirectory())));
   await expectTargetContract(new MemoryFiles().connect());
 });
 
@@ -152,7 +153,7 @@ it('reports a backup that is removed during its restore as removed, not as damag
 
 it('does not take a missing or unmounted directory for an intact target', async () => {
   const root = temporaryDirectory();
-  const at = (path: string) => contextOf(new DirectoryTarget(path));
+  const at = (path: string) => contextOf(plainTarget(new DirectoryTarget(path)));
   await expect(listBackups(at(join(root, 'absent')))).rejects.toMatchObject(failure('not-found', 'absent'));
   await expect(verifyBackups([], at(root))).rejects.toMatchObject(failure('not-found'));
   await expect(removeBackups([], at(root))).rejects.toMatchObject(failure('not-found'));

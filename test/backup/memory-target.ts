@@ -1,6 +1,6 @@
 /** A target in memory, whose clients a test can pause before any request, and which can lose unsynced changes. */
 import { dirname } from 'node:path';
-import type { Target } from '../../src/backup/target/target.ts';
+import { plainTarget, type Target } from '../../src/backup/target/target.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 
 export class MemoryFiles {
@@ -23,7 +23,7 @@ export class MemoryFiles {
   connect(gate: () => Promise<void> = async () => undefined): Target {
     const { files, unsynced } = this;
     const stat = async () => ({ sizeBytes: 1, modifiedAtMs: systemClock.wallMs() });
-    return {
+    return plainTarget({
       name: 'memory',
       canonicalName: async () => 'memory',
       prepare: async () => undefined,
@@ -37,7 +37,7 @@ export class MemoryFiles {
       async sync(directory) {
         for (const key of unsynced.keys()) if (dirname(key) === (directory || '.')) unsynced.delete(key);
       },
-    };
+    });
   }
 
   private change(key: string, content: Buffer | undefined): void {

@@ -7,6 +7,7 @@ import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { withRestoreLease } from '../../src/backup/restore-leases.ts';
 import { DirectoryTarget } from '../../src/backup/target/directory-target.ts';
+import { plainTarget } from '../../src/backup/target/target.ts';
 import { waitFor } from '../support/wait.ts';
 import { backUp, contextOf, imageOf, restoresAs, temporaryDirectory } from './support.ts';
 
@@ -14,8 +15,8 @@ const MINUTE_MS = 60_000;
 const IN_USE = { code: 'in-use', message: expect.stringContaining('is being restored') };
 
 async function start() {
-  const target = new DirectoryTarget(temporaryDirectory());
-  const id = await backUp(new DirectoryTarget(target.name), imageOf(1));
+  const target = plainTarget(new DirectoryTarget(temporaryDirectory()));
+  const id = await backUp(plainTarget(new DirectoryTarget(target.name)), imageOf(1));
   return { target, context: contextOf(target), id, leases: join(target.name, 'restoring') };
 }
 

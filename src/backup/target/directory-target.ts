@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../../base/index.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
-import type { FileEntry, Target } from './target.ts';
+import type { FileEntry, Transport } from './transport.ts';
 
-export class DirectoryTarget implements Target {
+export class DirectoryTarget implements Transport {
   readonly name: string;
   private readonly directories = new Map<string, Promise<void>>();
   private root: Promise<Stats> | null = null;

@@ -1,6 +1,6 @@
 /** The errors that several backup operations share. */
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
-import type { Target } from './target.ts';
+import type { Transport } from './transport.ts';
 
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is ArchipelagoError {
   return error instanceof ArchipelagoError && codes.includes(error.code);
@@ -9,20 +9,20 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is Archipe
 /** Returns true if a file was read, but is damaged or has a newer format. */
 export const isUnreadable = (error: unknown) => hasCode(error, 'corrupt', 'unsupported-version');
 
-export function fullTarget({ name }: Target, cause: unknown): ArchipelagoError {
+export function fullTarget({ name }: Transport, cause: unknown): ArchipelagoError {
   return new ArchipelagoError('no-space', `the target ${name} is full`, {
     cause,
     hint: 'enlarge it, or free space with `archipelago backup rm` or `backup prune`',
   });
 }
 
-export function noSuchBackup({ name }: Target, id: string): ArchipelagoError {
+export function noSuchBackup({ name }: Transport, id: string): ArchipelagoError {
   return new ArchipelagoError('not-found', `there is no backup '${id}' in ${name}`, {
     hint: 'list them with `archipelago backup ls`',
   });
 }
 
-export function notATarget({ name }: Target): ArchipelagoError {
+export function notATarget({ name }: Transport): ArchipelagoError {
   return new ArchipelagoError('not-found', `${name} is not a backup target`, {
     hint: 'check the path or the prefix, and that the file system is mounted',
   });

@@ -2,7 +2,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
 import { hasCode } from './errors.ts';
-import type { Target } from './target.ts';
+import type { Transport } from './transport.ts';
 
 export const FORMAT_VERSION = 1;
 
@@ -31,7 +31,7 @@ export const randomId = () => randomBytes(8).toString('hex');
 export const sha256 = (content: Uint8Array | string) => hash('sha256', content);
 
 /** Returns null if no backup was ever started in the target. Throws if the target has a newer format. */
-export async function readTargetId(target: Target): Promise<string | null> {
+export async function readTargetId(target: Transport): Promise<string | null> {
   const content = await target.read(TARGET_FILE, MAX_TARGET_FILE_BYTES);
   if (content === null) return null;
   const what = `${target.name}/${TARGET_FILE}`;
@@ -41,7 +41,7 @@ export async function readTargetId(target: Target): Promise<string | null> {
 }
 
 /** Prepares a new or existing target for backups, and returns its id. */
-export async function initializeTarget(target: Target): Promise<string> {
+export async function initializeTarget(target: Transport): Promise<string> {
   const existing = await readTargetId(target).catch((error: unknown) => {
     if (hasCode(error, 'not-found')) return null;
     throw error;
@@ -72,7 +72,7 @@ export function parseVersioned(text: string, what: string): Record<string, unkno
 }
 
 /** Returns the file names in a directory, without the hidden files of NFS, rsync and file managers. */
-export async function listNames(target: Target, directory: string): Promise<string[]> {
+export async function listNames(target: Transport, directory: string): Promise<string[]> {
   const names: string[] = [];
   for await (const { key } of target.list(directory)) names.push(key.slice(directory.length + 1));
   return names.filter((name) => !name.startsWith('.')).sort();

@@ -6,7 +6,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { fullTarget } from './errors.ts';
 import type { S3Location } from './location.ts';
-import type { FileEntry, Target, TargetOptions } from './target.ts';
+import type { FileEntry, Transport, TransportOptions } from './transport.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 const ATTEMPTS = 6;
@@ -15,7 +15,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** How long requests may continue after an abort, so that the operation can remove its markers. */
 const ABORT_GRACE_MS = 2000;
 
-export class S3Target implements Target {
+export class S3Target implements Transport {
   readonly name: string;
   private readonly s3: S3;
   private readonly location: S3Location;
@@ -23,7 +23,7 @@ export class S3Target implements Target {
   private readonly clock: Clock;
   private readonly ended = new AbortController();
 
-  static async open(location: S3Location, options: TargetOptions): Promise<S3Target> {
+  static async open(location: S3Location, options: TransportOptions): Promise<S3Target> {
     const { s3: settings = {} } = options;
     // The SDK has no option to disable its fallback to instance metadata. A profile's `credential_source` still works.
     process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
@@ -49,7 +49,7 @@ export class S3Target implements Target {
     return new S3Target(s3, location, endpoint === undefined ? 'AWS' : new URL(endpoint).href, options);
   }
 
-  private constructor(s3: S3, location: S3Location, endpoint: string, { clock, signal }: TargetOptions) {
+  private constructor(s3: S3, location: S3Location, endpoint: string, { clock, signal }: TransportOptions) {
     this.name = `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
     this.s3 = s3;
     this.location = location;

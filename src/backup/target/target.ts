@@ -1,62 +1,37 @@
-/**
- * A backup target: a set of files by key. It needs no locks and no conditional writes. A read or a listing must
- * reflect every write and removal that completed before it started.
- */
-import type { Clock } from '../../base/index.ts';
-import { DirectoryTarget } from './directory-target.ts';
-import { parseLocation } from './location.ts';
+/** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
+import type { TargetAccess } from '../../api/backups.ts';
+import { sha256 } from './format.ts';
+import { type Transport, type TransportOptions, withTransport } from './transport.ts';
 
-export interface FileEntry {
-  readonly key: string;
-  /** A separate call, because it is expensive in a directory. Null if the file no longer exists. */
-  stat(): Promise<{ readonly sizeBytes: number; readonly modifiedAtMs: number } | null>;
+/** A read throws `corrupt` if the file fails its authentication. Listings report stored sizes. */
+export interface Target extends Transport {
+  readonly isEncrypted: boolean;
+  /** Returns the 64 hexadecimal digits that name a chunk with this data. */
+  hash(data: Uint8Array): Promise<string>;
+  /** Returns the size of the file that stores content of this length. */
+  storedSize(contentBytes: number): number;
 }
 
-export interface Target {
-  /** For messages. */
-  readonly name: string;
-  /** Returns a text that is equal for all spellings of this location. */
-  canonicalName(): Promise<string>;
-  /** Creates the target's directory with these subdirectories. A bucket must exist already. */
-  prepare(directories: readonly string[]): Promise<void>;
-  /** Returns at most the first `maxBytes`, or null if there is no such file. Throws if the target is missing. */
-  read(key: string, maxBytes: number): Promise<Buffer | null>;
-  /** Creates or replaces a file atomically. */
-  write(key: string, content: Uint8Array): Promise<void>;
-  /** Succeeds for a missing file. */
-  remove(key: string): Promise<void>;
-  /** Yields the files below a directory, in any order. */
-  list(directory: string): AsyncIterable<FileEntry>;
-  /** Makes the writes and removals of all processes in one directory durable. */
-  sync(directory: string): Promise<void>;
+export function plainTarget(transport: Transport): Target {
+  return {
+    name: transport.name,
+    isEncrypted: false,
+    hash: async (data) => sha256(data),
+    storedSize: (contentBytes) => contentBytes,
+    canonicalName: () => transport.canonicalName(),
+    prepare: (directories) => transport.prepare(directories),
+    read: (...request) => transport.read(...request),
+    write: (...request) => transport.write(...request),
+    remove: (key) => transport.remove(key),
+    list: (...request) => transport.list(...request),
+    sync: (directory) => transport.sync(directory),
+  };
 }
 
-/** Omitted settings come from the AWS environment variables and profile files. */
-export interface S3Settings {
-  readonly endpoint?: string;
-  readonly region?: string;
-  readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string };
-}
-
-export interface TargetOptions {
-  readonly clock: Clock;
-  readonly s3?: S3Settings;
-  readonly signal?: AbortSignal;
-}
-
-export async function withTarget<Result>(
-  text: string,
-  options: TargetOptions,
+export function withTarget<Result>(
+  location: string,
+  options: TransportOptions & TargetAccess,
   work: (target: Target) => Promise<Result>,
 ): Promise<Result> {
-  const location = parseLocation(text);
-  if (location.kind === 'directory') return work(new DirectoryTarget(location.path));
-  // The SDK takes longer to load than a small backup takes to run.
-  const { S3Target } = await import('./s3-target.ts');
-  const target = await S3Target.open(location, options);
-  try {
-    return await work(target);
-  } finally {
-    target.close();
-  }
+  return withTransport(location, options, (transport) => work(plainTarget(transport)));
 }

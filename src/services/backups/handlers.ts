@@ -1,4 +1,5 @@
 /** The handlers for operations on a backup target. */
+import type { TargetFields } from '../../api/backups.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { startJob } from '../../api/job.ts';
 import { parseLocation } from '../../backup/target/location.ts';
@@ -8,23 +9,23 @@ import type { BackupProcesses } from './processes.ts';
 export function backupHandlers(backups: BackupProcesses) {
   return {
     createBackup({ body }) {
-      const request = { ...body, target: targetAt(body.target) };
+      const request = { ...body, target: targetOf(body) };
       return startJob('backup-create', body.volume, (job) => backups.run('create', request, job));
     },
-    async listBackups({ query: { target, volume } }, { signal }) {
-      const list = await backups.run('list', { target: targetAt(target) }, { signal });
+    async listBackups({ query: { volume, ...fields } }, { signal }) {
+      const list = await backups.run('list', { target: targetOf(fields) }, { signal });
       return { ...list, backups: list.backups.filter((backup) => volume === undefined || backup.volume === volume) };
     },
     verifyBackups({ body }) {
-      const request = { ...body, target: targetAt(body.target) };
+      const request = { ...body, target: targetOf(body) };
       return startJob('backup-verify', subjectOf(body), (job) => backups.run('verify', request, job));
     },
     removeBackups({ body }) {
-      const request = { ...body, target: targetAt(body.target) };
+      const request = { ...body, target: targetOf(body) };
       return startJob('backup-remove', subjectOf(body), (job) => backups.run('remove', request, job));
     },
     restoreBackup({ body }) {
-      const request = { ...body, target: targetAt(body.target) };
+      const request = { ...body, target: targetOf(body) };
       return startJob('backup-restore', body.name, (job) => backups.run('restore', request, job));
     },
   } satisfies Partial<AdminHandlers>;
@@ -35,5 +36,10 @@ export function targetAt(location: string): TargetReference {
   parseLocation(location);
   return { location };
 }
+
+export const targetOf = ({ target, keyFile }: TargetFields): TargetReference => ({
+  ...targetAt(target),
+  access: { keyFile },
+});
 
 const subjectOf = ({ target, ids }: { target: string; ids: readonly string[] }) => ids.join(', ') || target;

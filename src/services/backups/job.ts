@@ -40,7 +40,7 @@ export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job
   const client = new AdminClient(call.node.adminSocket, clock);
   const onProgress = (progress: TransferProgress) => job.notifyProgress('progressed', progress);
   try {
-    return await withTarget(call.target.location, { clock, signal }, async (target) => {
+    return await withTarget(call.target.location, { ...call.target.access, clock, signal }, async (target) => {
       await checkTarget(target, call.target);
       return OPERATIONS[operation](call as never, { target, clock, signal, client, onProgress });
     });

@@ -1,6 +1,7 @@
 /** The job that runs one operation on a backup target, and the method that the control process serves for it. */
 import type { VolumeView } from '../../api/admin.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
+import type { TargetAccess } from '../../api/backups.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
 import type { RemovalOptions } from '../../backup/remove.ts';
@@ -11,6 +12,7 @@ export interface TargetReference {
   readonly location: string;
   /** If set, the location must hold the target with this id. */
   readonly id?: string;
+  readonly access?: TargetAccess;
 }
 
 /** The node for which a backup job works. */

@@ -58,7 +58,7 @@ export class BackupProcesses {
   }
 
   /** Returns why this node could not run a schedule with the target, or null. */
-  problemOf(target: Required<TargetReference>): Promise<ErrorBody | null> {
+  problemOf(target: TargetReference & { readonly id: string }): Promise<ErrorBody | null> {
     return this.run('prepare', { target }, { signal: new AbortController().signal }).then(
       () => null,
       (error: unknown) => ArchipelagoError.from(error, 'checking the target').toBody(),

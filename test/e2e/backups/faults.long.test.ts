@@ -7,6 +7,7 @@ import { createBackup } from '../../../src/backup/create.ts';
 import { removeBackups } from '../../../src/backup/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts';
+import { plainTarget } from '../../../src/backup/target/target.ts';
 import { backUp, contextOf, imageOf, restoresAs, temporaryDirectory } from '../../backup/support.ts';
 import { blocksOf } from '../../support/manual.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';
@@ -113,7 +114,7 @@ requireTools(['root', 'mkfs.ext4', 'setpriv'])('a directory target', () => {
 
   it.each(['tmpfs', 'ext4'] as const)('can be pruned on a full %s', async (kind) => {
     const root = mountSmall(kind, 8 * MIB, onTestFinished);
-    const target = new DirectoryTarget(root);
+    const target = plainTarget(new DirectoryTarget(root));
     const image = randomBytes(MIB);
     const id = await backUp(target, image);
     await expect(backUp(target, randomBytes(9 * MIB))).rejects.toMatchObject({ code: 'no-space' });
@@ -126,14 +127,14 @@ requireTools(['root', 'mkfs.ext4', 'setpriv'])('a directory target', () => {
   it('stays usable for its owner after a backup by root', async () => {
     const root = temporaryDirectory();
     chownSync(root, 1234, 1234);
-    await backUp(new DirectoryTarget(root), imageOf(1));
+    await backUp(plainTarget(new DirectoryTarget(root)), imageOf(1));
     expect(new Set(globSync(`${root}/**`).map((path) => statSync(path).uid))).toEqual(new Set([1234]));
   });
 
   it.each(['file', 'directory'])('refuses to create a %s that root cannot give to the owner', async (kind) => {
     const root = temporaryDirectory();
     chownSync(root, 1234, 1234);
-    const id = await backUp(new DirectoryTarget(root), imageOf(1));
+    const id = await backUp(plainTarget(new DirectoryTarget(root)), imageOf(1));
     if (kind === 'directory') rmdirSync(join(root, 'deleting'));
     const removal = [process.execPath, LAUNCHER, 'backup', 'rm', id, '--from', root];
     const { stderr } = await runToEnd('setpriv', ['--bounding-set=-chown', '--inh-caps=-chown', ...removal]);
@@ -146,7 +147,7 @@ requireTools(['zstd'])('the format reference', () => {
   it('has a script that restores a backup', async () => {
     const directory = temporaryDirectory();
     const image = Buffer.concat([imageOf(1, 0, 2, 1), Buffer.alloc(512, 3)]);
-    const id = await backUp(new DirectoryTarget(directory), image);
+    const id = await backUp(plainTarget(new DirectoryTarget(directory)), image);
     const [script] = blocksOf('docs/reference/backup-format.md', 'sh');
     await run('sh', ['-ec', script!.replace('5f3a9c2e81d04b67', id)], { directory });
     expect(readFileSync(join(directory, 'disk.raw')).equals(image)).toBe(true);

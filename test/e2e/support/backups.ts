@@ -5,7 +5,7 @@ import type { AdminClient } from '../../../src/api/client.ts';
 import { createBackup } from '../../../src/backup/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts';
-import type { Target } from '../../../src/backup/target/target.ts';
+import { plainTarget, type Target } from '../../../src/backup/target/target.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { contextOf, temporaryDirectory } from '../../backup/support.ts';
 
@@ -13,7 +13,7 @@ export const MIB = 1024 ** 2;
 
 export function backupsAt(client: AdminClient, path = temporaryDirectory()) {
   const api = client.request;
-  const context = { ...contextOf(new DirectoryTarget(path)), client };
+  const context = { ...contextOf(plainTarget(new DirectoryTarget(path))), client };
   const withDisk = async <Result>(name: string, work: (disk: NbdClient) => Promise<Result>) => {
     const disk = await NbdClient.connect((await api('volumeUri', { name })).uri);
     return work(disk).finally(() => disk.close());
@@ -50,7 +50,7 @@ export function backupsAt(client: AdminClient, path = temporaryDirectory()) {
     /** Returns a context whose target blocks when it is asked for chunks. */
     stalling() {
       const [reached, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-      const target: Target = new DirectoryTarget(path);
+      const target: Target = plainTarget(new DirectoryTarget(path));
       target.list = async function* (directory) {
         if (directory.startsWith('chunks')) {
           reached.resolve();

@@ -1,0 +1,18 @@
+/** `archipelago backup`. Each command imports the engine only when it runs. */
+import type { Command } from 'commander';
+import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { createCommand } from './create.ts';
+import { listCommand } from './list.ts';
+import { pruneCommand, removeCommand } from './remove.ts';
+import { restoreCommand } from './restore.ts';
+import { verifyCommand } from './verify.ts';
+
+export function addBackupCommands(program: Command, session: CliSession): void {
+  const backup = addGroup(program, 'backup', 'Back up volumes to a directory or an S3 bucket, and restore them');
+  addLeaf(backup, session, createCommand());
+  addLeaf(backup, session, listCommand());
+  addLeaf(backup, session, restoreCommand());
+  addLeaf(backup, session, verifyCommand());
+  addLeaf(backup, session, removeCommand());
+  addLeaf(backup, session, pruneCommand());
+}

@@ -1,0 +1,46 @@
+/** `archipelago backup ls`. */
+
+import type { BackupView } from '../../../api/backup-views.ts';
+import { table } from '../../../terminal/output.ts';
+import { formatSize } from '../../../terminal/sizes.ts';
+import { formatTime } from '../../../terminal/times.ts';
+import type { LeafCommand } from '../leaf.ts';
+import { type FromOptions, targetOptions } from './options.ts';
+import { runOnTarget, warn } from './runner.ts';
+
+export const listCommand = (): LeafCommand<FromOptions> => ({
+  usage: 'ls [volume]',
+  summary: 'List the backups in a target, oldest first',
+  details: 'A warning names each manifest that is damaged or has a newer format. Needs no cluster.',
+  options: [...targetOptions('--from')],
+  examples: ['backup ls --from /mnt/backups', 'backup ls disk1 --from s3://backups/cluster1 --json'],
+  async run(call) {
+    const [name] = call.args;
+    const list = await runOnTarget(call, call.options.from, {
+      title: 'Listing',
+      noun: 'the listing',
+      remote: (query) => call.api('listBackups', { query }),
+      local: async (context) => (await import('../../../backup/list.ts')).listBackups(context),
+    });
+    warn(list.unreadable.map(({ problem }) => problem));
+    const backups = list.backups.filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name));
+    return { json: backups, text: backups.length === 0 ? 'No backups.' : backupTable(backups) };
+  },
+});
+
+function backupTable(backups: readonly BackupView[]): string {
+  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule }) => [
+    id,
+    volume,
+    formatTime(snapshotAt),
+    formatSize(size),
+    formatSize(dataBytes),
+    schedule?.name ?? '-',
+  ]);
+  return table(
+    ['ID', 'VOLUME', 'TIME', 'SIZE', 'DATA', 'SCHEDULE'],
+    rows,
+    ['SIZE', 'DATA'],
+    ['SIZE', 'DATA', 'SCHEDULE'],
+  );
+}
