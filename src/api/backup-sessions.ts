@@ -1,5 +1,5 @@
 /** The cluster's side of a backup or a restore. The client moves the data, and only the client accesses the target. */
-import { backupId } from './backup-views.ts';
+import { backupId, sourceDetails } from './backup-views.ts';
 import { accountName, blockSize, timestamp, volumeName, volumeSize } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
@@ -36,6 +36,7 @@ export const backupSessionOperations = {
         volume: z.string(),
         volumeId: z.string(),
         labels: z.record(z.string(), z.string()),
+        ...sourceDetails(z),
         size: z.number(),
         blockSize: z.number(),
         blocks: z.number().describe('the number of mapped blocks'),

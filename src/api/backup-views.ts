@@ -1,10 +1,22 @@
 /** The results of backup operations. They are the same whether the CLI or a node runs the operation. */
 import { timestamp } from './fields.ts';
 import type { Infer, Zod } from './operation.ts';
+import { volumeSettings } from './volume-descriptions.ts';
 
 export const BACKUP_ID = /^[0-9a-f]{16}$/;
 
 export const backupId = (z: Zod) => z.string().regex(BACKUP_ID, 'a backup id has 16 hexadecimal digits');
+
+/** These fields are absent, and so unknown, if a node or a client of version 0.4.0 took part in the backup. */
+export const sourceDetails = (z: Zod) => ({
+  snapshotName: z.string().nullable().optional().describe('null if the backup took its own snapshot; since 0.5.0'),
+  group: z
+    .object({ id: z.string(), members: z.int().min(1).describe('its snapshots at the time of the backup') })
+    .nullable()
+    .optional()
+    .describe('the group snapshot that was read; since 0.5.0'),
+  settings: volumeSettings(z).optional().describe('since 0.5.0'),
+});
 
 export type BackupView = Infer<typeof backupView>;
 export const backupView = (z: Zod) =>
@@ -18,8 +30,9 @@ export const backupView = (z: Zod) =>
     size: z.number(),
     blockSize: z.number(),
     dataBytes: z.number().describe('the size of the chunks that are not all zeros, before compression'),
-    labels: z.record(z.string(), z.string()).describe("the volume's labels; a restore does not apply them"),
+    labels: z.record(z.string(), z.string()).describe("the volume's labels; a restore applies them on request"),
     schedule: z.object({ id: z.string(), name: z.string(), run: z.string() }).nullable(),
+    ...sourceDetails(z),
   });
 
 export type CreatedBackup = Infer<typeof createdBackup>;

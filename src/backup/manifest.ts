@@ -1,6 +1,6 @@
 /** Manifests: a JSON header, its checksum, and one line for each chunk. A manifest is untrusted input. */
 import { z } from 'zod';
-import { BACKUP_ID, type BackupView, backupView } from '../api/backup-views.ts';
+import { BACKUP_ID, type BackupView, backupId, backupView } from '../api/backup-views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
 import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './target/format.ts';
@@ -9,6 +9,7 @@ import type { Target } from './target/target.ts';
 export const MAX_CHUNKS = 2 ** 21;
 /** The first two lines. */
 const MAX_HEADER_BYTES = 64 * 1024;
+const USUAL_HEADER_BYTES = 4096;
 const MAX_MANIFEST_BYTES = MAX_HEADER_BYTES + MAX_CHUNKS * 80;
 
 const viewSchema = backupView(z);
@@ -22,6 +23,11 @@ const headerSchema = viewSchema.extend({
   chunkSize: blockSize(z),
   snapshotId: z.string(),
   snapshotRoot: z.string().nullable(),
+  /** Absent in an ordinary backup. The `labels` and `settings` of a snapshot part are those of the snapshot. */
+  part: z.enum(['snapshot', 'objects', 'catalog']).optional(),
+  /** The site backup that wrote the manifest. */
+  run: backupId(z).optional(),
+  catalog: z.unknown().optional(),
 });
 const storedSchema = headerSchema.extend({ tableSha256: z.string() });
 
@@ -61,7 +67,9 @@ export function encodeManifest({ header, table }: Manifest): Buffer {
 /** Reads only the start of a manifest. Returns null if there is no such backup. */
 export async function readHeader(target: Target, id: string): Promise<Header | null> {
   const key = `${MANIFESTS}/${id}`;
-  const content = BACKUP_ID.test(id) ? await target.read(key, MAX_HEADER_BYTES) : null;
+  let content = BACKUP_ID.test(id) ? await target.read(key, USUAL_HEADER_BYTES) : null;
+  if (content !== null && content.indexOf('\n') === content.lastIndexOf('\n'))
+    content = await target.read(key, MAX_HEADER_BYTES);
   return content && decodeHeader(content, id, `${target.name}/${key}`).header;
 }
 

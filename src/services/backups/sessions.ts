@@ -18,6 +18,7 @@ import {
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   doubtOf,
+  GROUP_LABEL,
   isBackupSnapshot,
   refuseDoubtful,
   type VolumeRecord,
@@ -26,6 +27,7 @@ import { retryCleanup } from '../volumes/cleanup.ts';
 import { disconnectClients } from '../volumes/clients.ts';
 import { takeSnapshot } from '../volumes/handlers.ts';
 import type { Imports } from '../volumes/imports.ts';
+import { settingsOf } from './descriptions.ts';
 import { removeIfUnused } from './sweeper.ts';
 
 const MAX_BASES = 4;
@@ -151,14 +153,19 @@ class BackupSessions {
   private describe(id: string, { snapshot, bases, baseLabel }: Session): Output<'beginBackup'> {
     const { cluster, config } = this;
     const volumeId = snapshot.originId ?? snapshot.id;
-    const { name, labels } = cluster.registry.byId(volumeId) ?? snapshot;
+    const { registry } = cluster;
+    const volume = registry.byId(volumeId) ?? snapshot;
+    const group = snapshot.labels[GROUP_LABEL];
     return {
       id,
       clusterId: config.clusterId,
       createdAt: cluster.now(),
-      volume: name,
+      volume: volume.name,
       volumeId: String(volumeId),
-      labels: { ...labels },
+      labels: { ...volume.labels },
+      snapshotName: isBackupSnapshot(snapshot) ? null : snapshot.name,
+      group: group ? { id: group, members: registry.indexes.byLabel(GROUP_LABEL).count(group) || 1 } : null,
+      settings: settingsOf(registry, volume),
       size: snapshot.sizeBytes,
       blockSize: snapshot.blockSizeBytes,
       blocks: snapshot.root?.blocks ?? 0,

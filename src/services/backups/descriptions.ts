@@ -1,0 +1,32 @@
+/** Converts registry records to what backups record of them. */
+import type { VolumeDescription, VolumeSettings } from '../../api/volume-descriptions.ts';
+import type { Registry, VolumeRecord } from '../../registry/index.ts';
+import { isInternal, isListed } from '../volumes/filters.ts';
+
+export function settingsOf(_registry: Registry, record: VolumeRecord): VolumeSettings {
+  const { createdAt, originId, ancestorIds = [], limits = null, access = [], image = null } = record;
+  return {
+    createdAt,
+    accountId: null,
+    limits,
+    protected: record.protected === true,
+    access: [...access],
+    ancestorIds: originId === null ? [] : [originId, ...ancestorIds].map(String),
+    image,
+    restoredFrom: null,
+  };
+}
+
+export function describeVolume(registry: Registry, record: VolumeRecord): VolumeDescription {
+  const { id, name, labels } = record;
+  const kind = record.kind === 'snapshot' ? 'snapshot' : 'volume';
+  return { id: String(id), name, kind, labels: { ...labels }, ...settingsOf(registry, record) };
+}
+
+/** Returns true for the records that a site backup stores. A restore derives all other origins from their clones. */
+export function belongsToSite(registry: Registry, record: VolumeRecord): boolean {
+  if (!isListed(record) || isInternal(record)) return false;
+  // Retention no longer removes a scheduled snapshot that a user has renamed or protected.
+  const isRotated = record.scheduled?.name === record.name && !record.protected;
+  return !isRotated || registry.byIds(registry.indexes.byOrigin.ids(record.id)).some(isListed);
+}
