@@ -43,6 +43,8 @@ export const EVENT_TYPES = [
   'cluster.voters',
   'cluster.upgraded',
   'cluster.recovered',
+  'cluster.restoreStarted',
+  'cluster.restoreConfirmed',
   'cluster.secretRotated',
   'health.muted',
   'health.unmuted',

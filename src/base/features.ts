@@ -132,6 +132,8 @@ export const FEATURES = {
   loadHistory: 5,
   /** Copy-on-write in 4 KiB units, with up to eight block objects for each block. */
   extents: 5,
+  /** Backups and restores of a whole site: its objects, the identity of its accounts, and the confirmation. */
+  siteBackups: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

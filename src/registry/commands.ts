@@ -5,6 +5,7 @@
 import type { z } from 'zod';
 import { type ErrorBody, FEATURES } from '../base/index.ts';
 import { accessCommands } from './access.ts';
+import { accountCommands } from './accounts.ts';
 import { adoptionCommands } from './adoption.ts';
 import { type Basis, type BoundType, hasBasis } from './basis.ts';
 import { clientNodeCommands } from './client-nodes.ts';
@@ -25,6 +26,7 @@ import { recoveryCommands } from './recovery.ts';
 import { removalCommands } from './removals.ts';
 import { scheduleCommands } from './schedules.ts';
 import { scrubCommands } from './scrub.ts';
+import { siteRestoreCommands } from './site-restore.ts';
 import { tokenCommands } from './tokens.ts';
 import { trashCommands } from './trash.ts';
 import { userCommands } from './users.ts';
@@ -55,6 +57,8 @@ export const COMMANDS = {
   ...damageCommands,
   ...tokenCommands,
   ...healthMuteCommands,
+  ...accountCommands,
+  ...siteRestoreCommands,
 };
 
 type Commands = typeof COMMANDS;

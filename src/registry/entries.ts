@@ -5,6 +5,8 @@ import { type DamageEntry, damageEntry, damageKey } from './damage.ts';
 import { type HealthMute, healthMute } from './health-mutes.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
 import {
+  type AccountIdentity,
+  accountIdentity,
   type Counters,
   counters,
   type GcRecord,
@@ -26,6 +28,7 @@ import {
 } from './records.ts';
 import { type Schedule, scheduleRecord } from './schedule-records.ts';
 import { type ScrubRecord, scrubRecord } from './scrub.ts';
+import { type SiteRestore, siteRestoreRecord } from './site-restore.ts';
 import type { StoredEntry } from './state.ts';
 import { type Token, tokenRecord } from './tokens.ts';
 import { type TrashRecord, trashRecord } from './trash-records.ts';
@@ -37,6 +40,7 @@ interface EntryFormat<Value> {
 
 /** The record type of each kind of entry. Volume keys sort by id. */
 export interface Entries {
+  readonly account: AccountIdentity;
   readonly counters: Counters;
   readonly collection: GcRecord;
   readonly damage: DamageEntry;
@@ -48,6 +52,7 @@ export interface Entries {
   readonly schedule: Schedule;
   readonly scrub: ScrubRecord;
   readonly s3Secret: SecretRecord;
+  readonly siteRestore: SiteRestore;
   readonly token: Token;
   readonly tokenSecret: SecretRecord;
   readonly trash: TrashRecord;
@@ -56,6 +61,7 @@ export interface Entries {
 }
 
 const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } = {
+  account: { schema: accountIdentity, keyOf: ({ name }) => `a/${name}` },
   counters: { schema: counters, keyOf: () => 'c' },
   collection: { schema: gcRecord, keyOf: () => 'g' },
   damage: { schema: damageEntry, keyOf: damageKey },
@@ -67,6 +73,7 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
   schedule: { schema: scheduleRecord, keyOf: ({ scheduleId }) => `j/${scheduleId}` },
   scrub: { schema: scrubRecord, keyOf: () => 'h' },
   s3Secret: { schema: secretRecord, keyOf: () => 'k' },
+  siteRestore: { schema: siteRestoreRecord, keyOf: () => 'e' },
   token: { schema: tokenRecord, keyOf: ({ tokenId }) => `t/${tokenId}` },
   tokenSecret: { schema: secretRecord, keyOf: () => 's' },
   trash: { schema: trashRecord, keyOf: () => 'w' },
@@ -75,8 +82,10 @@ const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } 
 };
 
 const KINDS: Readonly<Record<string, keyof Entries>> = {
+  a: 'account',
   c: 'counters',
   d: 'damage',
+  e: 'siteRestore',
   g: 'collection',
   h: 'scrub',
   i: 'invitation',

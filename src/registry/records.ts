@@ -256,9 +256,21 @@ export const userRecord = z.strictObject({
   keyHash: z.string(),
   /** Time of the last key change, in wall-clock milliseconds. */
   changedAtMs: counter,
+  /** Lets a restored user keep the S3 secret key of another cluster; see `objects/auth/access-keys.ts`. */
+  s3KeyMask: z.string().optional(),
 });
 
 export type User = Frozen<z.output<typeof userRecord>>;
+
+/** See `accounts.ts`. */
+export const accountIdentity = z.strictObject({
+  name: z.string(),
+  accountId: z.string(),
+  /** Set from the account's restore until it has its users. */
+  reserved: z.literal(true).optional(),
+});
+
+export type AccountIdentity = Frozen<z.output<typeof accountIdentity>>;
 
 /** A secret of the cluster, as hex. One signs the object gateway's tokens, and S3 keys are derived from another. */
 export const secretRecord = z.strictObject({ secret: z.string() });

@@ -56,6 +56,8 @@ export const recoveryCommands = {
       dropRemovalsBefore(state, Number.POSITIVE_INFINITY);
       // The lost registry may have ended a mute. None exists below level 5.
       for (const { code } of state.mutes()) state.removeMute(code);
+      // It may also have passed the name of an account to another tenant. No account has an id below level 5.
+      for (const name of [...state.accounts.keys()].sort()) state.removeAccount(name);
       return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
     FEATURES.recovery,

@@ -22,6 +22,7 @@ import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import type {
+  AccountIdentity,
   GcRecord,
   Invitation,
   NodeRecord,
@@ -34,6 +35,7 @@ import type {
 import { incarnationOf } from './recovery.ts';
 import type { Schedule } from './schedule-records.ts';
 import type { ScrubRecord } from './scrub.ts';
+import type { SiteRestore } from './site-restore.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import type { Token } from './tokens.ts';
 import type { TrashIndex, TrashRecord } from './trash-records.ts';
@@ -319,6 +321,21 @@ export class Registry implements StateMachine {
 
   user(account: string, name: string): User | null {
     return this.state.user({ account, name }) ?? null;
+  }
+
+  /** Null until the account's first site backup; see `accounts.ts`. */
+  account(name: string): AccountIdentity | null {
+    return this.state.accounts.get(name) ?? null;
+  }
+
+  /** Returns the names of the restored accounts that have not got their users. */
+  reservedAccounts(): string[] {
+    return [...this.state.accounts.values()].flatMap(({ name, reserved }) => (reserved ? name : []));
+  }
+
+  /** The last site restore into this cluster. */
+  get siteRestore(): SiteRestore | null {
+    return this.state.siteRestore;
   }
 
   /** Returns the tokens of the admin API, including expired ones, sorted by name. */

@@ -11,6 +11,7 @@ import type { HealthMute } from './health-mutes.ts';
 import { IdGroups } from './id-groups.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import type {
+  AccountIdentity,
   Counters,
   GcRecord,
   Invitation,
@@ -25,6 +26,7 @@ import type {
 import { retireMap } from './removals.ts';
 import type { Schedule } from './schedule-records.ts';
 import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
+import type { SiteRestore } from './site-restore.ts';
 import type { Token } from './tokens.ts';
 import { NO_TRASH, TrashIndex, type TrashRecord, trashProblem } from './trash-records.ts';
 import { VolumeIndexes } from './volume-indexes.ts';
@@ -79,6 +81,8 @@ export class State {
   private readonly schedulesById = new Map<string, Schedule>();
   private readonly damageEntries = new Map<string, DamageEntry>();
   private readonly mutesByCode = new Map<string, HealthMute>();
+  private readonly accountsByName = new Map<string, AccountIdentity>();
+  private lastRestore: SiteRestore | null = null;
   private secret: string | null = null;
   private secretForS3: string | null = null;
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -119,6 +123,8 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
     for (const { kind, value } of stored) if (kind === 'mute') state.mutesByCode.set(value.code, freeze(value));
+    for (const { kind, value } of stored) if (kind === 'account') state.accountsByName.set(value.name, freeze(value));
+    for (const { kind, value } of stored) if (kind === 'siteRestore') state.lastRestore = freeze(value);
     // The volumes are checked against the counters and the nodes.
     for (const volume of volumes) {
       state.loadVolume(volume);
@@ -137,6 +143,8 @@ export class State {
       { kind: 'collection', value: this.cycles },
       ...(this.trashRecord === null ? [] : [{ kind: 'trash', value: this.trashRecord } as const]),
       ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
+      ...(this.lastRestore === null ? [] : [{ kind: 'siteRestore', value: this.lastRestore } as const]),
+      ...Array.from(this.accountsByName.values(), (value) => ({ kind: 'account', value }) as const),
       ...Array.from(this.damageEntries.values(), (value) => ({ kind: 'damage', value }) as const),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
       ...Array.from(this.schedulesById.values(), (value) => ({ kind: 'schedule', value }) as const),
@@ -440,6 +448,34 @@ export class State {
     this.pendingWrites.set(keyOf('user', user), null);
     this.pendingEvents.push({ kind: 'users' });
     return user;
+  }
+
+  /** By name. Their order differs between replicas. */
+  get accounts(): ReadonlyMap<string, AccountIdentity> {
+    return this.accountsByName;
+  }
+
+  putAccount(account: AccountIdentity): AccountIdentity {
+    this.accountsByName.set(account.name, freeze(account));
+    this.write('account', account);
+    return account;
+  }
+
+  removeAccount(name: string): void {
+    const account = this.accountsByName.get(name);
+    if (account === undefined) return;
+    this.accountsByName.delete(name);
+    this.pendingWrites.set(keyOf('account', account), null);
+  }
+
+  get siteRestore(): SiteRestore | null {
+    return this.lastRestore;
+  }
+
+  putSiteRestore(restore: SiteRestore): SiteRestore {
+    this.lastRestore = freeze(restore);
+    this.write('siteRestore', restore);
+    return restore;
   }
 
   token(tokenId: string): Token | undefined {

@@ -19,10 +19,7 @@ export const userCommands = {
     { user: userRecord, tokenSecret: z.string() },
     userRecord,
     (state, { user, tokenSecret }) => {
-      checkUserName('account', user.account);
-      checkUserName('user', user.name);
-      checkKeyHash(user.keyHash);
-      checkTokenSecret(tokenSecret);
+      checkNewUser(user, tokenSecret);
       if (state.user(user) !== undefined) {
         throw refusal(
           'exists',
@@ -30,6 +27,13 @@ export const userCommands = {
           'give the user a new key, or choose another name',
         );
       }
+      // No account has an id below level 5.
+      const account = state.accounts.get(user.account);
+      if (account?.reserved) {
+        const message = `account ${quote(user.account)} was restored from a backup, and has not got its users`;
+        throw refusal('exists', message, 'add --reuse to give its data to the new user');
+      }
+      if (account !== undefined && !hasUsers(state, user.account)) state.removeAccount(user.account);
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
       return state.putUser(user);
     },
@@ -91,6 +95,15 @@ export const userCommands = {
     FEATURES.accountClones,
   ),
 };
+
+export const hasUsers = (state: State, account: string) => state.allUsers().some((user) => user.account === account);
+
+export function checkNewUser(user: User, tokenSecret: string): void {
+  checkUserName('account', user.account);
+  checkUserName('user', user.name);
+  checkKeyHash(user.keyHash);
+  checkTokenSecret(tokenSecret);
+}
 
 function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>): User {
   const user = state.user({ account, name });

@@ -379,6 +379,13 @@ const TYPES: [Command['type'], number][] = [
   ['keepDamage', 1],
   ['muteFinding', 1],
   ['unmuteFinding', 1],
+  ['identifyAccounts', 2],
+  ['forgetAccount', 2],
+  ['reserveAccount', 2],
+  ['addRestoredUsers', 2],
+  ['beginSiteRestore', 2],
+  ['restoreToken', 2],
+  ['confirmSiteRestore', 2],
   ['recordHealing', 1],
   ['createTable', 2],
   ['openUploads', 8],
@@ -652,6 +659,22 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, mute: { code: `code-${flag}`, mutedUntil: NOON, severity: 'warning', count: 1, checksums: [7] } };
     case 'unmuteFinding':
       return { type, code: `code-${flag}` };
+    case 'identifyAccounts':
+      return { type, accounts: [{ name: node, accountId: 'first' }] };
+    case 'forgetAccount':
+      return { type, name: node, accountId: 'first' };
+    case 'reserveAccount':
+      return { type, name: node, accountId: flag ? 'first' : 'second', replaces: null };
+    case 'addRestoredUsers': {
+      const users = [{ account: node, name: 'admin', role: 'owner', keyHash: 'hash', changedAtMs: 1 } as const];
+      return { type, name: node, accountId: 'first', users, tokenSecret: 'ab'.repeat(32), isLast: flag };
+    }
+    case 'beginSiteRestore':
+      return { type, startedAt: NOON, scheduleIds: [RUN.scheduleId] };
+    case 'restoreToken':
+      return { ...commandFor({ ...intent, type: 'createToken' }, registry), type } as Command;
+    case 'confirmSiteRestore':
+      return { type, startedAt: NOON };
     case 'keepDamage':
       return { type, blocks: [{ generation: generation(1), index: Number(flag) }] };
     case 'cancelScrub':

@@ -11,6 +11,7 @@ import { HEALTH_EVENTS } from './health-events.ts';
 import { EventHistory, seriesOf } from './history.ts';
 import { LostOwners } from './lost-owners.ts';
 import { SCHEDULE_EVENTS } from './schedule-events.ts';
+import { SITE_EVENTS } from './site-events.ts';
 import { TRASH_EVENTS } from './trash-events.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
 
@@ -21,6 +22,7 @@ const DESCRIBERS: Describers = {
   ...CLUSTER_EVENTS,
   ...SCHEDULE_EVENTS,
   ...HEALTH_EVENTS,
+  ...SITE_EVENTS,
 };
 /** Each history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
 const LIMITS = { capacity: 10_000, pageEvents: 500 };

@@ -1,0 +1,24 @@
+/** The events of site restores. */
+import { plural } from '../../base/index.ts';
+import type { Describers } from './description.ts';
+
+export const SITE_EVENTS = {
+  identifyAccounts: null,
+  forgetAccount: null,
+  reserveAccount: null,
+  addRestoredUsers: ({ command: { name: account }, value: users }) =>
+    users.length === 0
+      ? null
+      : {
+          type: 'user.created',
+          message: `The restored account ${account} got ${plural(users.length, 'user')}`,
+          details: { account, user: users[0]!.name },
+        },
+  restoreToken: ({ command: { token } }) => ({
+    type: 'token.created',
+    message: `Token ${token.name} with the role ${token.role} was restored`,
+    details: { name: token.name, role: token.role },
+  }),
+  beginSiteRestore: () => ({ type: 'cluster.restoreStarted', message: 'A site restore started' }),
+  confirmSiteRestore: () => ({ type: 'cluster.restoreConfirmed', message: 'The site restore was confirmed' }),
+} satisfies Partial<Describers>;
