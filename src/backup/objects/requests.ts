@@ -1,0 +1,51 @@
+/** The requests to back up and to restore objects. */
+import type { ChunkHashes, Header } from '../manifest.ts';
+
+export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
+  /** Parts whose data need not be read again, the newest run first. Missing and damaged ones are ignored. */
+  readonly previous: readonly string[];
+}
+
+export interface RestoredAccount {
+  /** The name in this cluster, if it differs from that in the backup. */
+  readonly name?: string | undefined;
+  /** The restore stops unless the name belongs to this tenant. Null skips the check. */
+  readonly accountId: string | null;
+}
+
+export interface ObjectRestoreRequest {
+  /** The parts of one run, in any order. */
+  readonly parts: readonly string[];
+  /** The accounts to restore, by their names in the backup. */
+  readonly accounts: ReadonlyMap<string, RestoredAccount>;
+  /** Restores only this bucket, without the settings of its account. */
+  readonly bucket?: { readonly name: string; readonly newName?: string | undefined } | undefined;
+  /** Restores only this object of `bucket`: all its versions, or one of them as the current object. */
+  readonly object?:
+    | { readonly name: string; readonly newName?: string | undefined; readonly versionId?: string | undefined }
+    | undefined;
+  /** Also restores temporary URL keys, public links, ACLs, shares, groups and the Allow statements of policies. */
+  readonly withAccess: boolean;
+  /** The accounts whose names still mean the same tenant. No other account gets access. */
+  readonly trusted: ReadonlySet<string>;
+  /** The users of trusted accounts, as `ACCOUNT:USER`, whose names have passed to others. */
+  readonly replacedUsers?: ReadonlySet<string> | undefined;
+  readonly dryRun?: boolean | undefined;
+  /** Also restores the objects of a bucket whose settings are lost, and closes it until its owner sets a policy. */
+  readonly acceptLoss?: boolean | undefined;
+  /** Called once, after all other objects were restored, also without any disk. A dry run passes none. */
+  restoreDisks(disks: readonly DiskObject[]): Promise<void>;
+}
+
+/** An object that was a copy of a snapshot. It is restored together with the volumes, whose blocks it may share. */
+export interface DiskObject extends Pick<Header, 'size' | 'blockSize' | 'chunkSize' | 'snapshotRoot'> {
+  /** `/ACCOUNT/BUCKET/NAME` in this cluster. */
+  readonly path: string;
+  /** Only the current version can be cloned by its path. */
+  readonly isCurrent: boolean;
+  readTable(): Promise<ChunkHashes>;
+  /** Creates the object from a snapshot with its content. The snapshot may be removed afterwards. */
+  attach(snapshotId: string): Promise<void>;
+  /** Reports why the content could not be restored. */
+  fail(problem: string): void;
+}
