@@ -44,7 +44,7 @@ export interface Copy {
 
 /**
  * Copies `path` to `temporary`, syncs the copy, and renames it over `path` once `mayBeReplaced` has resolved. After an
- * error `path` is unchanged.
+ * error `path` is unchanged, except in a shared directory: there the caller must keep no descriptor of the old file.
  */
 export async function replaceByCopy(
   parts: FileStoreParts,
