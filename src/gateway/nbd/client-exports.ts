@@ -76,16 +76,24 @@ export class ClientExports {
     return access === 'write' || (access === 'read' && device.readOnly);
   }
 
-  /** Returns the ids of the snapshots against which the client wants bitmaps. Fails if any of them is unusable. */
-  selectBases(exportName: string, names: readonly string[]): Promise<VolumeId[]> {
+  /** Returns the usable ones of the snapshots against which the client wants bitmaps, and the errors of the others. */
+  selectBases(exportName: string, names: readonly string[]) {
     return this.registry.current(() => {
       const { blockSizeBytes } = this.find(volumeOf(exportName));
-      return names.map((name) => {
-        const base = this.lookUp(name);
-        if (base?.kind !== 'snapshot') throw this.notFound(`snapshot '${name}'`);
-        this.rootOfBase(base.id, blockSizeBytes);
-        return base.id;
-      });
+      const bases = new Map<string, VolumeId>();
+      const errors: ArchipelagoError[] = [];
+      for (const name of names) {
+        try {
+          const base = this.lookUp(name);
+          if (base?.kind !== 'snapshot') throw this.notFound(`snapshot '${name}'`);
+          this.rootOfBase(base.id, blockSizeBytes);
+          bases.set(name, base.id);
+        } catch (error) {
+          if (!(error instanceof ArchipelagoError)) throw error;
+          errors.push(error);
+        }
+      }
+      return { bases, errors };
     });
   }
 

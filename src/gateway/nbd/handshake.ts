@@ -14,9 +14,11 @@ import {
   type ContextRequest,
   type ContextSelection,
   listContexts,
+  MAX_BITMAPS,
   type MetaContext,
   NO_CONTEXTS,
   selectContexts,
+  snapshotsIn,
 } from './meta-contexts.ts';
 import {
   encodeGreeting,
@@ -290,6 +292,10 @@ export class Handshake {
     }
     if (request.name === '') {
       this.reply(option, nbd.REP_ERR_UNKNOWN, 'unknown export: name the volume');
+      return;
+    }
+    if (setting && snapshotsIn(request.queries).length > MAX_BITMAPS) {
+      this.reply(option, nbd.REP_ERR_TOO_BIG, `a connection can select at most ${MAX_BITMAPS} dirty bitmaps`);
       return;
     }
     try {

@@ -5,7 +5,7 @@ import type { Device, Extent } from '../../volume/index.ts';
 import type { ClientExports } from './client-exports.ts';
 
 /** The number of bitmaps that one connection may select. */
-const MAX_BITMAPS = 8;
+export const MAX_BITMAPS = 8;
 const ALLOCATION_ID = 1;
 const FIRST_BITMAP_ID = 2;
 
@@ -36,24 +36,29 @@ export async function listContexts(exports: ClientExports, { name, queries }: Co
   return [...allocation, ...bases.map((base) => nbd.DIRTY_BITMAP + base)].map((name) => ({ id: 0, name }));
 }
 
-/** Serves NBD_OPT_SET_META_CONTEXT. A missing snapshot fails the option, so that it cannot pass for no change. */
+/** Serves NBD_OPT_SET_META_CONTEXT. It omits unusable bitmaps, and fails with the reason if no context remains. */
 export async function selectContexts(
   exports: ClientExports,
   { name, queries }: ContextRequest,
 ): Promise<{ contexts: MetaContext[]; selection: ContextSelection }> {
   const snapshots = snapshotsIn(queries);
-  if (snapshots.length > MAX_BITMAPS)
-    throw new ArchipelagoError('invalid-argument', `a connection can select at most ${MAX_BITMAPS} dirty bitmaps`);
-  const bitmapBases = snapshots.length === 0 ? [] : await exports.selectBases(name, snapshots);
+  const { bases, errors } =
+    snapshots.length === 0
+      ? { bases: new Map<string, VolumeId>(), errors: [] }
+      : await exports.selectBases(name, snapshots);
   const baseAllocation = queries.includes(nbd.BASE_ALLOCATION);
   const contexts = [
     ...(baseAllocation ? [{ id: ALLOCATION_ID, name: nbd.BASE_ALLOCATION }] : []),
-    ...snapshots.map((snapshot, place) => ({ id: FIRST_BITMAP_ID + place, name: nbd.DIRTY_BITMAP + snapshot })),
+    ...Array.from(bases.keys(), (snapshot, place) => ({
+      id: FIRST_BITMAP_ID + place,
+      name: nbd.DIRTY_BITMAP + snapshot,
+    })),
   ];
-  return { contexts, selection: { baseAllocation, bitmapBases } };
+  if (contexts.length === 0 && errors[0] !== undefined) throw errors[0];
+  return { contexts, selection: { baseAllocation, bitmapBases: [...bases.values()] } };
 }
 
-function snapshotsIn(queries: readonly string[]): string[] {
+export function snapshotsIn(queries: readonly string[]): string[] {
   const bitmaps = queries.filter((query) => query.startsWith(nbd.DIRTY_BITMAP) && query !== nbd.DIRTY_BITMAP);
   return [...new Set(bitmaps)].map((query) => query.slice(nbd.DIRTY_BITMAP.length));
 }

@@ -56,10 +56,21 @@ it('refuses an unusable base, and then has no context', async () => {
   expect(await select(bitmap('w'))).toBe("there is no snapshot 'w'");
   expect(await select(bitmap('w@1'))).toContain('blocks of 65536 and 4194304 bytes');
   expect(await select(bitmap('v@ü'))).toContain('is doubtful');
-  expect(await select(...[...'123456789'].map(bitmap))).toContain('at most 8');
-  expect(await select('base:allocation', bitmap('none'))).toBe("there is no snapshot 'none'");
+  const tooMany = contextRequest('v', ...[...'123456789'].map(bitmap));
+  expect(await client.ask(nbd.OPT_SET_META_CONTEXT, tooMany)).toMatchObject([{ type: nbd.REP_ERR_TOO_BIG }]);
+  expect(await select(bitmap('none'))).toBe("there is no snapshot 'none'");
   await go();
   expect(await blockStatus(client)).toBe('');
+});
+
+it('selects the known contexts beside an unknown bitmap', async () => {
+  const { client, select, go } = await setUp();
+  expect(await select(bitmap('none'), 'base:allocation', bitmap('v@1'))).toEqual(['base:allocation', bitmap('v@1')]);
+  await go();
+  expect(await blockStatus(client)).toEqual([
+    [1, SIZE, 3],
+    [2, SIZE, 0],
+  ]);
 });
 
 it('keeps a base across a rename, and fails once it is gone, whatever has its name', async () => {
