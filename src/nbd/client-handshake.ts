@@ -1,8 +1,8 @@
-/** The client side of the NBD handshake: structured replies, `base:allocation`, and NBD_OPT_GO. */
-import type { Socket } from 'node:net';
+/** The client side of the NBD handshake: TLS, structured replies, `base:allocation`, and NBD_OPT_GO. */
+import type { ConnectionOptions } from 'node:tls';
 import { ArchipelagoError, concatBytes, EMPTY, viewOf } from '../base/index.ts';
 import * as nbd from './protocol.ts';
-import type { SocketReader } from './socket-reader.ts';
+import { type SocketReader, TLS_HINT } from './socket-reader.ts';
 
 /** No legitimate option reply is longer. */
 const MAX_OPTION_REPLY_BYTES = 64 * 1024;
@@ -28,10 +28,10 @@ interface OptionReply {
 
 /** Runs the handshake up to the transmission phase. */
 export async function negotiate(
-  socket: Socket,
   reader: SocketReader,
   exportName: string,
   where: string,
+  tls?: ConnectionOptions,
 ): Promise<ExportInfo> {
   const greeting = await reader.read(18);
   if (greeting.readUInt32BE(0) !== nbd.NBD_MAGIC_HIGH || greeting.readUInt32BE(4) !== nbd.NBD_MAGIC_LOW) {
@@ -43,19 +43,33 @@ export async function negotiate(
   }
   const clientFlags = Buffer.alloc(4);
   clientFlags.writeUInt32BE(nbd.FLAG_FIXED_NEWSTYLE | (flags & nbd.FLAG_NO_ZEROES));
-  socket.write(clientFlags);
+  reader.socket.write(clientFlags);
 
-  const negotiation = { socket, reader, where };
-  const [structured] = await sendOption(negotiation, nbd.OPT_STRUCTURED_REPLY, EMPTY);
+  const negotiation = { reader, where };
+  if (tls !== undefined) await startTls(negotiation, tls);
+  const [structured] = await sendOption(negotiation, nbd.OPT_STRUCTURED_REPLY, EMPTY).catch(
+    (error: ArchipelagoError) => {
+      // In TLS 1.3, a server refuses a certificate only after the client has finished its handshake.
+      if (tls === undefined || error.code !== 'unavailable') throw error;
+      throw new ArchipelagoError(error.code, error.message, {
+        hint: 'it may have refused the client certificate; see its log',
+      });
+    },
+  );
   const structuredReplies = structured?.type === nbd.REP_ACK;
   const allocationId = structuredReplies ? await chooseAllocation(negotiation, exportName) : null;
   return { ...(await go(negotiation, exportName)), structuredReplies, allocationId };
 }
 
 interface Negotiation {
-  readonly socket: Socket;
   readonly reader: SocketReader;
   readonly where: string;
+}
+
+async function startTls(negotiation: Negotiation, options: ConnectionOptions): Promise<void> {
+  const [reply] = await sendOption(negotiation, nbd.OPT_STARTTLS, EMPTY);
+  if (reply?.type !== nbd.REP_ACK) throw new ArchipelagoError('forbidden', `${negotiation.where} does not offer TLS`);
+  await negotiation.reader.startTls(options);
 }
 
 async function chooseAllocation(negotiation: Negotiation, exportName: string): Promise<number | null> {
@@ -101,12 +115,8 @@ async function go(
 }
 
 /** Sends an option and collects its replies. The last one is an ACK or an error. */
-async function sendOption(
-  { socket, reader, where }: Negotiation,
-  option: number,
-  data: Uint8Array,
-): Promise<OptionReply[]> {
-  socket.write(
+async function sendOption({ reader, where }: Negotiation, option: number, data: Uint8Array): Promise<OptionReply[]> {
+  reader.socket.write(
     concatBytes([
       uint32(nbd.OPTION_MAGIC_HIGH),
       uint32(nbd.OPTION_MAGIC_LOW),
@@ -135,7 +145,7 @@ function refusal(reply: OptionReply, exportName: string, where: string): Archipe
     case nbd.REP_ERR_UNKNOWN:
       return new ArchipelagoError('not-found', `${where} has no export '${exportName}'${detail}`);
     case nbd.REP_ERR_TLS_REQD:
-      return new ArchipelagoError('forbidden', `${where} requires TLS${detail}`);
+      return new ArchipelagoError('forbidden', `${where} requires TLS${detail}`, { hint: TLS_HINT });
     case nbd.REP_ERR_POLICY:
       return new ArchipelagoError('forbidden', `${where} refused the export '${exportName}'${detail}`);
     case nbd.REP_ERR_SHUTDOWN:

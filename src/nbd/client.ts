@@ -5,6 +5,7 @@
 import type { Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import { type ExportInfo, negotiate } from './client-handshake.ts';
+import { tlsOptionsOf } from './client-tls.ts';
 import * as nbd from './protocol.ts';
 import { SocketReader } from './socket-reader.ts';
 import { type NbdTarget, parseNbdUri } from './uri.ts';
@@ -51,8 +52,8 @@ export class NbdClient {
   private broken: ArchipelagoError | null = null;
 
   /** Use `connect`. */
-  private constructor(socket: Socket, reader: SocketReader, where: string, exportName: string, info: ExportInfo) {
-    this.socket = socket;
+  private constructor(reader: SocketReader, where: string, exportName: string, info: ExportInfo) {
+    this.socket = reader.socket;
     this.reader = reader;
     this.where = where;
     this.exportName = exportName;
@@ -66,13 +67,12 @@ export class NbdClient {
     const { exportName } = parsed;
     const where =
       'socket' in parsed ? `the NBD server at ${parsed.socket}` : `the NBD server at ${parsed.host}:${parsed.port}`;
+    const tls = parsed.tls && tlsOptionsOf(parsed.tls);
     const reader = await open(parsed, where, options.signal);
-    const { socket } = reader;
     try {
-      const info = await negotiate(socket, reader, exportName, where);
-      return new NbdClient(socket, reader, where, exportName, info);
+      return new NbdClient(reader, where, exportName, await negotiate(reader, exportName, where, tls));
     } catch (error) {
-      socket.destroy();
+      reader.socket.destroy();
       throw error;
     }
   }
@@ -347,7 +347,7 @@ function open(target: NbdTarget, where: string, signal: AbortSignal | undefined)
     );
     const { socket } = reader;
     const abort = (): void => {
-      socket.destroy(new ArchipelagoError('unavailable', 'stopped'));
+      reader.socket.destroy(new ArchipelagoError('unavailable', 'stopped'));
     };
     signal?.addEventListener('abort', abort, { once: true });
     socket.setNoDelay(true);

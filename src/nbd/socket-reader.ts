@@ -4,9 +4,12 @@
  * destination.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
 
 const BUFFER_BYTES = 512 * 1024;
+export const TLS_HINT =
+  'use nbds://HOST/NAME?tls-certificates=DIR, with ca-cert.pem, client-cert.pem and client-key.pem in DIR';
 
 interface PendingRead {
   readonly target: Uint8Array;
@@ -16,7 +19,8 @@ interface PendingRead {
 }
 
 export class SocketReader {
-  readonly socket: Socket;
+  /** `startTls` replaces it. */
+  socket: Socket;
   private readonly where: string;
   /** Bytes that have been received but not yet requested. */
   private waiting: Uint8Array = EMPTY;
@@ -33,6 +37,21 @@ export class SocketReader {
     this.socket = connect({ ...target, onread });
     this.socket.on('error', (error) => this.fail(this.failure(error)));
     this.socket.on('close', () => this.fail(new ArchipelagoError('unavailable', `${where} closed the connection`)));
+  }
+
+  /** Resolves when the TLS handshake has verified the server. */
+  async startTls(options: ConnectionOptions): Promise<void> {
+    // These bytes would pass for authenticated ones.
+    if (this.waiting.length > 0) throw new ArchipelagoError('io-error', `${this.where} sent data behind STARTTLS`);
+    if (this.broken !== null) throw this.broken;
+    const socket = process.getBuiltinModule('node:tls').connect({ ...options, socket: this.socket });
+    this.socket = socket;
+    socket.on('error', (error) => this.fail(this.failure(error)));
+    socket.on('data', (bytes: Buffer) => this.take(bytes) || socket.pause());
+    await new Promise<void>((resolve, reject) => {
+      this.pending = { target: EMPTY, filled: 0, resolve, reject };
+      socket.once('secureConnect', () => this.take(EMPTY));
+    });
   }
 
   async read(length: number): Promise<Buffer> {
@@ -80,8 +99,13 @@ export class SocketReader {
     this.pending = null;
   }
 
-  private failure(error: Error): ArchipelagoError {
+  private failure(error: NodeJS.ErrnoException & { reason?: string }): ArchipelagoError {
     if (error instanceof ArchipelagoError) return error;
+    if (/CERT|CRL|UNABLE_TO|_ALERT_/.test(error.code ?? ''))
+      return new ArchipelagoError('forbidden', `TLS with ${this.where} failed: ${error.reason ?? error.message}`, {
+        cause: error,
+        hint: TLS_HINT,
+      });
     return new ArchipelagoError('unavailable', `the connection to ${this.where} broke: ${error.message}`, {
       cause: error,
     });

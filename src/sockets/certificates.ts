@@ -5,7 +5,8 @@ import type { RequestListener, Server } from 'node:http';
 import type { Server as Listener } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import { ArchipelagoError, type Log, permissionHint } from '../base/index.ts';
-import { crlExpiry } from './crl-expiry.ts';
+import { ClientAuthorities, type Trust } from './authorities.ts';
+import { parseRevocationList } from './revocation-lists.ts';
 
 /** Polling follows renames and replaced symbolic links, which inotify does not. */
 const POLL_MS = 1_000;
@@ -38,7 +39,6 @@ interface Expiry {
 }
 
 type CertificateState = Expiry & { listener: string; error?: string };
-type Trust = { ca: string[]; crl?: string[] };
 
 interface HeaderLimits {
   headersTimeout: number;
@@ -86,7 +86,7 @@ export function tlsServer(
 export function followCertificates(
   server: Listener,
   { table, files, log, loaded }: CertificateSource,
-  install: (context: SecureContextOptions) => void,
+  install: (context: SecureContextOptions, authorities?: ClientAuthorities) => void,
 ): () => void {
   let loadedStamp = loaded?.stamp;
   let validFrom = loaded?.pair.leaf.validFromDate;
@@ -100,7 +100,8 @@ export function followCertificates(
     try {
       const { leaf, ...pair } = readPair(files);
       const trust = 'clientCaFile' in files ? readTrust(files) : undefined;
-      install({ ...pair, ...trust });
+      const authorities = trust && new ClientAuthorities(trust);
+      install({ ...pair, ...authorities?.contextOptions }, authorities);
       expiries = expiriesOf(files, { leaf, ...pair }, trust);
       validFrom = leaf.validFromDate;
       failure = null;
@@ -163,6 +164,7 @@ function expiriesOf(files: TlsFiles & Partial<MutualTlsFiles>, { cert, leaf }: P
     return file === undefined || expiresAt === undefined ? [] : [{ kind, file, expiresAt }];
   };
   const validTo = (pem: string) => new X509Certificate(pem).validToDate;
+  const crlExpiry = (pem: string) => parseRevocationList(pem).expiry;
   const chain = pemBlocksOf(cert.toString('latin1'), 'CERTIFICATE').slice(1);
   return [
     ...earliest('certificate', files.certFile, [leaf.validToDate]),

@@ -19,7 +19,10 @@ describe('NBD URIs', () => {
   it.each([
     ['http://host/x', /begins with nbd/],
     ['x.img', /begins with nbd/],
-    ['nbds://host/x', /nbds is not supported/],
+    ['nbd+vsock://2/x', /vsock is not supported/],
+    ['nbds://host/x?tls-certificate=/d', /tls-certificate=.d is not supported/],
+    ['nbds://host/x?tls-type=psk', /must be x509/],
+    ['nbds://host/x?tls-verify-peer=ture', /must be 0 or 1/],
     ['nbd+unix:///x', /socket=PATH is missing/],
     ['nbd://host:0/x', /host or port/],
     ['nbd://host:70000/x', /host or port/],

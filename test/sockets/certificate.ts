@@ -64,9 +64,9 @@ export function createCertificate(commonNames: readonly string[], options: Certi
 
 export const selfSignedCertificate = () => createCertificate(['test']);
 
-export function revocationList(issuer: Pair, serial: number): string {
+export function revocationList(issuer: Pair, serial: number, validTo = FUTURE): string {
   const entries = der(SEQUENCE, der(SEQUENCE, der(INTEGER, Buffer.of(serial)), time(PAST)));
-  const list = signed(der(SEQUENCE, ED25519, subjectOf(issuer), time(PAST), time(FUTURE), entries), issuer.key);
+  const list = signed(der(SEQUENCE, ED25519, subjectOf(issuer), time(PAST), time(validTo), entries), issuer.key);
   return ['-----BEGIN X509 CRL-----', ...list.toString('base64').match(/.{1,64}/g)!, '-----END X509 CRL-----'].join(
     '\n',
   );

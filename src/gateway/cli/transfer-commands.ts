@@ -61,6 +61,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
       'volume import overlay.qcow2 disk --allow-backing /srv/images',
       'curl -sSf https://example.org/debian.raw.xz | archipelago volume import - debian --format xz',
       'volume import nbd://host/export copy',
+      "volume import 'nbds://host/export?tls-certificates=/etc/pki/nbd' copy",
       'volume import rbd:vms/disk1@monday disk1',
     ],
     async run({ args, options, client, clock, asJson }) {

@@ -16,8 +16,8 @@ export function localUriFor(format: AttachFormat, uri: string, commonUri: string
 /** Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. */
 export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number): string {
   if (format === 'uri') return uri;
-  const usesTls = uri.startsWith('nbds://');
-  const target = parseNbdUri(uri.replace(/^nbds:/, 'nbd:'));
+  const target = parseNbdUri(uri);
+  const usesTls = target.tls !== undefined;
   const isLocal = 'socket' in target;
   if (format === 'libvirt') {
     const host = isLocal

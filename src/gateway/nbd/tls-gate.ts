@@ -7,6 +7,7 @@ import type { Server, Socket } from 'node:net';
 import { createServer, type TLSSocket, type Server as TlsServer } from 'node:tls';
 import { type Clock, type Log, Turns } from '../../base/index.ts';
 import * as nbd from '../../nbd/protocol.ts';
+import type { ClientAuthorities } from '../../sockets/authorities.ts';
 import { followCertificates, type MutualTlsFiles } from '../../sockets/certificates.ts';
 import { limitConnections } from '../../sockets/connection-limit.ts';
 import { LogLimit } from './log-limit.ts';
@@ -44,6 +45,7 @@ export class TlsGate {
   private readonly turns = new Turns();
   private readonly pending = new Set<Socket>();
   private readonly handshakes = new WeakMap<Socket, PromiseWithResolvers<TLSSocket>>();
+  private authorities: ClientAuthorities | undefined;
 
   /** `listener` must not be listening yet. While the files have never been usable, every TLS handshake fails. */
   constructor(listener: Server, options: TlsGateOptions) {
@@ -60,9 +62,11 @@ export class TlsGate {
       const reason = `the TLS handshake failed: ${socket.authorizationError ?? error.code ?? error.message}`;
       this.handshakes.get(tcpSocketOf(socket))?.reject(new Error(reason));
     });
-    const load = followCertificates(listener, { table: 'nbd', files: options.files, log: options.log }, (context) =>
-      this.tls.setSecureContext({ ...context, secureOptions: SECURE_OPTIONS }),
-    );
+    const source = { table: 'nbd', files: options.files, log: options.log };
+    const load = followCertificates(listener, source, (context, authorities) => {
+      this.tls.setSecureContext({ ...context, secureOptions: SECURE_OPTIONS });
+      this.authorities = authorities;
+    });
     load();
   }
 
@@ -76,9 +80,13 @@ export class TlsGate {
     try {
       const flags = await receiveStartTls(socket);
       await this.turns.next();
+      // A reload during the handshake does not change its context.
+      const { authorities } = this;
       const secure = await this.startTls(socket);
       const name: unknown = secure.getPeerCertificate().subject?.CN;
       if (typeof name !== 'string') throw new Error("the client's certificate must have exactly one common name");
+      const refusal = authorities!.refusalOf(secure.getPeerX509Certificate()!, clock?.wallMs() ?? 0);
+      if (refusal !== null) throw new Error(`the TLS handshake failed: ${refusal}`);
       // As without TLS, a client that has closed its side still gets its replies.
       secure.allowHalfOpen = true;
       this.protect(secure);

@@ -134,6 +134,11 @@ requireTools(['nbdsh', 'nbdcopy', 'nbdinfo', 'qemu-img', 'qemu-io', 'openssl'])(
       expect(await qemu(uri.replace(/web$/, name), tls.client, 'length')).toContain("that client 'host7' may access");
     expect(await update('web@1', 'web', tls.uri('web'))).toBe(8 * MIB + 65_536);
 
+    await cluster().json('volume', 'import', tls.uri('web'), 'copy');
+    await qemuIo(cluster().uri('copy', 'n1'), 'write -P 8 20M 3M');
+    await cluster().json('volume', 'export', 'copy', tls.uri('web'));
+    expect(await qemu(uri, tls.client, 'read -P 7 4M 8M', 'read -P 8 20M 3M')).toBe('ok');
+
     await api().request('renameVolume', { name: 'web', body: { name: 'renamed' } });
     await api().request('cloneSnapshot', { name: 'web@1', body: { name: 'web' } });
     const listed = await run('nbdinfo', ['--list', tls.uri('')]);

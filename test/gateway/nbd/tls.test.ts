@@ -7,6 +7,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import type { NodeConfig } from '../../../src/daemon/config.ts';
 import type { NbdServerOptions } from '../../../src/gateway/nbd/server.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
 import { checkNbdPort } from '../../../src/setup/doctor/nbd-checks.ts';
 import { createCertificate, revocationList } from '../../sockets/certificate.ts';
@@ -180,6 +181,82 @@ describe('certificates', () => {
     ]);
     expect(check('2030', { ...files, clientCaFile: files.keyFile })).toBe('error');
     expect([check('2030', null), check('2030', null, '127.0.0.1')]).toEqual(['note', '']);
+  });
+});
+
+describe('an issuing authority without its root', () => {
+  const issuing = createCertificate(['issuing'], { issuer, isAuthority: true });
+  const below = createCertificate(['below'], { issuer: issuing, isAuthority: true, serial: REVOKED_SERIAL });
+  const clientOf = (authority: typeof issuer, serial = 2) => {
+    const { cert, key } = createCertificate(['host'], { issuer: authority, serial });
+    return { cert: cert + authority.cert, key };
+  };
+  const start = ({ ca = issuing.cert, crl = revocationList(issuing, REVOKED_SERIAL) } = {}) => {
+    const { crlFile, ...files } = writeFiles();
+    writeFileSync(files.clientCaFile, ca);
+    writeFileSync(crlFile, crl);
+    return setUp({ clock: systemClock, tls: crl === '' ? files : { ...files, crlFile } });
+  };
+
+  it.each([{}, { crl: '' }])('admits its clients, and no others of the root: %j', async (files) => {
+    const { secure } = await start(files);
+    expect(await list(await secure(clientOf(issuing)))).toEqual(['v']);
+    const namesake = createCertificate(['issuing'], { issuer, isAuthority: true });
+    for (const other of [issuer, namesake]) await expect(list(await secure(clientOf(other)))).rejects.toThrow('closed');
+  });
+
+  const expired = createCertificate(['expired'], { issuer, isAuthority: true, validTo: '010101000000Z' });
+  const bothLists = `${revocationList(issuing, REVOKED_SERIAL)}\n${revocationList(below, 1)}`;
+  it.each([
+    ['CERT_REVOKED', clientOf(issuing, REVOKED_SERIAL), {}],
+    ['CERT_REVOKED', clientOf(below), { ca: issuing.cert + below.cert, crl: bothLists }],
+    ['UNABLE_TO_GET_ISSUER', clientOf(below), { crl: bothLists }],
+    ['UNABLE_TO_GET_CRL', clientOf(issuing), { crl: revocationList(issuer, 1) }],
+    ['CRL_HAS_EXPIRED', clientOf(issuing), { crl: revocationList(issuing, 1, '010101000000Z') }],
+    ['CERT_HAS_EXPIRED', clientOf(expired), { ca: expired.cert, crl: '' }],
+  ])('refuses a client: %s', async (reason, credentials, files) => {
+    const { secure, logged } = await start(files);
+    await expect(list(await secure(credentials))).rejects.toThrow('closed after 0');
+    await logged(reason);
+  });
+});
+
+describe('the client of import and export', () => {
+  const FILES = { 'ca-cert': issuer.cert, 'client-cert': HOST.cert, 'client-key': HOST.key };
+  const open = (port: number | null, files: Record<string, string> = FILES, query = '') => {
+    const directory = scratchDirectory();
+    for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, `${name}.pem`), content);
+    return NbdClient.connect(`nbds://127.0.0.1:${port}/v?tls-certificates=${directory}${query}`);
+  };
+
+  it.each(['', '&tls-hostname=other&tls-verify-peer=0'])(
+    'transfers data, until it is disconnected %s',
+    async (query) => {
+      const { server, grant } = await setUp();
+      const client = await open(server.port, FILES, query);
+      const data = Buffer.from(noise(client.sizeBytes, 1));
+      await client.write(0, data);
+      const reads = await Promise.all([1, 2, 3].map(() => client.read(0, data.length)));
+      expect(reads.map((read) => data.equals(read))).toEqual([true, true, true]);
+      grant({ client: 'other' });
+      await expect(client.read(0, 512)).rejects.toMatchObject({ code: 'unavailable' });
+      await client.close();
+    },
+  );
+
+  it.each([
+    [/TLS with .* failed: Host: other/, FILES, '&tls-hostname=other'],
+    [/TLS with .* failed: self-signed/, { ...FILES, 'ca-cert': '' }, ''],
+    [/certificate revoked/, { ...FILES, 'ca-crl': revocationList(issuer, 3) }, ''],
+    [/certificate required/, { 'ca-cert': issuer.cert }, ''],
+    [/client-key.pem/, { 'ca-cert': issuer.cert, 'client-cert': HOST.cert }, ''],
+  ])('fails with %s', async (reason, files, query) => {
+    await expect(open((await setUp()).server.port, files, query)).rejects.toThrow(reason);
+  });
+
+  it('never continues without TLS', async () => {
+    const { uri } = await serve(createRecords('v').volumes);
+    await expect(NbdClient.connect(uri('v').replace('nbd', 'nbds'))).rejects.toThrow('does not offer TLS');
   });
 });
 
