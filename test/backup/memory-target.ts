@@ -5,6 +5,8 @@ import { systemClock } from '../../src/daemon/clock.ts';
 
 export class MemoryFiles {
   readonly files: Map<string, Buffer>;
+  /** The time of each file's last write. Any other file is new. */
+  readonly modifiedAtMs = new Map<string, number>();
   /** The durable content of each file with an unsynced change. */
   private readonly unsynced = new Map<string, Buffer | undefined>();
 
@@ -22,17 +24,25 @@ export class MemoryFiles {
   /** `gate` is awaited before each read, listing and change. */
   connect(gate: () => Promise<void> = async () => undefined): Target {
     const { files, unsynced } = this;
-    const stat = async () => ({ sizeBytes: 1, modifiedAtMs: systemClock.wallMs() });
+    const statusOf = (key: string) => {
+      const modifiedAtMs = this.modifiedAtMs.get(key) ?? systemClock.wallMs();
+      return files.has(key) ? { sizeBytes: files.get(key)!.length, modifiedAtMs } : null;
+    };
     return plainTarget({
       name: 'memory',
+      listsByPrefix: true,
+      retainsRemovedFiles: () => false,
+      stat: (key) => gate().then(() => statusOf(key)),
       canonicalName: async () => 'memory',
       prepare: async () => undefined,
       read: (key, maxBytes) => gate().then(() => files.get(key)?.subarray(0, maxBytes) ?? null),
       write: (key, content) => gate().then(() => this.change(key, Buffer.from(content))),
       remove: (key) => gate().then(() => this.change(key, undefined)),
-      async *list(directory) {
+      async *list(directory, namePrefix = '') {
         await gate();
-        yield* [...files.keys()].filter((key) => key.startsWith(`${directory}/`)).map((key) => ({ key, stat }));
+        const keys = [...files.keys()].filter((key) => key.startsWith(`${directory}/${namePrefix}`));
+        for (const [key, status] of new Map(keys.map((key) => [key, statusOf(key)])))
+          yield { key, stat: async () => status };
       },
       async sync(directory) {
         for (const key of unsynced.keys()) if (dirname(key) === (directory || '.')) unsynced.delete(key);
@@ -42,6 +52,7 @@ export class MemoryFiles {
 
   private change(key: string, content: Buffer | undefined): void {
     if (!this.unsynced.has(key)) this.unsynced.set(key, this.files.get(key));
+    this.modifiedAtMs.set(key, systemClock.wallMs());
     if (content === undefined) this.files.delete(key);
     else this.files.set(key, content);
   }

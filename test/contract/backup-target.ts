@@ -17,6 +17,13 @@ export async function expectTargetContract(target: Target): Promise<void> {
   expect(await listNames(target, 'chunks')).toEqual(['ab/one', 'abc/empty']);
   expect(await listNames(target, 'chunks/ab')).toEqual(['one']);
   expect(await listNames(target, 'chunks/cd')).toEqual([]);
+  const listed: unknown[] = [];
+  for (const prefix of ['on', 'ne'])
+    for await (const { key, stat } of target.list('chunks/ab', prefix)) listed.push({ key, ...(await stat()) });
+  const sizeBytes = target.storedSize('second'.length);
+  expect(listed).toMatchObject([{ key: 'chunks/ab/one', sizeBytes }]);
+  expect(await target.stat('chunks/ab/one')).toMatchObject({ sizeBytes });
+  expect(await target.stat('chunks/ab/on')).toBeNull();
   for (const key of ['ab/one', 'ab/one', 'abc/empty']) await target.remove(`chunks/${key}`);
   expect(await target.read('chunks/ab/one', 100)).toBeNull();
   expect(await listNames(target, 'chunks')).toEqual([]);

@@ -1,23 +1,40 @@
 /** A backup target in a local or network file system. Its files have the content of disks, so they are private. */
 import { constants, type Stats } from 'node:fs';
 import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../../base/index.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
-import type { FileEntry, Transport } from './transport.ts';
+import { type Retrier, TransientError } from './retries.ts';
+import type { FileEntry, FileStatus, Transport } from './transport.ts';
+
+/** The errors of a network file system without its server, and of a host that is short of resources. */
+const TRANSIENT_ERRORS = [
+  ...(['ESTALE', 'ETIMEDOUT', 'ENOTCONN', 'ECONNABORTED', 'ECONNRESET', 'ECONNREFUSED', 'EHOSTDOWN'] as const),
+  ...(['EHOSTUNREACH', 'ENETDOWN', 'ENETUNREACH', 'EAGAIN', 'EINTR', 'EMFILE', 'ENFILE', 'ENOMEM'] as const),
+] as const;
+/** Opening a named pipe would block. */
+const READ_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK;
+
+type Verb = 'resolving' | 'creating' | 'reading' | 'examining' | 'writing' | 'removing' | 'listing' | 'syncing';
 
 export class DirectoryTarget implements Transport {
   readonly name: string;
+  readonly listsByPrefix = false;
+  private readonly retrier: Retrier | undefined;
   private readonly directories = new Map<string, Promise<void>>();
-  private root: Promise<Stats> | null = null;
+  private root: Stats | null = null;
+  private hasFiles = false;
+  /** After an outage, the file system may be unmounted for its repair. */
+  private wasInterrupted = false;
 
-  constructor(path: string) {
+  constructor(path: string, retrier?: Retrier) {
+    this.retrier = retrier;
     this.name = path;
   }
 
   canonicalName(): Promise<string> {
-    return this.guard('resolving', '', (path) => realpath(path));
+    return this.guard('resolving', '', resolveLinks);
   }
 
   prepare(directories: readonly string[]): Promise<void> {
@@ -32,10 +49,14 @@ export class DirectoryTarget implements Transport {
   }
 
   read(key: string, maxBytes: number): Promise<Buffer | null> {
-    return this.guard('reading', key, async (path) => {
-      // Opening a named pipe would block.
-      const file = await this.unlessMissing(open(path, constants.O_RDONLY | constants.O_NONBLOCK));
+    return this.retrier?.read(key, maxBytes, (...request) => this.readOnce(...request)) ?? this.readOnce(key, maxBytes);
+  }
+
+  private readOnce(key: string, maxBytes: number): Promise<Buffer | null> {
+    return this.attempt('reading', key, async (path) => {
+      const file = await this.unlessMissing(open(path, READ_FLAGS));
       if (file === null) return null;
+      this.hasFiles = true;
       try {
         const content = Buffer.allocUnsafe(Math.min((await file.stat()).size, maxBytes));
         let filled = 0;
@@ -51,6 +72,14 @@ export class DirectoryTarget implements Transport {
     });
   }
 
+  /** NFS revalidates a file when it is opened, but not for a plain stat. */
+  stat(key: string): Promise<FileStatus | null> {
+    return this.guard('examining', key, async (path) => {
+      const file = await this.unlessMissing(open(path, READ_FLAGS));
+      return file && statusOf(await file.stat().finally(() => file.close()));
+    });
+  }
+
   write(key: string, content: Uint8Array): Promise<void> {
     return this.guard('writing', key, async (path) => {
       const temporary = join(this.name, INCOMPLETE, randomId());
@@ -62,6 +91,7 @@ export class DirectoryTarget implements Transport {
           .then(() => file.sync())
           .finally(() => file.close());
         await rename(temporary, path);
+        this.hasFiles = true;
       } catch (error) {
         await unlink(temporary).catch(() => undefined); // A later prune removes it.
         throw error;
@@ -73,15 +103,20 @@ export class DirectoryTarget implements Transport {
     await this.guard('removing', key, (path) => this.unlessMissing(unlink(path)));
   }
 
-  async *list(directory: string): AsyncIterable<FileEntry> {
+  retainsRemovedFiles(): boolean {
+    return false;
+  }
+
+  async *list(directory: string, namePrefix = ''): AsyncIterable<FileEntry> {
     const entries = await this.guard('listing', directory, (path) =>
       this.unlessMissing(readdir(path, { withFileTypes: true })),
     );
     if (entries === null && directory === MANIFESTS) await this.refuseLostManifests();
     for (const entry of entries ?? []) {
+      if (!entry.name.startsWith(namePrefix)) continue;
       const key = `${directory}/${entry.name}`;
       if (entry.isDirectory()) yield* this.list(key);
-      else yield { key, stat: () => this.stat(key) };
+      else yield { key, stat: () => this.statListed(key) };
     }
   }
 
@@ -93,15 +128,15 @@ export class DirectoryTarget implements Transport {
   private async refuseLostManifests(): Promise<void> {
     // In this order: the first backup creates the directory before it writes a chunk.
     const shards = await this.guard('listing', CHUNKS, (path) => this.unlessMissing(readdir(path)));
-    if (!shards?.length || (await this.stat(MANIFESTS)) !== null) return;
+    if (!shards?.length || (await this.statListed(MANIFESTS)) !== null) return;
     throw new ArchipelagoError('corrupt', `${this.name} has chunks, but no directory '${MANIFESTS}'`, {
       hint: 'put the directory back; if the target has no backups, create an empty one',
     });
   }
 
-  private async stat(key: string): ReturnType<FileEntry['stat']> {
+  private async statListed(key: string): Promise<FileStatus | null> {
     const stats = await this.guard('examining', key, (path) => this.unlessMissing(stat(path)));
-    return stats && { sizeBytes: stats.size, modifiedAtMs: stats.mtimeMs };
+    return stats && statusOf(stats);
   }
 
   /** Not recursive, so that a backup fails if the target disappears. */
@@ -130,13 +165,13 @@ export class DirectoryTarget implements Transport {
   /** Otherwise one backup by root would lock the service user out of the target of its schedules. */
   private async inheritOwner(path: string, change: (uid: number, gid: number) => Promise<void>): Promise<void> {
     if (process.geteuid?.() !== 0) return;
-    this.root ??= stat(this.name);
-    const { uid, gid } = await this.root;
+    this.root ??= await stat(this.name);
+    const { uid, gid } = this.root;
     if (uid === 0) return;
     await change(uid, gid).catch(async (cause: NodeJS.ErrnoException) => {
       // Some file systems have fixed owners, and NFS may map root to the owner.
       if ((await lstat(path)).uid === uid) return;
-      if (isOutOfSpace(cause)) throw cause;
+      if (isOutOfSpace(cause) || isSystemError(cause, 'EIO', ...TRANSIENT_ERRORS)) throw cause;
       const message = `${this.name} belongs to uid ${uid}, but changing the owner of ${path} failed (${cause.code})`;
       throw new ArchipelagoError('forbidden', message, {
         cause,
@@ -154,10 +189,26 @@ export class DirectoryTarget implements Transport {
     });
   }
 
-  private async guard<Result>(verb: string, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
+  private guard<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
+    const attempt = () => this.attempt(verb, key, call);
+    return this.retrier?.run(attempt) ?? attempt();
+  }
+
+  /** An empty mount point must neither receive files nor count as a target without any. */
+  private async refuseUnmounted(): Promise<void> {
+    const [listing] = await Promise.allSettled([readdir(this.name)]);
+    if (listing.status === 'fulfilled' && listing.value.length > 0) return;
+    throw new TransientError('busy', `the target directory ${this.name} has become empty or unreadable`, {
+      hint: 'mount its file system again',
+    });
+  }
+
+  private async attempt<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
     const path = join(this.name, key);
     try {
-      return await call(path);
+      if (!this.wasInterrupted) return await call(path);
+      await this.refuseUnmounted();
+      return await call(path).finally(() => this.refuseUnmounted());
     } catch (cause) {
       const { path: failedPath } = cause as NodeJS.ErrnoException;
       if (isSystemError(cause, 'ENOENT') && failedPath === this.name)
@@ -168,9 +219,24 @@ export class DirectoryTarget implements Transport {
           hint: 'the target directory must belong to the user who runs the backup',
         });
       const error = ArchipelagoError.from(cause, `${verb} ${path}`);
-      throw error.code === 'no-space' ? fullTarget(this, cause) : error;
+      // A sync that follows a failed one may succeed without having written anything.
+      const isFault = isSystemError(cause, 'EIO') && verb !== 'syncing';
+      if (!isFault && !isSystemError(cause, ...TRANSIENT_ERRORS))
+        throw error.code === 'no-space' ? fullTarget(this, cause) : error;
+      this.wasInterrupted = this.hasFiles;
+      throw new TransientError(isFault ? 'fault' : 'unreachable', error.message, { cause });
     }
   }
+}
+
+const statusOf = ({ size, mtimeMs }: Stats): FileStatus => ({ sizeBytes: size, modifiedAtMs: mtimeMs });
+
+/** Also accepts a path that does not exist yet. */
+function resolveLinks(path: string): Promise<string> {
+  return realpath(path).catch(async (error: unknown) => {
+    if (!isSystemError(error, 'ENOENT')) throw error;
+    return join(await resolveLinks(dirname(path)), basename(path));
+  });
 }
 
 async function syncIfSupported(directory: string): Promise<void> {

@@ -9,7 +9,7 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is Archipe
 /** Returns true if a file was read, but is damaged or has a newer format. */
 export const isUnreadable = (error: unknown) => hasCode(error, 'corrupt', 'unsupported-version');
 
-export function fullTarget({ name }: Transport, cause: unknown): ArchipelagoError {
+export function fullTarget({ name }: Pick<Transport, 'name'>, cause: unknown): ArchipelagoError {
   return new ArchipelagoError('no-space', `the target ${name} is full`, {
     cause,
     hint: 'enlarge it, or free space with `archipelago backup rm` or `backup prune`',

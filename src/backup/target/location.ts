@@ -19,6 +19,14 @@ export type Location = S3Location | { readonly kind: 'directory'; readonly path:
 export function parseLocation(text: string): Location {
   if (text === '') throw new ArchipelagoError('invalid-argument', 'the target is empty', { hint });
   refuseProblem('the target', textProblem(text, MAX_LOCATION_BYTES, hint));
+  if (/^(s3a?|https?)[;.]?(\/\/|\\)/i.test(text))
+    throw new ArchipelagoError('invalid-argument', 'the target looks like a URL without its colon', {
+      hint: `${hint}; write ./NAME for a directory of that name`,
+    });
+  if (text.startsWith('~'))
+    throw new ArchipelagoError('invalid-argument', 'the target begins with a ~ that the shell has not expanded', {
+      hint: 'write $HOME in its place, or ./~ for a directory of that name',
+    });
   // A mistyped URL or `host:path` must not become a local directory.
   if (!/^[^/]*:/.test(text)) return { kind: 'directory', path: resolve(text) };
   if (!text.startsWith('s3://'))

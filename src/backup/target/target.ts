@@ -1,7 +1,7 @@
 /** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
 import type { TargetAccess } from '../../api/backups.ts';
 import { sha256 } from './format.ts';
-import { type Transport, type TransportOptions, withTransport } from './transport.ts';
+import { forwardTo, type Transport, type TransportOptions, withTransport } from './transport.ts';
 
 /** A read throws `corrupt` if the file fails its authentication. Listings report stored sizes. */
 export interface Target extends Transport {
@@ -14,17 +14,10 @@ export interface Target extends Transport {
 
 export function plainTarget(transport: Transport): Target {
   return {
-    name: transport.name,
+    ...forwardTo(transport),
     isEncrypted: false,
     hash: async (data) => sha256(data),
     storedSize: (contentBytes) => contentBytes,
-    canonicalName: () => transport.canonicalName(),
-    prepare: (directories) => transport.prepare(directories),
-    read: (...request) => transport.read(...request),
-    write: (...request) => transport.write(...request),
-    remove: (key) => transport.remove(key),
-    list: (...request) => transport.list(...request),
-    sync: (directory) => transport.sync(directory),
   };
 }
 

@@ -1,0 +1,142 @@
+/** The client of one bucket. It makes single attempts, and classifies their errors. */
+import { S3 } from '@aws-sdk/client-s3';
+import { ArchipelagoError, type Timer } from '../../../base/index.ts';
+import { fullTarget } from '../errors.ts';
+import type { S3Location } from '../location.ts';
+import { TransientError } from '../retries.ts';
+import type { TransportOptions } from '../transport.ts';
+import { Connections, loadCaBundle } from './connections.ts';
+import { resolveSettings, type S3Settings } from './settings.ts';
+
+/** How long requests may continue after an abort, so that the operation can remove its markers. */
+const ABORT_GRACE_MS = 2000;
+/** The errors with a status of 4xx that a bad link or a busy server causes. */
+const TRANSIENT_NAMES = /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted|SlowDown)/;
+const TLS_CODES = /CERT|UNABLE_TO_|INVALID_CA|ERR_SSL|ERR_TLS|^EPROTO$/;
+
+export type SdkError = NodeJS.ErrnoException & {
+  readonly $metadata?: { httpStatusCode?: number; requestId?: string; clockSkewCorrected?: boolean };
+  /** Of a proxy that refuses a tunnel. */
+  readonly statusCode?: number;
+};
+
+export class Bucket {
+  readonly name: string;
+  readonly location: S3Location;
+  /** A URL, or 'AWS'. */
+  readonly endpoint: string;
+  private readonly s3: S3;
+  private readonly connections: Connections;
+  private readonly options: TransportOptions;
+  private grace: Timer | null = null;
+
+  static async open(location: S3Location, options: TransportOptions): Promise<Bucket> {
+    const settings = { ...(await resolveSettings(process.env)), ...options.s3 };
+    const { caBundle, endpoint } = settings;
+    const trust = caBundle === undefined || endpoint?.startsWith('http:') ? undefined : await loadCaBundle(caBundle);
+    options.signal?.throwIfAborted();
+    return new Bucket(location, settings, new Connections(process.env, trust, options.stallMs), options);
+  }
+
+  private constructor(location: S3Location, settings: S3Settings, connections: Connections, options: TransportOptions) {
+    this.name = `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
+    this.location = location;
+    this.endpoint = settings.endpoint === undefined ? 'AWS' : new URL(settings.endpoint).href;
+    this.s3 = createClient(settings, connections);
+    this.connections = connections;
+    this.options = options;
+    options.signal?.addEventListener('abort', this.closeSoon);
+  }
+
+  addressOf(key: string) {
+    return { Bucket: this.location.bucket, Key: this.location.prefix + key };
+  }
+
+  async attempt<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+    try {
+      return await call(this.s3);
+    } catch (error) {
+      this.options.signal?.throwIfAborted();
+      throw error instanceof ArchipelagoError ? error : this.explain(error as SdkError, `${verb} ${this.name}/${key}`);
+    }
+  }
+
+  close(): void {
+    this.options.signal?.removeEventListener('abort', this.closeSoon);
+    this.grace?.cancel();
+    this.connections.destroy();
+  }
+
+  private readonly closeSoon = () => {
+    this.grace = this.options.clock.setTimer(ABORT_GRACE_MS, () => this.close());
+  };
+
+  /** Leaves out the error's own message, in which a server or a credential helper may repeat a key or a token. */
+  private explain(error: SdkError, what: string): ArchipelagoError {
+    const { name, code, $metadata } = error;
+    const { proxy } = this.connections;
+    const server = proxy === null ? this.endpoint : `${this.endpoint} through the proxy ${proxy}`;
+    const status = $metadata?.httpStatusCode ?? error.statusCode;
+    if (name === 'CredentialsProviderError')
+      return new ArchipelagoError('forbidden', `there are no S3 credentials for ${this.name}`, {
+        hint: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE',
+      });
+    if (name === 'NoSuchBucket')
+      return new ArchipelagoError('not-found', `there is no bucket '${this.location.bucket}' at ${this.endpoint}`, {
+        hint: 'create the bucket first',
+      });
+    const hint = 'check the S3 endpoint and the network';
+    // A response may break off after its status.
+    if (status === undefined || status < 300 || /^E[A-Z]+$/.test(code ?? '')) {
+      const message = `${what}: the request to ${server} failed (${code ?? name})`;
+      if (!TLS_CODES.test(code ?? '')) return new TransientError('unreachable', message, { hint });
+      return new TransientError('untrusted', message, {
+        hint: "check the server's certificate and port; for a private CA, set AWS_CA_BUNDLE or ca_bundle",
+      });
+    }
+    if (status === 507 || /Quota|StorageFull/.test(name)) return fullTarget(this, undefined);
+    const reason = /^(Unknown(Error)?|Error|\d+)$/.test(name) ? '' : ` (${name})`;
+    const message = `${what}: ${server} responded with HTTP ${status}${reason}`;
+    // A proxy responds in the place of a server that it cannot reach.
+    if (status >= 500 && proxy !== null && reason === '') return new TransientError('unreachable', message, { hint });
+    // MinIO reports an object that fails its checksum as SlowDownRead.
+    if (status === 500 || name === 'SlowDownRead') return new TransientError('fault', message);
+    if (status > 501 || status === 408 || status === 429 || TRANSIENT_NAMES.test(name) || $metadata?.clockSkewCorrected)
+      return new TransientError('busy', message);
+    // `io-error` would count as damage.
+    return new ArchipelagoError('forbidden', message, {
+      hint:
+        status === 407
+          ? 'put the user and the password into the URL of the proxy'
+          : 'check the S3 credentials, their permissions, the region and the endpoint',
+    });
+  }
+}
+
+function createClient({ endpoint, region, credentials, addressingStyle }: S3Settings, connections: Connections): S3 {
+  // The SDK has no option to disable its fallback to instance metadata. A profile's `credential_source` still works.
+  process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+  const s3 = new S3({
+    region,
+    ...(credentials && { credentials: { ...credentials } }),
+    ...(endpoint === undefined ? { followRegionRedirects: true } : { endpoint }),
+    forcePathStyle: addressingStyle === 'auto' ? endpoint !== undefined : addressingStyle === 'path',
+    maxAttempts: 1,
+    // Many servers refuse the newer checksums. Uploads carry Content-MD5, and the format verifies downloads.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    expectContinueHeader: false,
+    cacheMiddleware: true,
+    requestHandler: connections,
+  });
+  // The signature covers Content-MD5, so a second hash of each upload would only cost CPU time on both sides.
+  s3.middlewareStack.add(
+    (next) => (call) => {
+      const { method, headers } = call.request as { method: string; headers: Record<string, string> };
+      if (method === 'PUT') headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD';
+      return next(call);
+    },
+    { step: 'build' },
+  );
+  return s3;
+}

@@ -1,0 +1,103 @@
+/** The HTTP client of the SDK. Unlike the default one, it uses proxies, and its timeout covers a response's body. */
+import { readFile } from 'node:fs/promises';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
+import type { HttpRequest, HttpResponse } from '@smithy/types';
+import { ArchipelagoError, systemErrorName } from '../../../base/index.ts';
+import { proxyFor, withoutBrackets } from './proxy.ts';
+
+/** For each server. Further requests wait. */
+const MAX_SOCKETS = 256;
+/** Also ends idle connections, before most servers do. */
+const CONNECT_TIMEOUT_MS = 10_000;
+const STALL_TIMEOUT_MS = 60_000;
+
+export class Connections {
+  /** The origin of the proxy, once a request has used one. */
+  proxy: string | null = null;
+  private readonly env: NodeJS.ProcessEnv;
+  private readonly trust: SecureContext | undefined;
+  private readonly stallMs: number;
+  /** By origin: the bucket, its region after a redirection, and the services that issue credentials. */
+  private readonly agents = new Map<string, http.Agent>();
+  /** A function for each request in flight that makes it fail. */
+  private readonly inFlight = new Set<(code: string) => void>();
+  private isDestroyed = false;
+
+  constructor(env: NodeJS.ProcessEnv, trust?: SecureContext, stallMs = STALL_TIMEOUT_MS) {
+    this.env = env;
+    this.trust = trust;
+    this.stallMs = stallMs;
+  }
+
+  handle({ protocol, hostname, port, method, path, query, headers, body }: HttpRequest) {
+    return new Promise<{ response: HttpResponse }>((resolve, reject) => {
+      if (this.isDestroyed) throw errorOf('ECANCELED');
+      const agent = this.agentFor(`${protocol}//${hostname}${port ? `:${port}` : ''}`);
+      const options = { agent, host: withoutBrackets(hostname), port, method, path: path + queryText(query), headers };
+      let received: IncomingMessage | undefined;
+      const request = (protocol === 'https:' ? https : http).request(options, (message) => {
+        received = message;
+        const fields = message.headers as HttpResponse['headers'];
+        resolve({ response: { statusCode: message.statusCode!, headers: fields, body: message } });
+      });
+      const fail = (code: string) => {
+        (received ?? request).destroy(errorOf(code));
+        // A request that waits for a socket reports no error until it has one.
+        reject(errorOf(code));
+      };
+      this.inFlight.add(fail);
+      request.on('error', reject).on('close', () => this.inFlight.delete(fail));
+      request.setTimeout(this.stallMs, () => fail('ETIMEDOUT')).end(body);
+    });
+  }
+
+  destroy(): void {
+    this.isDestroyed = true;
+    for (const fail of this.inFlight) fail('ECANCELED');
+    for (const agent of this.agents.values()) agent.destroy();
+  }
+
+  private agentFor(origin: string): http.Agent {
+    const known = this.agents.get(origin);
+    if (known !== undefined) return known;
+    const proxy = proxyFor(new URL(origin), this.env);
+    this.proxy ??= proxy?.origin ?? null;
+    const options = {
+      keepAlive: true,
+      maxSockets: MAX_SOCKETS,
+      timeout: CONNECT_TIMEOUT_MS,
+      ...(proxy && { proxyEnv: { http_proxy: proxy.href, https_proxy: proxy.href } }),
+    };
+    const agent = origin.startsWith('https:')
+      ? // Without a shared context, each connection would create its own.
+        new https.Agent({ ...options, secureContext: this.trust ?? createSecureContext() })
+      : new http.Agent(options);
+    this.agents.set(origin, agent);
+    return agent;
+  }
+}
+
+/** Trusts the certificates of a PEM file, in addition to the default ones. */
+export async function loadCaBundle(path: string): Promise<SecureContext> {
+  const refuse = (problem: string) =>
+    new ArchipelagoError('invalid-argument', `the CA bundle ${path} ${problem}`, {
+      hint: 'check AWS_CA_BUNDLE or the setting ca_bundle',
+    });
+  const bundle = await readFile(path, 'utf8').catch((error: unknown) => {
+    throw refuse(`cannot be read (${systemErrorName(error)})`);
+  });
+  if (!/-----BEGIN (TRUSTED )?CERTIFICATE-----/.test(bundle)) throw refuse('has no certificate in PEM format');
+  return createSecureContext({ ca: [...getCACertificates(), bundle], allowPartialTrustChain: true });
+}
+
+const errorOf = (code: string) => Object.assign(new Error(code), { code });
+
+/** Encodes the query as its signature does. */
+function queryText(query: HttpRequest['query'] = {}): string {
+  const encode = (text: string) =>
+    encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
+  const pairs = Object.entries(query).map(([name, value]) => `${encode(name)}=${encode(String(value ?? ''))}`);
+  return pairs.length === 0 ? '' : `?${pairs.sort().join('&')}`;
+}

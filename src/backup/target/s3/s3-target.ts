@@ -1,0 +1,133 @@
+/** A backup target in an S3 bucket. It uses only GET, HEAD, PUT, DELETE and listings, which every S3 server has. */
+import { hash } from 'node:crypto';
+import type { S3 } from '@aws-sdk/client-s3';
+import { ArchipelagoError } from '../../../base/index.ts';
+import type { Retrier } from '../retries.ts';
+import type { FileEntry, FileStatus, Transport } from '../transport.ts';
+import type { Bucket, SdkError } from './bucket.ts';
+
+/** A larger limit only bounds the memory for a whole file. */
+const MAX_RANGE_BYTES = 1024 ** 2;
+
+export class S3Target implements Transport {
+  readonly name: string;
+  readonly listsByPrefix = true;
+  protected readonly bucket: Bucket;
+  protected readonly retrier: Retrier;
+  private hasLeftVersions = false;
+
+  constructor(bucket: Bucket, retrier: Retrier) {
+    this.name = bucket.name;
+    this.bucket = bucket;
+    this.retrier = retrier;
+  }
+
+  async canonicalName(): Promise<string> {
+    return `${this.name} at ${this.bucket.endpoint}`;
+  }
+
+  async prepare(): Promise<void> {
+    // A bucket has no directories.
+  }
+
+  async sync(): Promise<void> {
+    // An acknowledged request is durable.
+  }
+
+  read(key: string, maxBytes: number): Promise<Buffer | null> {
+    return this.retrier.read(key, maxBytes, (...request) => this.download(...request));
+  }
+
+  stat(key: string): Promise<FileStatus | null> {
+    return this.request('examining', key, async (s3) => {
+      try {
+        const { ContentLength, LastModified } = await s3.headObject(this.bucket.addressOf(key));
+        return statusOf({ Size: ContentLength, LastModified });
+      } catch (error) {
+        const { httpStatusCode, requestId } = (error as SdkError).$metadata ?? {};
+        // The response has no error code, and may come from a reverse proxy that has lost its server.
+        if (httpStatusCode === 404 && (requestId !== undefined || (await this.download(key, 1)) === null)) return null;
+        throw error;
+      }
+    });
+  }
+
+  async write(key: string, content: Uint8Array): Promise<void> {
+    const upload = { ...this.bucket.addressOf(key), Body: content, ContentMD5: hash('md5', content, 'base64') };
+    await this.request('writing', key, (s3) => s3.putObject(upload));
+  }
+
+  async remove(key: string): Promise<void> {
+    const address = this.bucket.addressOf(key);
+    const response = await this.request('removing', key, (s3) => s3.deleteObject(address).catch(unlessMissing));
+    if (response?.DeleteMarker) this.hasLeftVersions = true;
+  }
+
+  retainsRemovedFiles(): boolean {
+    return this.hasLeftVersions;
+  }
+
+  async *list(directory: string, namePrefix = ''): AsyncIterable<FileEntry> {
+    const { Bucket, Key: Prefix } = this.bucket.addressOf(`${directory}/${namePrefix}`);
+    for (let token: string | undefined; ; ) {
+      const query = { Bucket, Prefix, ContinuationToken: token };
+      const page = await this.request('listing', directory, (s3) => s3.listObjectsV2(query));
+      const { Contents = [], NextContinuationToken: next } = page;
+      this.checkPage(Prefix, Contents, page.IsTruncated === false || (Boolean(next) && next !== token));
+      for (const object of Contents) {
+        const key = object.Key!.slice(this.bucket.location.prefix.length);
+        // Some tools create an empty object for each directory.
+        if (!key.endsWith('/')) yield { key, stat: async () => statusOf(object) };
+      }
+      if (page.IsTruncated === false) return;
+      token = next;
+    }
+  }
+
+  protected request<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+    return this.retrier.run(() => this.bucket.attempt(verb, key, call));
+  }
+
+  /** Makes one attempt. */
+  protected download(key: string, maxBytes: number, VersionId?: string): Promise<Buffer | null> {
+    // Breaking off a download would close its connection.
+    const Range = maxBytes <= MAX_RANGE_BYTES ? `bytes=0-${Math.max(0, maxBytes - 1)}` : undefined;
+    return this.bucket.attempt('reading', key, async (s3) => {
+      try {
+        const { Body } = await s3.getObject({ ...this.bucket.addressOf(key), Range, VersionId });
+        return await readStart(Body as AsyncIterable<Buffer>, maxBytes);
+      } catch (error) {
+        // An empty object has no first byte.
+        return (error as SdkError).$metadata?.httpStatusCode === 416 ? Buffer.alloc(0) : unlessMissing(error as Error);
+      }
+    });
+  }
+
+  /** A prune that took a partial listing for the whole would delete the chunks of the omitted backups. */
+  protected checkPage(prefix: string, entries: readonly { Key?: string | undefined }[], endsOrAdvances: boolean): void {
+    const what = `s3://${this.bucket.location.bucket}/${prefix}`;
+    if (!endsOrAdvances) throw new ArchipelagoError('io-error', `the server sent an incomplete listing of ${what}`);
+    if (!entries.every(({ Key }) => Key?.startsWith(prefix)))
+      throw new ArchipelagoError('io-error', `the server listed a key outside of ${what}`);
+  }
+}
+
+export function statusOf(object: { Size?: number | undefined; LastModified?: Date | undefined }): FileStatus {
+  return { sizeBytes: object.Size ?? 0, modifiedAtMs: object.LastModified?.getTime() ?? Infinity };
+}
+
+function unlessMissing(error: Error): null {
+  if (error.name === 'NoSuchKey' || error.name === 'NoSuchVersion') return null;
+  throw error;
+}
+
+async function readStart(body: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of body) {
+    parts.push(part);
+    bytes += part.length;
+    if (bytes > maxBytes) break;
+  }
+  return Buffer.concat(parts, Math.min(bytes, maxBytes));
+}
