@@ -15,6 +15,8 @@ export const MANIFESTS = 'manifests';
 export const PENDING = 'pending';
 /** The heartbeats of running backups. */
 export const RUNNING = 'running';
+/** A marker for each failed backup whose chunks are kept for the next attempt. */
+export const INTERRUPTED = 'interrupted';
 /** The leases of running restores. */
 export const RESTORING = 'restoring';
 /** A marker for each manifest whose backup has not made its last check. */
