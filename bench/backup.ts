@@ -15,7 +15,8 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { awsEnvironment, type Minio, startMinio } from '../chaos/process/minio.ts';
 import type { CreatedBackup } from '../src/api/backup-views.ts';
-import { ChunkIndex, chunkKey } from '../src/backup/chunks.ts';
+import { listCopies } from '../src/backup/chunk-listing.ts';
+import { chunkKey } from '../src/backup/chunks.ts';
 import { readManifest } from '../src/backup/manifest.ts';
 import { withTarget } from '../src/backup/target/target.ts';
 import { systemClock } from '../src/daemon/clock.ts';
@@ -142,7 +143,7 @@ async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string
   }
   const damaged = await withTarget(setup.target, { clock: systemClock }, async (target) => {
     const { table } = (await readManifest(target, ids[0]!))!;
-    const [key] = (await new ChunkIndex(target).copiesOf(table.get(0)!)).map(chunkKey);
+    const [key] = (await listCopies(target, table.get(0)!)).map(({ name }) => chunkKey(name));
     await target.write(key!, (await target.read(key!, 2 * MIB))!.fill(0, 1000, 1016));
     return key!;
   });

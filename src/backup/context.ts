@@ -2,11 +2,14 @@
 import type { AdminClient } from '../api/client.ts';
 import type { TransferProgress } from '../api/transfer-job.ts';
 import type { Clock } from '../base/index.ts';
+import type { ChunkIndex } from './chunk-index.ts';
 import type { Target } from './target/target.ts';
 
 /** The number of concurrent requests to a target. */
 export const PARALLEL_REQUESTS = 16;
-const MAX_BYTES_IN_FLIGHT = 128 * 1024 ** 2;
+/** The same for requests that transfer little data. */
+export const PARALLEL_LOOKUPS = 64;
+export const MAX_BYTES_IN_FLIGHT = 128 * 1024 ** 2;
 
 export const parallelChunks = (chunkBytes: number) => Math.min(PARALLEL_REQUESTS, MAX_BYTES_IN_FLIGHT / chunkBytes);
 
@@ -14,6 +17,8 @@ export interface TargetContext {
   readonly target: Target;
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** Shared by the backups or restores of a batch. Without it, each has its own. */
+  readonly chunks?: ChunkIndex;
   onProgress?(progress: TransferProgress): void;
   /** Receives the warnings that would be too late in the result. */
   onWarning?(message: string): void;

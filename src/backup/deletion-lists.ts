@@ -2,8 +2,9 @@
  * Deletion lists. A prune announces chunk files before it decides whether to delete them, and backups do not rely on
  * announced files. The first entry is part of the key, so a list of one needs no data block on a full target.
  */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { CHUNK_NAME } from './chunks.ts';
+import { PARALLEL_REQUESTS } from './context.ts';
 import { DELETING, listNames, randomId } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
@@ -21,19 +22,19 @@ export async function writeDeletionList(target: Target, [first, ...others]: read
 /** Returns the names of the announced files by the key of their list. */
 export async function readDeletionLists(target: Target): Promise<Map<string, string[]>> {
   const lists = new Map<string, string[]>();
-  for (const name of await listNames(target, DELETING)) {
+  await forEachBounded(await listNames(target, DELETING), PARALLEL_REQUESTS, async (name) => {
     // No prune has written any other file, so it must not stop backups.
-    if (!LIST_NAME.test(name)) continue;
+    if (!LIST_NAME.test(name)) return;
     const key = `${DELETING}/${name}`;
     const content = await target.read(key, MAX_LIST_BYTES);
     // The prune has finished with this list.
-    if (content === null) continue;
+    if (content === null) return;
     const entries = [name.split('-')[0]!, ...content.toString('latin1').split('\n')];
     if (entries.pop() !== '' || !entries.every((entry) => CHUNK_NAME.test(entry)))
       throw new ArchipelagoError('corrupt', `the deletion list ${target.name}/${key} is damaged`, {
         hint: 'delete that file while no removal of backups is running or suspended',
       });
     lists.set(key, entries);
-  }
+  });
   return lists;
 }

@@ -4,22 +4,31 @@ import type { TargetContext } from './context.ts';
 
 const HEARTBEAT_MS = 60_000;
 
-/** Rewrites a file during `work`, and then removes it. Both may fail: a write is repeated, and a leftover expires. */
+/**
+ * Rewrites a file during `work`, and then removes it. Both may fail: a write is repeated, and a leftover expires.
+ * `markerOf` may name a file that replaces the heartbeat after a failure. If its write fails, the heartbeat stays.
+ */
 export async function withHeartbeat<Result>(
   key: string,
   { target, clock }: TargetContext,
   work: () => Promise<Result>,
+  markerOf: (error: unknown) => string | null = () => null,
 ): Promise<Result> {
   const ended = new AbortController();
   const wait = () => pause(clock, HEARTBEAT_MS, ended.signal);
   const renewals = (async () => {
     for (await wait(); !ended.signal.aborted; await wait()) await Promise.allSettled([target.write(key, EMPTY)]);
   })();
+  let marker: string | null = null;
   try {
     return await work();
+  } catch (error) {
+    marker = markerOf(error);
+    throw error;
   } finally {
     ended.abort();
     await renewals;
-    await Promise.allSettled([target.remove(key)]);
+    const replaced = marker === null ? Promise.resolve() : target.write(marker, EMPTY);
+    await Promise.allSettled([replaced.then(() => target.remove(key))]);
   }
 }

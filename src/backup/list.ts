@@ -1,45 +1,74 @@
 /** Lists the backups of a target from the headers of their manifests. */
 import { BACKUP_ID, type BackupList } from '../api/backup-views.ts';
-import { ArchipelagoError, forEachBounded } from '../base/index.ts';
-import { findMissingChunks, syncChunks } from './completeness.ts';
-import { PARALLEL_REQUESTS, type TargetContext } from './context.ts';
+import { ArchipelagoError, BoundedMap, forEachBounded, SerialQueue } from '../base/index.ts';
+import { isComplete } from './completeness.ts';
+import { PARALLEL_LOOKUPS, type TargetContext } from './context.ts';
 import { expectRemoved, type Header, readHeader, readManifest, viewOf } from './manifest.ts';
+import { listManifestFiles, type ManifestFile } from './manifest-files.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
-import { listNames, MANIFESTS, readTargetId, UNCONFIRMED } from './target/format.ts';
+import { listNames, readTargetId, UNCONFIRMED } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
-export async function listBackups({ target, signal, onProgress }: TargetContext): Promise<BackupList> {
+const MAX_CACHED_HEADERS = 100_000;
+
+/** A run lists its target several times. The key includes the size and the time of the file. */
+const caches = new WeakMap<Target, BoundedMap<string, Header>>();
+
+export interface HeaderList extends Pick<BackupList, 'unreadable'> {
+  /** Backups and the parts of site backups, oldest first. */
+  readonly headers: Header[];
+}
+
+export async function listBackups(context: TargetContext): Promise<BackupList> {
+  const { headers, unreadable } = await listHeaders(context);
+  return { backups: headers.filter(({ part }) => part === undefined).map(viewOf), unreadable };
+}
+
+export async function listHeaders({ target, signal, onProgress }: TargetContext): Promise<HeaderList> {
   await readTargetId(target);
-  const list: BackupList = { backups: [], unreadable: [] };
+  const files = (await listManifestFiles(target)).filter(({ id }) => BACKUP_ID.test(id));
+  // In this order: a backup writes its marker before its manifest.
+  const unconfirmed = new Set(await listNames(target, UNCONFIRMED));
+  const list: HeaderList = { headers: [], unreadable: [] };
   const report = () => {
     signal.throwIfAborted();
     onProgress?.({ doneBytes: 0, totalBytes: null });
   };
-  const ids = (await listNames(target, MANIFESTS)).filter((name) => BACKUP_ID.test(name));
-  // In this order: a backup writes its marker before its manifest.
-  const unconfirmed = new Set(await listNames(target, UNCONFIRMED));
-  await forEachBounded(ids, PARALLEL_REQUESTS, async (id) => {
+  const checks = new SerialQueue();
+  await forEachBounded(files, Math.min(files.length, PARALLEL_LOOKUPS), async (file) => {
+    const { id } = file;
     report();
     try {
-      const header = await (unconfirmed.has(id) ? checkUnconfirmed(target, id, report) : readHeader(target, id));
+      const header = unconfirmed.has(id)
+        ? await checks.run(() => checkUnconfirmed(target, id, report))
+        : await readCachedHeader(target, file);
       if (header === null) await expectRemoved(target, id);
-      else list.backups.push(viewOf(header));
+      else list.headers.push(header);
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
       list.unreadable.push({ id, problem: error.message });
     }
   });
-  list.backups.sort((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt) || a.id.localeCompare(b.id));
+  list.headers.sort((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt) || a.id.localeCompare(b.id));
   list.unreadable.sort((a, b) => a.id.localeCompare(b.id));
   return list;
 }
 
-/** Makes the last check of a backup that may have died before it. Returns null if there is no such backup. */
+async function readCachedHeader(target: Target, { id, stat }: ManifestFile): Promise<Header | null> {
+  const file = await stat();
+  if (file === null) return null;
+  const cache = caches.get(target) ?? new BoundedMap(MAX_CACHED_HEADERS);
+  caches.set(target, cache);
+  const key = `${id} ${file.sizeBytes} ${file.modifiedAtMs}`;
+  const header = cache.get(key) ?? (await readHeader(target, id));
+  return header && cache.set(key, header);
+}
+
+/** Returns null if there is no such backup. */
 async function checkUnconfirmed(target: Target, id: string, report: () => void): Promise<Header | null> {
   const manifest = await readManifest(target, id);
   if (manifest === null) return null;
-  if ((await findMissingChunks(target, manifest.table, report)).length > 0)
+  if (!(await isComplete(target, manifest.table, report)))
     throw new ArchipelagoError('corrupt', `backup ${id} in ${target.name} has not finished, and lacks chunks`);
-  await syncChunks(target, manifest.table);
   return manifest.header;
 }

@@ -6,7 +6,12 @@ import { type ChunkHashes, chunkLength, MAX_CHUNKS, type Manifest, readManifest 
 
 const DEFAULT_CHUNK_BYTES = 1024 ** 2;
 
-type Session = Output<'beginBackup'>;
+type Session = Output<'beginBackup'> & {
+  /** By default, that of the base. */
+  readonly chunkSize?: number | undefined;
+  /** Takes only the chunk size from the base. */
+  readonly full?: boolean | undefined;
+};
 
 export interface Plan {
   /** The id of the backup that provides `unchanged`. */
@@ -16,8 +21,11 @@ export interface Plan {
   readonly changed: readonly number[];
 }
 
-/** Plans against the first usable base, or else against an empty volume. */
+/** Plans against the first usable base with the wanted chunk size, or else against an empty volume. */
 export async function planBackup(session: Session, context: ClusterContext, warnings: string[]): Promise<Plan> {
+  let wanted = session.chunkSize && fittingChunkSize(session, session.chunkSize);
+  if (wanted !== session.chunkSize)
+    warnings.push(`the chunk size was raised to ${wanted} bytes, because a backup has at most ${MAX_CHUNKS} chunks`);
   for (const { backup, snapshot } of session.bases) {
     try {
       const base = await readManifest(context.target, backup);
@@ -29,14 +37,18 @@ export async function planBackup(session: Session, context: ClusterContext, warn
         snapshotId === snapshot.id &&
         snapshotRoot === snapshot.root &&
         snapshotAt === snapshot.createdAt;
-      if (isMatch && fits(session, chunkSize)) return await planChanges(session, base, chunkSize, context);
+      if (!isMatch) continue;
+      wanted ??= fittingChunkSize(session, chunkSize);
+      if (session.full) break;
+      if (chunkSize === wanted) return await planChanges(session, base, chunkSize, context);
     } catch (error) {
       context.signal.throwIfAborted();
       if (!(error instanceof ArchipelagoError)) throw error;
       warnings.push(`backup ${backup} was not used as the base: ${error.message}`);
     }
   }
-  return planChanges(session, null, chooseChunkSize(session), context);
+  wanted ??= fittingChunkSize(session, Math.min(session.blockSize, DEFAULT_CHUNK_BYTES));
+  return planChanges(session, null, wanted, context);
 }
 
 /** Returns true if a manifest can list all mapped blocks in chunks of this size. */
@@ -44,9 +56,8 @@ function fits({ size, blockSize, blocks }: Session, chunkSize: number): boolean 
   return Math.min(size / chunkSize, blocks * Math.ceil(blockSize / chunkSize)) <= MAX_CHUNKS;
 }
 
-function chooseChunkSize(session: Session): number {
-  for (let size = Math.min(session.blockSize, DEFAULT_CHUNK_BYTES); size <= MAX_BLOCK_BYTES; size *= 2)
-    if (fits(session, size)) return size;
+function fittingChunkSize(session: Session, smallest: number): number {
+  for (let size = smallest; size <= MAX_BLOCK_BYTES; size *= 2) if (fits(session, size)) return size;
   const message = `'${session.volume}' has more data than the ${MAX_CHUNKS} chunks of 64 MiB that a backup can hold`;
   throw new ArchipelagoError('invalid-argument', message, { hint: 'use `archipelago volume export`' });
 }

@@ -3,78 +3,141 @@
  * the deletion lists. A prune announces its deletion list and then reads the manifests. So at least one of them sees
  * the other, however long either pauses (docs/design/adr/0033-backups.md).
  */
-import { ArchipelagoError, EMPTY, forEachBounded, isZero } from '../base/index.ts';
-import { ChunkIndex, writeChunk } from './chunks.ts';
-import { findMissingChunks, readUnusable, syncChunks } from './completeness.ts';
+import { ArchipelagoError, assert, EMPTY, forEachBounded, isZero } from '../base/index.ts';
+import { ChunkIndex } from './chunk-index.ts';
+import { missingChunk, writeChunk } from './chunks.ts';
+import { type Base, findMissingChunks, readUnusable, syncChunks } from './completeness.ts';
 import { parallelChunks, type TargetContext } from './context.ts';
 import { withHeartbeat } from './heartbeat.ts';
-import { type ChunkHashes, chunkLength, encodeManifest, type Header, totalLength } from './manifest.ts';
-import { listNames, MANIFESTS, PENDING, RUNNING, randomId, sha256, UNCONFIRMED } from './target/format.ts';
+import { type ChunkHashes, chunkLength, encodeManifest, type Geometry, type Header, totalLength } from './manifest.ts';
+import { hasCode } from './target/errors.ts';
+import { INTERRUPTED, MANIFESTS, PENDING, RUNNING, randomId, UNCONFIRMED } from './target/format.ts';
 
-export interface BackupSource {
+/** A disk whose changes are known in advance. */
+export interface BackupSource extends Pick<StreamSource, 'confirm'> {
   readonly header: Omit<Header, 'dataBytes'>;
-  /** The chunks that the base's manifest provides. */
+  /** The id of a manifest that has all hashes of `unchanged`. */
+  readonly base?: string | null;
   readonly unchanged: ChunkHashes;
   /** The indexes of the chunks to read. */
   readonly changed: readonly number[];
   read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array>;
+}
+
+/** Chunks whose number and content are not known in advance. */
+export interface StreamSource {
+  /** Random, and new for each attempt. */
+  readonly id: string;
+  /** The manifests that the inherited hashes come from. Any other chunk costs a request in the last check. */
+  readonly bases: readonly Base[];
+  /** Must not end before all its calls of `sink` have. */
+  produce(sink: ChunkSink): Promise<Omit<Header, 'dataBytes'>>;
+  /** Without it, the backup fails if the last check finds a chunk missing. */
+  reread?(index: number): Promise<Uint8Array>;
   /** The last step before the backup becomes visible. It may throw to prevent that. */
   confirm(): Promise<void>;
 }
 
+/** Calls may be concurrent, and in any order of the indexes. */
+export interface ChunkSink {
+  /** Sends a whole chunk unless the target has it. Returns its hash, or null for zeros. */
+  put(index: number, data: Uint8Array): Promise<string | null>;
+  inherit(index: number, hash: string): void;
+  /** Returns false if the chunk must be sent again. */
+  isUsable(hash: string): Promise<boolean>;
+}
+
 export class BackupWriter {
-  private readonly source: BackupSource;
+  private readonly source: StreamSource;
   private readonly context: TargetContext;
-  private readonly table: ChunkHashes;
-  private totalBytes = 0;
+  private readonly index: ChunkIndex;
+  private readonly table: ChunkHashes = new Map();
+  /** The hashes that were passed to `put`. */
+  private readonly offered = new Set<string>();
+  /** As of the start. The last check reads them again. */
+  private unusable: ReadonlySet<string> = new Set();
+  private totalBytes: number | null = null;
   private readBytes = 0;
   private transferredBytes = 0;
 
-  constructor(source: BackupSource, context: TargetContext) {
-    this.source = source;
+  constructor(source: BackupSource | StreamSource, context: TargetContext) {
     this.context = context;
-    this.table = new Map(source.unchanged);
+    this.index = context.chunks ?? new ChunkIndex(context.target);
+    this.source = 'produce' in source ? source : this.streamOf(source);
   }
 
   /** A failure leaves the uploaded chunks in the target, for the next attempt. */
   async run(): Promise<{ header: Header; readBytes: number; transferredBytes: number }> {
     const { source, table, context } = this;
     const { target } = context;
-    // Prunes spare the files of a backup with a recent heartbeat. That only saves sending them twice.
-    const heartbeat = `${RUNNING}/${source.header.id}`;
-    return withHeartbeat(heartbeat, context, async () => {
-      const [unusable] = await Promise.all([readUnusable(target), target.write(heartbeat, EMPTY)]);
-      await this.sendChanged(unusable);
-      const header = { ...source.header, dataBytes: totalLength(source.header, table.keys()) };
-      await this.publish(encodeManifest({ header, table }));
+    // Prunes spare the files of a backup that is running or was interrupted. That only saves sending them twice.
+    const heartbeat = `${RUNNING}/${source.id}`;
+    const work = async () => {
+      [this.unusable] = await Promise.all([readUnusable(target), target.write(heartbeat, EMPTY)]);
+      for (const base of source.bases) this.index.expect(base.table.size);
+      const fields = await source.produce({
+        put: (index, data) => this.put(index, data),
+        inherit: (index, hash) => void table.set(index, hash),
+        isUsable: (hash) => this.isUsable(hash),
+      });
+      assert(fields.id === source.id, 'a manifest has the id of its backup');
+      const header = { ...fields, dataBytes: totalLength(fields, table.keys()) };
+      await this.publish(header);
       return { header, readBytes: this.readBytes, transferredBytes: this.transferredBytes };
-    });
+    };
+    return withHeartbeat(heartbeat, context, work, (error) =>
+      this.offered.size === 0 || hasCode(error, 'no-space') ? null : `${INTERRUPTED}/${source.id}`,
+    );
   }
 
-  private async sendChanged(unusable: ReadonlySet<string>): Promise<void> {
-    const stored = new ChunkIndex(this.context.target);
-    const seen = new Set<string>();
-    await this.readChunks(this.source.changed, async (index, data) => {
-      if (isZero(data)) return;
-      const hash = sha256(data);
-      this.table.set(index, hash);
-      if (seen.has(hash)) return;
-      seen.add(hash);
-      const copies = await stored.copiesOf(hash);
-      if (copies.every((name) => unusable.has(name))) await this.send(`${hash}.${this.source.header.id}`, data);
-    });
+  private streamOf(source: BackupSource): StreamSource {
+    const { header, base, unchanged, changed } = source;
+    const read = (index: number) => source.read(index * header.chunkSize, chunkLength(header, index));
+    return {
+      id: header.id,
+      bases: base ? [{ header: { id: base }, table: unchanged }] : [],
+      produce: async (sink) => {
+        for (const [index, hash] of unchanged) sink.inherit(index, hash);
+        this.index.expect(changed.length);
+        await this.forEachChunk(header, changed, async (index) => sink.put(index, await read(index)));
+        return header;
+      },
+      reread: read,
+      confirm: () => source.confirm(),
+    };
   }
 
-  private async publish(manifest: Buffer): Promise<void> {
+  private async put(index: number, data: Uint8Array): Promise<string | null> {
+    const hash = isZero(data) ? null : await this.context.target.hash(data);
+    if (hash === null) this.table.delete(index);
+    else this.table.set(index, hash);
+    if (hash !== null && !this.offered.has(hash)) {
+      this.offered.add(hash);
+      await this.index.exclusively(hash, async () => {
+        if (!(await this.isUsable(hash, data))) await this.send(hash, this.source.id, data);
+      });
+    }
+    this.readBytes += data.length;
+    this.report();
+    return hash;
+  }
+
+  private async isUsable(hash: string, data?: Uint8Array): Promise<boolean> {
+    const copies = (await this.index.copiesOf(hash)).filter(({ name }) => !this.unusable.has(name));
+    return this.index.sizes.hasWholeCopy(copies, data);
+  }
+
+  private async publish(header: Header): Promise<void> {
     const { target, signal } = this.context;
-    const { id } = this.source.header;
+    const { id } = header;
+    const manifest = encodeManifest({ header, table: this.table });
     const leftovers = [`${PENDING}/${id}`];
     try {
       await target.write(`${PENDING}/${id}`, manifest);
-      await this.sendMissing();
+      await this.sendMissing(header);
       await this.source.confirm();
       signal.throwIfAborted();
-      await this.commit(manifest);
+      await this.commit(header, manifest);
       leftovers.push(`${UNCONFIRMED}/${id}`);
     } finally {
       // A pending manifest that stays behind expires, and a marker only makes listings check the chunks.
@@ -88,58 +151,63 @@ export class BackupWriter {
    * A failure leaves the manifest, because retention may already have counted it. It also leaves the marker, because a
    * write that has timed out may still take effect.
    */
-  private async commit(manifest: Buffer): Promise<void> {
+  private async commit(header: Header, manifest: Buffer): Promise<void> {
     const { target } = this.context;
-    const { id } = this.source.header;
+    const { id } = header;
     await target.write(`${UNCONFIRMED}/${id}`, EMPTY);
     await target.sync(UNCONFIRMED);
     await target.write(`${MANIFESTS}/${id}`, manifest);
     // From now on the manifest protects the chunks. Before, a prune may have expired the pending one and deleted them.
-    if (!(await listNames(target, PENDING)).includes(id)) await this.sendMissing();
+    if ((await target.stat(`${PENDING}/${id}`)) === null) await this.sendMissing(header);
     await target.sync(MANIFESTS);
   }
 
   /** Ensures that each chunk has a durable file that no prune will delete. The manifest must be in the target. */
-  private async sendMissing(): Promise<void> {
+  private async sendMissing(header: Header): Promise<void> {
+    const { source, table } = this;
     const { target } = this.context;
-    const missing = await findMissingChunks(target, this.table, () => this.report());
-    // A new tag, because a deletion list may name the files that this backup has sent before.
-    const tag = randomId();
-    await this.readChunks(missing, async (index, data) => {
-      const hash = sha256(data);
-      if (hash !== this.table.get(index)) throw this.changedDataError(index);
-      await this.send(`${hash}.${tag}`, data);
-    });
-    await syncChunks(target, this.table);
-  }
-
-  private async readChunks(indexes: readonly number[], use: (index: number, data: Uint8Array) => Promise<void>) {
-    const { header } = this.source;
-    this.totalBytes += totalLength(header, indexes);
-    this.report();
-    await forEachBounded(indexes, parallelChunks(header.chunkSize), async (index) => {
-      const data = await this.source.read(index * header.chunkSize, chunkLength(header, index));
-      await use(index, data);
+    const options = { index: this.index, bases: source.bases, report: () => this.report() };
+    const missing = await findMissingChunks(target, table, options);
+    // New tags, because a deletion list may name the files that this backup has sent before.
+    const id = randomId();
+    await this.forEachChunk(header, missing, async (index) => {
+      const hash = table.get(index)!;
+      if (source.reread === undefined) throw lostChunk(target.name, hash);
+      const data = await source.reread(index);
+      if ((await target.hash(data)) !== hash) throw changedData(header, index);
+      await this.send(hash, id, data);
       this.readBytes += data.length;
       this.report();
     });
+    await syncChunks(target, table);
   }
 
-  private async send(name: string, data: Uint8Array): Promise<void> {
-    const fileBytes = await writeChunk(this.context.target, name, data);
-    this.transferredBytes += fileBytes;
+  private forEachChunk(geometry: Geometry, indexes: readonly number[], work: (index: number) => Promise<unknown>) {
+    this.totalBytes = this.readBytes + totalLength(geometry, indexes);
+    this.report();
+    return forEachBounded(indexes, Math.min(indexes.length, parallelChunks(geometry.chunkSize)), work);
+  }
+
+  private async send(hash: string, id: string, data: Uint8Array): Promise<void> {
+    const file = await writeChunk(this.context.target, hash, id, data);
+    this.index.add(file);
+    this.transferredBytes += file.sizeBytes;
   }
 
   private report(): void {
     this.context.signal.throwIfAborted();
     this.context.onProgress?.({ doneBytes: this.readBytes, totalBytes: this.totalBytes });
   }
+}
 
-  private changedDataError(index: number): ArchipelagoError {
-    const { volume, chunkSize } = this.source.header;
-    const message = `the data of '${volume}' at offset ${index * chunkSize} has changed in the store without a write`;
-    return new ArchipelagoError('corrupt', message, {
-      hint: 'check the store; to back up the data as it is now, run `archipelago backup create --full`',
-    });
-  }
+function lostChunk(targetName: string, hash: string): ArchipelagoError {
+  const message = `a chunk was pruned or damaged during the backup: ${targetName}/${missingChunk(hash)}`;
+  return new ArchipelagoError('unavailable', message, { hint: 'repeat the backup' });
+}
+
+function changedData({ volume, chunkSize }: Header, index: number): ArchipelagoError {
+  const message = `the data of '${volume}' at offset ${index * chunkSize} has changed in the store without a write`;
+  return new ArchipelagoError('corrupt', message, {
+    hint: 'check the store; to back up the data as it is now, run `archipelago backup create --full`',
+  });
 }

@@ -1,11 +1,13 @@
 /** A backup needs the very chunk that a removal frees, and either of them pauses or dies before any request. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ChunkIndex } from '../../src/backup/chunk-index.ts';
 import { listBackups } from '../../src/backup/list.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { listNames, sha256 } from '../../src/backup/target/format.ts';
 import { BackupWriter } from '../../src/backup/writer.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
+import { removeAsReleased } from './released-prune.ts';
 import { backUp, contextOf, restoresAs, sourceOf } from './support.ts';
 
 const IMAGE = Buffer.alloc(512, 7);
@@ -22,10 +24,16 @@ function start(skewMs: number) {
   const backup = new SteppedProcess(files, (target) => new BackupWriter(source, contextOf(target)).run());
   const plan = { unchanged: new Map([[0, sha256(IMAGE)]]), changed: [] };
   const incremental = new SteppedProcess(files, (at) => new BackupWriter({ ...source, ...plan }, contextOf(at)).run());
+  const batched = new SteppedProcess(files, async (at) => {
+    const chunks = new ChunkIndex(at);
+    await chunks.copiesOf(sha256(IMAGE));
+    await new BackupWriter({ ...source, ...plan, base: oldId }, { ...contextOf(at), chunks }).run();
+  });
+  const released = new SteppedProcess(files, (at) => removeAsReleased([oldId], at, skewMs > 0));
   /** A backup must be complete as soon as it is listed, and listed as soon as it has succeeded. */
   const isIntact = async (state: MemoryFiles) => {
     const hasChunk = [...state.files.keys()].some((key) => key.startsWith('chunks/'));
-    const isDone = backup.isDone || incremental.isDone;
+    const isDone = backup.isDone || incremental.isDone || batched.isDone;
     if (hasChunk && !isDone) return true;
     const { backups } = await listBackups(contextOf(state.connect()));
     return isDone ? hasChunk && backups.some(({ id }) => id === source.header.id) : backups.length === 0;
@@ -34,7 +42,17 @@ function start(skewMs: number) {
     const states = ['nothing', 'chunks', 'manifests', 'unconfirmed'].map((lost) => files.afterPowerFailure(lost));
     return (await Promise.all(states.map(isIntact))).every(Boolean);
   };
-  return { files, id: source.header.id, backup, incremental, removal: prune(oldId), prune, survives };
+  return {
+    files,
+    id: source.header.id,
+    backup,
+    incremental,
+    batched,
+    released,
+    removal: prune(oldId),
+    prune,
+    survives,
+  };
 }
 
 type Run = ReturnType<typeof start>;
@@ -45,6 +63,8 @@ const SCENARIOS: Record<string, (run: Run) => Promise<SteppedProcess[]>> = {
   'a removal and then of a backup': async ({ backup, removal }) => [removal, backup],
   'a first backup and then of a prune': ({ backup, removal, prune }) => removal.advance().then(() => [backup, prune()]),
   'a removal and a backup that a prune overtakes': async (run) => [run.removal, run.incremental, run.prune()],
+  'a backup with an older listing and then of a removal': async ({ batched, removal }) => [batched, removal],
+  'a removal by 0.4.0 and then of a backup with an older listing': async ({ batched, released }) => [released, batched],
 };
 
 describe.each([0, YEAR_MS])('with a clock skew of %d ms', (skewMs) => {

@@ -5,7 +5,7 @@ import { encodeManifest, type Header, MAX_CHUNKS } from '../../src/backup/manife
 import { planBackup } from '../../src/backup/plan.ts';
 import { sha256 } from '../../src/backup/target/format.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
-import { type Session, sessionOf } from './fake-node.ts';
+import { sessionOf } from './fake-node.ts';
 import { MemoryFiles } from './memory-target.ts';
 import { contextOf, sourceOf } from './support.ts';
 
@@ -19,7 +19,7 @@ const DAMAGED = { ...BASE, backup: 'd'.repeat(16) };
 
 interface Case {
   readonly base?: Partial<Header>;
-  readonly session?: Partial<Session>;
+  readonly session?: Partial<Parameters<typeof planBackup>[0]>;
   /** One for each page. */
   readonly extents?: ([kind: 'data' | 'zero', start: number, end: number] | Error)[];
 }
@@ -85,6 +85,20 @@ it('takes nothing from a base whose comparison fails halfway', async () => {
   const result = await plan({ extents: [['data', 0, 1], new ArchipelagoError('not-found', 'gone')] });
   expect(result).toMatchObject({ base: null, unchanged: [], warnings: [expect.stringContaining('gone')] });
   await expect(plan({ extents: [new TypeError('bug')] })).rejects.toThrow('bug');
+});
+
+it('keeps the chunk size of the base unless another is requested', async () => {
+  const base = { chunkSize: MIB / 4 };
+  expect(await plan({ base })).toMatchObject({ base: BASE.backup, ...base });
+  expect(await plan({ base, session: base })).toMatchObject({ base: BASE.backup, ...base });
+  expect(await plan({ base, session: { full: true } })).toMatchObject({ base: null, unchanged: [], ...base });
+  const changed = await plan({ base, session: { chunkSize: MIB } });
+  expect(changed).toMatchObject({ base: null, unchanged: [], chunkSize: MIB, warnings: [] });
+});
+
+it('raises a requested chunk size that is too small for the data, and stays incremental', async () => {
+  const result = await plan({ session: { size: 2 ** 50, blockSize: MIB, blocks: MAX_CHUNKS, chunkSize: MIB / 16 } });
+  expect(result).toMatchObject({ base: BASE.backup, chunkSize: MIB, warnings: [expect.stringContaining('raised')] });
 });
 
 it('doubles the chunks until a manifest can list all data', async () => {

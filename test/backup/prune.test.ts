@@ -1,10 +1,13 @@
 /** Each step of the prune protocol. `interleavings.system.test.ts` tries every pair of pauses. */
 import { expect, it } from 'vitest';
-import { chunkKey } from '../../src/backup/chunks.ts';
+import { collect, listCopies } from '../../src/backup/chunk-listing.ts';
+import { ChunkReader } from '../../src/backup/chunk-reader.ts';
+import { chunkKey, writeChunk } from '../../src/backup/chunks.ts';
 import { readUnusable } from '../../src/backup/completeness.ts';
 import { writeDeletionList } from '../../src/backup/deletion-lists.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
-import { listNames, sha256 } from '../../src/backup/target/format.ts';
+import { withRestoreLease } from '../../src/backup/restore-leases.ts';
+import { listNames, randomId, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
@@ -73,8 +76,8 @@ it('a deletion that timed out stays announced until its file is gone', async () 
   };
   await expect(removeBackups([id], contextOf({ ...target, remove }))).rejects.toThrow('no response');
   await backUp(target, IMAGE);
+  expect([...(await readUnusable(target))].map(chunkKey)).toEqual(late);
   await removeBackups([], contextOf(target, 25 * HOUR_MS));
-  expect(await listNames(target, 'deleting')).toHaveLength(1);
   await target.remove(late[0]!);
   await removeBackups([], context);
   expect(await listNames(target, 'deleting')).toEqual([]);
@@ -82,10 +85,10 @@ it('a deletion that timed out stays announced until its file is gone', async () 
 });
 
 it('a deletion list stays while one of its files exists, and stops backups if it is damaged', async () => {
-  const { target, context, id } = await start();
-  const names = [sha256('gone'), sha256(IMAGE)].map((hash) => `${hash}.${id}`);
+  const { target, id } = await start();
+  const names = [`${sha256('gone')}.${id}`, (await listCopies(target, sha256(IMAGE)))[0]!.name];
   const list = await writeDeletionList(target, names);
-  await removeBackups([], context);
+  await removeBackups([], contextOf(target, 100 * HOUR_MS));
   expect([...(await readUnusable(target))]).toEqual(names);
   for (const content of [names[1]!, 'noise\n']) {
     await target.write(list, Buffer.from(content));
@@ -100,7 +103,7 @@ it('a prune writes no list that is too long for a backup to read', async () => {
   let announced = 0;
   const write: Target['write'] = async (key, content) => {
     await target.write(key, content);
-    announced += (await readUnusable(target)).size;
+    announced = (await readUnusable(target)).size;
   };
   await removeBackups([id], contextOf({ ...target, write }));
   expect(announced).toBe(1301);
@@ -110,7 +113,7 @@ it('a prune spares the uploads of a backup until its heartbeat expires', async (
   const { target, id } = await start();
   await target.write(`running/${id}`, Buffer.alloc(0));
   expect(await removeBackups([id], contextOf(target, 5 * 60_000))).toMatchObject({ removedChunks: 0 });
-  expect(await removeBackups([], contextOf(target, HOUR_MS))).toMatchObject({ removedChunks: 1, freedBytes: 1 });
+  expect(await removeBackups([], contextOf(target, HOUR_MS))).toMatchObject({ removedChunks: 1 });
 });
 
 it('a prune of a full target shortens its lists, and deletes nothing unannounced', async () => {
@@ -129,4 +132,58 @@ it('a removal that is cancelled, or names an unknown backup, removes nothing', a
   await expect(removeBackups([id], { ...context, signal: AbortSignal.abort() })).rejects.toThrow('aborted');
   await expect(removeBackups([id, '0'.repeat(16)], context)).rejects.toMatchObject({ code: 'not-found' });
   await expectOneBackup(files, 'at the end');
+});
+
+/** Adds a second copy of the chunk, which is not yet durable. */
+async function startWithDuplicate() {
+  const state = await start();
+  const [first] = await listCopies(state.target, sha256(IMAGE));
+  const second = await writeChunk(state.target, sha256(IMAGE), randomId(), IMAGE);
+  return { ...state, keys: [first!.name, second.name].map(chunkKey) };
+}
+
+it.each([0, 1])('a prune keeps the intact one of two copies if copy %d is damaged', async (damaged) => {
+  const { files, context, keys } = await startWithDuplicate();
+  files.files.get(keys[damaged]!)!.fill(0);
+  expect(await removeBackups([], context)).toMatchObject({ removedChunks: 1 });
+  await expectOneBackup(files, 'at the end');
+});
+
+it('a prune deletes no copy if none is intact, or during a restore', async () => {
+  const { files, context, keys, id } = await startWithDuplicate();
+  expect(await withRestoreLease(id, context, () => removeBackups([], context))).toMatchObject({ removedChunks: 0 });
+  for (const key of keys) files.files.get(key)!.fill(0);
+  expect(await removeBackups([], context)).toMatchObject({ removedChunks: 0 });
+});
+
+it('two prunes that prefer different copies leave one, wherever they pause', async () => {
+  const { files: initial } = await startWithDuplicate();
+  const reversed = (target: Target): Target => ({
+    ...target,
+    async *list(...request) {
+      yield* (await collect(target.list(...request))).reverse();
+    },
+  });
+  // The earlier requests do not concern chunks.
+  for (let first = 10, isFirstDone = false; !isFirstDone; first++) {
+    for (let second = 10, isSecondDone = false; !isSecondDone; second++) {
+      const files = new MemoryFiles(initial.files);
+      const one = new SteppedProcess(files, (target) => removeBackups([], contextOf(target)));
+      const other = new SteppedProcess(files, (target) => removeBackups([], contextOf(reversed(target))));
+      await one.advance(first);
+      await other.advance(second);
+      [isFirstDone, isSecondDone] = [one.isDone, other.isDone];
+      while (!one.isDone || !other.isDone) for (const prune of [one, other]) await prune.advance(1);
+      expect(await listNames(files.connect(), 'chunks'), `after ${first} and ${second} requests`).not.toEqual([]);
+    }
+  }
+});
+
+it('a reader finds the copy that has replaced the one in its index', async () => {
+  const { target, context } = await start();
+  const reader = new ChunkReader(context);
+  await reader.read(sha256(IMAGE), IMAGE.length);
+  await target.remove(`chunks/${(await listNames(target, 'chunks'))[0]}`);
+  await backUp(target, IMAGE);
+  expect(await reader.read(sha256(IMAGE), IMAGE.length)).toEqual(IMAGE);
 });

@@ -1,0 +1,51 @@
+/** Detects empty and truncated chunk files, almost always without reading them. */
+import { BoundedMap, SECTOR_BYTES } from '../base/index.ts';
+import { sizeOf } from './chunk-listing.ts';
+import { type ChunkFile, compressChunk, isIntact, recordedSize } from './chunks.ts';
+import type { Target } from './target/target.ts';
+
+/** Of the files whose names record no size, an operation reads this many without a suspicion. */
+const SPOT_CHECKS = 64;
+/** Only a chunk with a short repeated pattern compresses to less. */
+const SUSPICIOUS_BYTES = 128;
+const MAX_VERDICTS = 65_536;
+
+export class SizeChecker {
+  private readonly target: Target;
+  private readonly verdicts = new BoundedMap<string, boolean>(MAX_VERDICTS);
+  private spotChecks = 0;
+
+  constructor(target: Target) {
+    this.target = target;
+  }
+
+  /** With `data`, the result is exact for files of 0.4.0 too. */
+  async hasWholeCopy(copies: readonly ChunkFile[], data?: Uint8Array): Promise<boolean> {
+    const unproven: [name: string, sizeBytes: number][] = [];
+    for (const copy of copies) {
+      const sizeBytes = await sizeOf(this.target, copy);
+      if (sizeBytes === null || sizeBytes === 0) continue;
+      if (sizeBytes === recordedSize(copy.name)) return true;
+      unproven.push([copy.name, sizeBytes]);
+    }
+    for (const [name, sizeBytes] of unproven) if (await this.examine(name, sizeBytes, data)) return true;
+    return false;
+  }
+
+  private async examine(name: string, sizeBytes: number, data: Uint8Array | undefined): Promise<boolean> {
+    const { target, verdicts } = this;
+    const key = `${name} ${sizeBytes}`;
+    const known = verdicts.get(key);
+    if (known !== undefined) return known;
+    if (data === undefined) return !this.needsRead(name, sizeBytes) || verdicts.set(key, await isIntact(target, name));
+    // Another version of Zstandard may have produced another size.
+    const hasSameSize = target.storedSize((await compressChunk(data)).length) === sizeBytes;
+    return verdicts.set(key, hasSameSize || (await isIntact(target, name)));
+  }
+
+  private needsRead(name: string, sizeBytes: number): boolean {
+    // A crash or an interrupted copy leaves whole sectors.
+    if (recordedSize(name) !== null || sizeBytes < SUSPICIOUS_BYTES || sizeBytes % SECTOR_BYTES === 0) return true;
+    return this.spotChecks++ < SPOT_CHECKS;
+  }
+}

@@ -1,0 +1,96 @@
+/** How backups and verifications find truncated, damaged and lost chunk files. */
+import { randomBytes } from 'node:crypto';
+import { describe, expect, it } from 'vitest';
+import { ChunkIndex } from '../../src/backup/chunk-index.ts';
+import { chunkKey } from '../../src/backup/chunks.ts';
+import { readManifest } from '../../src/backup/manifest.ts';
+import { removeBackups } from '../../src/backup/remove.ts';
+import { listNames, sha256 } from '../../src/backup/target/format.ts';
+import type { Target } from '../../src/backup/target/target.ts';
+import { verifyBackups } from '../../src/backup/verify.ts';
+import { BackupWriter } from '../../src/backup/writer.ts';
+import { ArchipelagoError, type ErrorCode } from '../../src/base/index.ts';
+import { MemoryFiles } from './memory-target.ts';
+import { backUp, contextOf, imageOf, restoresAs, sourceOf } from './support.ts';
+
+const NO_SHARE = { from: 0, to: 0 };
+const RELEASED_TAG = 'f'.repeat(16);
+
+async function start(image: Buffer, listsByPrefix = true) {
+  const memory = new MemoryFiles();
+  const target = { ...memory.connect(), listsByPrefix };
+  const id = await backUp(target, image);
+  const keys = (await listNames(target, 'chunks')).map((name) => `chunks/${name}`);
+  const incremental = { base: id, unchanged: (await readManifest(target, id))!.table, changed: [] };
+  return { files: memory.files, target, context: contextOf(target), id, keys, incremental };
+}
+
+describe.each(['bucket', 'directory'])('in a %s', (kind) => {
+  it.each([
+    ['this version', 'incremental', [0, 1, 1000, 4096, -1]],
+    ['this version', 'full', [0, 1, 1000, 4096, -1]],
+    ['0.4.0', 'full', [0, 1, 1000, 4096, -1]],
+    ['0.4.0', 'small', [1000, -1]],
+    ['0.4.0', 'incremental', [0, 1, 4096]],
+  ])('only a truncated file of %s is replaced by the next %s backup', async (version, backup, lengths) => {
+    for (const length of [...lengths, Infinity]) {
+      const image = randomBytes(8192);
+      const { files, target, context, id, keys, incremental } = await start(image, kind === 'bucket');
+      const content = files.get(keys[0]!)!.subarray(0, length);
+      await target.remove(keys[0]!);
+      await target.write(version === '0.4.0' ? chunkKey(`${sha256(image)}.${RELEASED_TAG}`) : keys[0]!, content);
+      const chunks = new ChunkIndex(target);
+      const others = Array.from({ length: 64 }, (_, at) => `${sha256(String(at))}.${RELEASED_TAG}`);
+      // These use up the spot checks.
+      if (backup !== 'small') await chunks.sizes.hasWholeCopy(others.map((name) => ({ name, sizeBytes: 999 })));
+      const source = { ...sourceOf(image), ...(backup !== 'full' && incremental) };
+      await new BackupWriter(source, { ...context, chunks }).run();
+      expect(await listNames(target, 'chunks'), `${length} bytes`).toHaveLength(length === Infinity ? 1 : 2);
+      expect(await restoresAs(target, id, image)).toBe(true);
+    }
+  });
+});
+
+it('reads each chunk in exactly one of consecutive shares', async () => {
+  const image = imageOf(...Array.from({ length: 20 }, (_, index) => index + 1));
+  const { target, keys } = await start(image);
+  await backUp(target, image);
+  const reads: string[] = [];
+  const read: Target['read'] = (key, maxBytes) => {
+    if (key.startsWith('chunks/')) reads.push(key);
+    return target.read(key, maxBytes);
+  };
+  for (const from of [0.625, 0.875, 0.125, 0.375])
+    expect((await verifyBackups([], contextOf({ ...target, read }), { from, to: from + 0.25 })).ok).toBe(true);
+  expect(reads.sort()).toEqual(keys);
+});
+
+it.each(['missing', 'truncated', 'altered'])('names the backups of a %s chunk until it is repaired', async (fault) => {
+  const { files, target, context, id, keys, incremental } = await start(imageOf(1));
+  const ids = [id, await backUp(target, imageOf(1, 2)), await backUp(target, imageOf(2)), '0'.repeat(16)];
+  const verdicts = async (share = NO_SHARE) => (await verifyBackups(ids, context, share)).backups.map(({ ok }) => ok);
+  if (fault === 'missing') await target.remove(keys[0]!);
+  else await target.write(keys[0]!, Buffer.alloc(fault === 'altered' ? files.get(keys[0]!)!.length : 5));
+  if (fault === 'altered') expect(await verdicts({ from: 0.5, to: 1.5 })).toEqual([false, false, true]);
+  expect(await verdicts()).toEqual([false, false, true]);
+  await backUp(target, imageOf(1), incremental);
+  expect(await verdicts()).toEqual([true, true, true]);
+  await removeBackups([], context);
+  expect([files.has(keys[0]!), await listNames(target, 'damaged')]).toEqual([false, []]);
+});
+
+it('marks a file that the server has lost, but nothing in an outage', async () => {
+  const { target, id } = await start(imageOf(1));
+  const failing = (code: ErrorCode): Target => ({
+    ...target,
+    read: (key, maxBytes) =>
+      key.startsWith('chunks/') ? Promise.reject(new ArchipelagoError(code, 'injected')) : target.read(key, maxBytes),
+  });
+  await expect(verifyBackups([], contextOf(failing('unavailable')))).rejects.toMatchObject({ code: 'unavailable' });
+  await expect(restoresAs(failing('unavailable'), id, imageOf(1))).rejects.toMatchObject({ code: 'unavailable' });
+  expect(await listNames(target, 'damaged')).toEqual([]);
+  expect(await verifyBackups([], contextOf(failing('io-error')))).toMatchObject({ ok: false });
+  expect(await listNames(target, 'damaged')).toHaveLength(1);
+  expect(await verifyBackups([], contextOf(target), NO_SHARE)).toMatchObject({ ok: true });
+  expect(await listNames(target, 'damaged')).toEqual([]);
+});
