@@ -1,6 +1,7 @@
 /** Operations on a backup target. The node that receives the request accesses the target, with its own credentials. */
 import { backupId, backupList, backupRemoval, backupVerification, createdBackup } from './backup-views.ts';
 import { accountName, flag, volumeName } from './fields.ts';
+import { LIMIT_RANGES } from './io-limits.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { volumeView } from './volumes.ts';
 
@@ -13,7 +14,7 @@ export const backupTarget = (z: Zod) =>
     .describe('an absolute path on the node, or s3://BUCKET/PREFIX');
 
 /** The fields with which every operation selects and accesses its target. */
-export type TargetFields = Infer<typeof targetFields>;
+export type TargetFields = Infer<typeof targetFields> & Infer<typeof bandwidthFields> & Infer<typeof asOfFields>;
 export type TargetAccess = Omit<TargetFields, 'target'>;
 export const targetFields = (z: Zod) =>
   z.object({
@@ -24,6 +25,16 @@ export const targetFields = (z: Zod) =>
       .optional()
       .describe("an absolute path on the node; default: the node's own keys"),
   });
+
+/** For the operations that transfer chunks. */
+export const bandwidthFields = (z: Zod) => {
+  const { min, max } = LIMIT_RANGES.bandwidth;
+  return z.object({ bandwidth: z.int().min(min).max(max).optional().describe('bytes per second; default: no limit') });
+};
+
+/** For the operations that only read. */
+export const asOfFields = (z: Zod) =>
+  z.object({ asOf: z.iso.datetime({ offset: true }).optional().describe('read a versioned bucket as it was then') });
 
 const backupIds = (z: Zod) => z.array(backupId(z)).max(MAX_IDS);
 
@@ -36,6 +47,7 @@ export const backupOperations = {
       z.strictObject({
         volume: volumeName(z),
         ...targetFields(z).shape,
+        ...bandwidthFields(z).shape,
         full: flag(z, 'read all data, even if there is a base'),
       }),
     response: createdBackup,
@@ -46,6 +58,7 @@ export const backupOperations = {
     query: (z) =>
       z.strictObject({
         ...targetFields(z).shape,
+        ...asOfFields(z).shape,
         volume: volumeName(z).optional().describe('only backups that were made under this volume name'),
       }),
     response: backupList,
@@ -54,7 +67,13 @@ export const backupOperations = {
     route: 'POST /v1/backups/verify',
     summary: 'Read backups, and name their damaged chunks',
     kind: 'job',
-    body: (z) => z.strictObject({ ...targetFields(z).shape, ids: backupIds(z).default([]).describe('default: all') }),
+    body: (z) =>
+      z.strictObject({
+        ...targetFields(z).shape,
+        ...asOfFields(z).shape,
+        ...bandwidthFields(z).shape,
+        ids: backupIds(z).default([]).describe('default: all'),
+      }),
     response: backupVerification,
   },
   removeBackups: {
@@ -72,6 +91,8 @@ export const backupOperations = {
     body: (z) =>
       z.strictObject({
         ...targetFields(z).shape,
+        ...asOfFields(z).shape,
+        ...bandwidthFields(z).shape,
         id: backupId(z),
         name: volumeName(z),
         account: accountName(z).optional().describe('default: none'),

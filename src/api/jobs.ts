@@ -18,6 +18,7 @@ const jobProgress = (z: Zod) =>
     done: z.number(),
     total: z.number().nullable().describe('null if it is unknown'),
     unit: z.string().describe('a plural noun, such as `bytes`, `records` or `volumes`'),
+    waiting: z.string().exactOptional().describe('why the job waits for its backup target; since 0.5.0'),
     phase: z.string().exactOptional().describe('the current step, if each step has its own count'),
   });
 
@@ -87,6 +88,7 @@ export const jobOperations = {
       z.strictObject({
         done: z.int().min(0).describe('bytes'),
         total: z.int().min(0).nullable(),
+        waiting: z.string().max(2000).optional().describe('why the client waits for its backup target'),
         complete: flag(z, 'the export has read all data, and can no longer be cancelled'),
       }),
     response: jobView,

@@ -9,6 +9,8 @@ const REQUEST = { timeoutMs: 5000 };
 export interface TransferProgress {
   readonly doneBytes: number;
   readonly totalBytes: number | null;
+  /** Why the requests to a backup target are being repeated. */
+  readonly waiting?: string | undefined;
 }
 
 export class TransferJob {
@@ -39,7 +41,9 @@ export class TransferJob {
   async report(isComplete: boolean): Promise<void> {
     const { jobId: id } = this.session;
     if (id === null) return;
-    const body = { done: this.latest.doneBytes, total: this.latest.totalBytes, complete: isComplete };
+    const { doneBytes: done, totalBytes: total, waiting } = this.latest;
+    // An older node refuses a report with `waiting`, and the last report must arrive.
+    const body = { done, total, complete: isComplete, waiting: isComplete ? undefined : waiting };
     await this.client.request('reportProgress', { id, body }, REQUEST).catch((error: unknown) => {
       // A transfer does not depend on its progress reports.
       if (ArchipelagoError.from(error, 'reporting progress').code === 'cancelled') throw error;

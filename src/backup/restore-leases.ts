@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { withHeartbeat } from './heartbeat.ts';
+import { hasCode } from './target/errors.ts';
 import { RESTORING, randomId, sha256 } from './target/format.ts';
 
 /** Well above the clock skew of 15 minutes that S3 servers accept. */
@@ -20,6 +21,8 @@ export async function withRestoreLease<Result>(
   const key = `${RESTORING}/${id}-${await identifyHost()}-${process.pid}-${randomId()}`;
   await context.target.write(key, EMPTY).catch((error: unknown) => {
     context.signal.throwIfAborted();
+    // No removal affects an earlier state of a bucket.
+    if (hasCode(error, 'read-only')) return;
     const { message } = ArchipelagoError.from(error, key);
     context.onWarning?.(`backup ${id} is not protected from removal during this restore: ${message}`);
   });

@@ -8,18 +8,20 @@ const SLICE_MS = 250;
 export interface BandwidthOptions {
   readonly clock: Clock;
   readonly signal?: AbortSignal;
-  /** Returns the current limit, or null for none. */
+  /** A fixed limit, in bytes per second. */
+  readonly bandwidth?: number | undefined;
+  /** Returns a limit that may change, or null for none. It replaces `bandwidth`. */
   bytesPerSecond?(): number | null;
   /** Called repeatedly while a file waits for the limit. */
   onThrottled?(): void;
 }
 
 export function limitBandwidth(transport: Transport, options: BandwidthOptions): Pick<Transport, 'read' | 'write'> {
-  const { clock, signal, bytesPerSecond, onThrottled } = options;
+  const { clock, signal, bytesPerSecond = () => options.bandwidth, onThrottled } = options;
   const bucket = new TokenBucket(1, SLICE_MS);
   const queue = new SerialQueue();
   const waitFor = async (bytes: number) => {
-    for (let left = bytes, rate = bytesPerSecond?.(); left > 0 && rate; rate = bytesPerSecond?.()) {
+    for (let left = bytes, rate = bytesPerSecond(); left > 0 && rate; rate = bytesPerSecond()) {
       signal?.throwIfAborted();
       const slice = Math.min(left, (rate * SLICE_MS) / 1000);
       left -= slice;
@@ -32,7 +34,7 @@ export function limitBandwidth(transport: Transport, options: BandwidthOptions):
     }
   };
   // Heartbeats and markers are empty, so they never queue behind chunks.
-  const take = (bytes: number) => (bytes > 0 && bytesPerSecond?.() ? queue.run(() => waitFor(bytes)) : null);
+  const take = (bytes: number) => (bytes > 0 && bytesPerSecond() ? queue.run(() => waitFor(bytes)) : null);
   return {
     async read(key, maxBytes) {
       const content = await transport.read(key, maxBytes);

@@ -154,7 +154,7 @@ export class JobTable {
   }
 
   /** Records the progress that the client of a transfer reports. Throws `cancelled` if the job was. */
-  report(id: string, caller: string, { done, total, complete }: Input<'reportProgress'>['body']): JobView {
+  report(id: string, caller: string, { done, total, waiting, complete }: Input<'reportProgress'>['body']): JobView {
     const entry = this.find(id);
     const { job, view } = entry;
     if (view.caller !== caller || !['import', 'export', 'backup', 'restore'].includes(view.kind))
@@ -162,7 +162,7 @@ export class JobTable {
     if (view.state === 'cancelled') throw ArchipelagoError.fromBody(view.error!);
     if (job === null) return view;
     job.signal.throwIfAborted();
-    job.progress = { done: Math.min(done, total ?? done), total, unit: 'bytes' };
+    job.progress = { done: Math.min(done, total ?? done), total, unit: 'bytes', ...(waiting && { waiting }) };
     // An import must stay cancellable, because that removes its volume when the client disconnects.
     if (complete && (view.kind === 'export' || view.kind === 'backup')) job.commit();
     return viewOf(entry);

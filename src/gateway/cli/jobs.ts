@@ -1,7 +1,7 @@
 /** `archipelago job …`: the long-running work of all nodes. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_LISTED_JOBS } from '../../api/job-limits.ts';
-import type { JobProgress, JobView } from '../../api/jobs.ts';
+import type { JobView } from '../../api/jobs.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic, type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -111,10 +111,11 @@ function parseLimit(text: string): number {
 
 const amountText = (amount: number, unit: string) => (unit === 'bytes' ? formatSize(amount) : `${amount} ${unit}`);
 
-function progressText(progress: JobProgress | null): string {
+function progressText({ progress, state }: JobView): string {
   if (progress === null) return '-';
-  const { done, total, unit, phase } = progress;
+  const { done, total, unit, waiting, phase } = progress;
   const count = total ? `${Math.floor((100 * done) / total)}% of ${amountText(total, unit)}` : amountText(done, unit);
+  if (waiting !== undefined && state === 'running') return `${count}, waiting for the target`;
   return phase === undefined ? count : `${phase}: ${count}`;
 }
 
@@ -131,7 +132,7 @@ function jobTable(jobs: readonly JobView[]): string {
       job.kind,
       job.target ?? '-',
       stateText(job),
-      progressText(job.progress),
+      progressText(job),
       job.caller ?? '-',
       displayTime(job.startedAt),
     ]),
@@ -148,7 +149,8 @@ function jobSheet(job: JobView): string {
     ['node', job.node],
     ['caller', job.caller],
     ['state', stateText(job)],
-    ['progress', job.progress && progressText(job.progress)],
+    ['progress', job.progress && progressText(job)],
+    ['waiting', (job.state === 'running' && job.progress?.waiting) || null],
     ['started', displayTime(job.startedAt)],
     ['finished', job.finishedAt && displayTime(job.finishedAt)],
     ['error', job.error?.message ?? null],

@@ -3,10 +3,12 @@
  * per second and one at the end.
  */
 import { ArchipelagoError, type Clock, pause, type Timer } from '../../base/index.ts';
+import { printDiagnostic } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 
 const EVERY_MS = 1_000;
+const NOTICE_MS = 30_000;
 const POLL_MS = 500;
 const UPDATES_A_SECOND = 8;
 /** Window over which throughput is averaged, so that a stall becomes visible. */
@@ -15,8 +17,8 @@ const RATE_SECONDS = 10;
 export type ProgressForm = 'bar' | 'json' | 'none';
 
 export interface ProgressDisplay {
-  /** `totalBytes` is null if the total is unknown. */
-  update(doneBytes: number, totalBytes: number | null): void;
+  /** `totalBytes` is null if the total is unknown. `waiting` is the cause of an outage of a backup target. */
+  update(doneBytes: number, totalBytes: number | null, waiting?: string): void;
   stop(): void;
 }
 
@@ -26,6 +28,7 @@ interface State {
   readonly bytesPerSecond: number;
   /** Null if there is no estimate. */
   readonly secondsLeft: number | null;
+  readonly waiting: string | undefined;
 }
 
 interface Display {
@@ -40,18 +43,20 @@ export function progressOf(
   form: ProgressForm,
   formatAmount: (amount: number) => string = formatSize,
 ): ProgressDisplay {
-  if (form === 'none' || (form === 'bar' && !process.stderr.isTTY)) return { update() {}, stop() {} };
+  if (form === 'none') return { update() {}, stop() {} };
+  const notify = form === 'bar' ? outageNotices(clock) : null;
+  if (notify && !process.stderr.isTTY) return { update: (_done, _total, waiting) => notify(waiting), stop() {} };
   const display = form === 'json' ? lines() : bar(visible(title), formatAmount);
   const samples = [{ atMs: clock.nowMs(), doneBytes: 0 }];
-  let latest = { doneBytes: 0, totalBytes: null as number | null };
+  let latest = { doneBytes: 0, totalBytes: null as number | null, waiting: undefined as string | undefined };
   const state = (): State => {
-    const { doneBytes, totalBytes } = latest;
+    const { doneBytes, totalBytes, waiting } = latest;
     const first = samples[0]!;
     const bytesPerSecond = Math.round(((doneBytes - first.doneBytes) * 1000) / Math.max(1, clock.nowMs() - first.atMs));
     const leftBytes = totalBytes === null ? null : Math.max(0, totalBytes - doneBytes);
     const secondsLeft =
       leftBytes === 0 ? 0 : leftBytes === null || bytesPerSecond === 0 ? null : Math.ceil(leftBytes / bytesPerSecond);
-    return { doneBytes, totalBytes, bytesPerSecond, secondsLeft };
+    return { doneBytes, totalBytes, bytesPerSecond, secondsLeft, waiting };
   };
   const tick = () => {
     display.show(state());
@@ -61,8 +66,9 @@ export function progressOf(
   };
   let timer: Timer = clock.setTimer(EVERY_MS, tick);
   return {
-    update(doneBytes, totalBytes) {
-      latest = { doneBytes, totalBytes };
+    update(doneBytes, totalBytes, waiting) {
+      latest = { doneBytes, totalBytes, waiting };
+      notify?.(waiting);
     },
     stop() {
       timer.cancel();
@@ -74,18 +80,19 @@ export function progressOf(
 /** Shows a bar while a node runs a job. `poll` returns null while the job reports no progress. */
 export async function withProgress<View>(
   title: string,
-  { clock, asJson }: { readonly clock: Clock; readonly asJson: boolean },
+  { clock, asJson, options = {} }: { readonly clock: Clock; readonly asJson: boolean; readonly options?: object },
   work: Promise<View>,
-  poll: () => Promise<{ readonly done: number; readonly total: number | null } | null>,
+  poll: () => Promise<{ readonly done: number; readonly total: number | null; readonly waiting?: string } | null>,
   formatAmount?: (amount: number) => string,
 ): Promise<View> {
-  const progress = progressOf(title, clock, asJson ? 'none' : 'bar', formatAmount);
-  let isRunning = !asJson && process.stderr.isTTY;
+  const form = 'progress' in options && options.progress === 'json' ? 'json' : asJson ? 'none' : 'bar';
+  const progress = progressOf(title, clock, form, formatAmount);
+  let isRunning = form === 'json' || (form === 'bar' && process.stderr.isTTY);
   const follow = async () => {
     for (await pause(clock, POLL_MS); isRunning; await pause(clock, POLL_MS)) {
       // Ignore errors here: the main request reports a node failure.
       const view = await poll().catch(() => null);
-      if (view !== null) progress.update(view.done, view.total);
+      if (view !== null) progress.update(view.done, view.total, view.waiting);
     }
   };
   if (isRunning) void follow();
@@ -95,6 +102,18 @@ export async function withProgress<View>(
     isRunning = false;
     progress.stop();
   }
+}
+
+/** Also prints to a pipe, where a command would otherwise be silent for minutes. */
+function outageNotices(clock: Clock): (waiting: string | undefined) => void {
+  let printedMs = Number.NEGATIVE_INFINITY;
+  return (waiting) => {
+    if (waiting === undefined || clock.nowMs() - printedMs < NOTICE_MS) return;
+    printedMs = clock.nowMs();
+    // Erases the bar, which its next update draws again.
+    if (process.stderr.isTTY) process.stderr.write('\r\x1b[K');
+    printDiagnostic(`warning: waiting for the target, and retrying: ${visible(waiting)}`, 'warn');
+  };
 }
 
 function lines(): Display {

@@ -37,9 +37,9 @@ export function targetAt(location: string): TargetReference {
   return { location };
 }
 
-export const targetOf = ({ target, keyFile }: TargetFields): TargetReference => ({
+export const targetOf = ({ target, keyFile, bandwidth, asOf }: TargetFields): TargetReference => ({
   ...targetAt(target),
-  access: { keyFile },
+  access: { keyFile, bandwidth, asOf },
 });
 
 const subjectOf = ({ target, ids }: { target: string; ids: readonly string[] }) => ids.join(', ') || target;

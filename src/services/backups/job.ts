@@ -3,11 +3,11 @@
  * compression nor a hanging mount can therefore delay the control process.
  */
 import { AdminClient } from '../../api/client.ts';
-import type { TransferProgress } from '../../api/transfer-job.ts';
 import { releaseBases } from '../../backup/bases.ts';
 import type { ClusterContext } from '../../backup/context.ts';
 import { createBackup } from '../../backup/create.ts';
 import { listBackups } from '../../backup/list.ts';
+import { trackProgress } from '../../backup/progress.ts';
 import { removeBackups } from '../../backup/remove.ts';
 import { restoreBackup } from '../../backup/restore.ts';
 import { INCOMPLETE, initializeTarget, randomId } from '../../backup/target/format.ts';
@@ -16,6 +16,9 @@ import { verifyBackups } from '../../backup/verify.ts';
 import { jobServer } from '../../daemon/job/serve.ts';
 import { BACKUP_JOB, type BackupOperation, type BackupOperations, classOf } from './methods.ts';
 import { checkTarget, explainFailure } from './target-checks.ts';
+
+/** A query must report its error before its HTTP request times out. */
+const QUERY_PATIENCE = { retryMs: 10_000, stallMs: 12_000 };
 
 type Operation<Name extends BackupOperation> = (
   call: BackupOperations[Name]['call'],
@@ -38,12 +41,18 @@ export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job
   // A query keeps its priority, because it has a short timeout.
   if (classOf(operation) === 'transfer') job.lowerCpuPriority();
   const client = new AdminClient(call.node.adminSocket, clock);
-  const onProgress = (progress: TransferProgress) => job.notifyProgress('progressed', progress);
+  const progress = trackProgress((now) => job.notifyProgress('progressed', now));
+  // A target with an id is that of a schedule, so its endpoint has worked before.
+  const patience = classOf(operation) === 'query' ? QUERY_PATIENCE : { isUnattended: call.target.id !== undefined };
   try {
-    return await withTarget(call.target.location, { ...call.target.access, clock, signal }, async (target) => {
-      await checkTarget(target, call.target);
-      return OPERATIONS[operation](call as never, { target, clock, signal, client, onProgress });
-    });
+    return await withTarget(
+      call.target.location,
+      { ...call.target.access, ...patience, ...progress.transport, clock, signal },
+      async (target) => {
+        await checkTarget(target, call.target);
+        return OPERATIONS[operation](call as never, { target, clock, signal, client, ...progress.context });
+      },
+    );
   } catch (error) {
     throw explainFailure(error, call);
   }

@@ -1,5 +1,5 @@
 /** Runs each operation on a backup target in a job process of its own. */
-import { existsSync } from 'node:fs';
+import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JobControl } from '../../api/job.ts';
 import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../base/index.ts';
@@ -20,7 +20,7 @@ const CREDENTIALS_FILE = 'aws-credentials';
 /** Applies to queries and to transfers separately, so that a listing never waits for a backup. Further ones wait. */
 const MAX_PROCESSES = 4;
 const POLL_MS = 100;
-/** How long a process may go without progress. For a transfer, that outlasts the retries of an S3 request. */
+/** How long a process may go without progress. A retry counts as progress. */
 const STALL_MS = { query: 25_000, transfer: 15 * 60_000 };
 /** How long an aborted operation may clean up before its process is killed. */
 const ABORT_GRACE_MS = 8000;
@@ -72,13 +72,14 @@ export class BackupProcesses {
   ): Result<Name> {
     const { node, clock } = this;
     const { signal } = control;
-    const environment = existsSync(node.credentialsFile) ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {};
+    const hasFile = lstatSync(node.credentialsFile, { throwIfNoEntry: false }) !== undefined;
+    const environment = hasFile ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {};
     const stallMs = STALL_MS[classOf(name)];
     const jobRequest = { operation: name, call: { ...request, node } };
     return this.runJob(BACKUP_JOB, jobRequest, {
       handlers: {
-        progressed({ doneBytes: done, totalBytes: total }) {
-          control.progress = { done, total, unit: 'bytes' };
+        progressed({ doneBytes: done, totalBytes: total, waiting }) {
+          control.progress = { done, total, unit: 'bytes', ...(waiting && { waiting }) };
         },
       },
       clock,

@@ -5,7 +5,7 @@ import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
 import { progressOption } from '../transfer-commands.ts';
 import { checkedName } from '../volume-names.ts';
-import { type TargetFlags, targetOptions } from './options.ts';
+import { bandwidthOption, type TargetFlags, targetOptions } from './options.ts';
 import { runOnTarget, warn } from './runner.ts';
 
 export const createCommand = (): LeafCommand<TargetFlags & { to: string; full?: true }> => ({
@@ -19,6 +19,7 @@ export const createCommand = (): LeafCommand<TargetFlags & { to: string; full?: 
   options: [
     ...targetOptions('--to'),
     new Option('--full', 'read all data; chunks that the target has are still not sent again'),
+    bandwidthOption(),
     progressOption(),
   ],
   examples: ['backup create disk1 --to /mnt/backups', 'backup create disk1@monday --to s3://backups/cluster1'],

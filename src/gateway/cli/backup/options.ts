@@ -1,11 +1,18 @@
 /** The options with which every backup command selects and accesses its target. */
 import { Option } from 'commander';
+import { parseArgument } from '../../../api/arguments.ts';
 import type { TargetAccess } from '../../../api/backups.ts';
+import { isValidLimit, LIMIT_RANGES } from '../../../api/io-limits.ts';
+import { isNoLimit, parseBandwidth } from '../../../api/quantities.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { parseTime } from '../durations.ts';
 
 export const EXAMPLE_ID = '5f3a9c2e81d04b67';
 
 export interface TargetFlags {
   keyFile?: string;
+  bandwidth?: string;
+  asOf?: string;
   progress?: 'json';
 }
 
@@ -20,4 +27,20 @@ export const targetOptions = (flag: '--from' | '--to') => [
   keyFileOption(),
 ];
 
-export const accessOf = ({ keyFile }: TargetFlags): TargetAccess => ({ keyFile });
+export const bandwidthOption = () =>
+  new Option('--bandwidth <size>', 'limit the bytes per second to and from the target, such as 20M');
+
+export const asOfOption = () =>
+  new Option('--as-of <time>', 'read a versioned bucket as it was at this time, such as 2026-01-31T12:00:00Z');
+
+export const accessOf = ({ keyFile, bandwidth, asOf }: TargetFlags): TargetAccess => ({
+  keyFile,
+  bandwidth: bandwidth === undefined || isNoLimit(bandwidth) ? undefined : parseLimit(bandwidth),
+  asOf: asOf === undefined ? undefined : parseTime(asOf, '--as-of'),
+});
+
+function parseLimit(text: string): number | undefined {
+  const limit = parseArgument('--bandwidth', text, parseBandwidth);
+  if (isValidLimit('bandwidth', limit)) return limit || undefined;
+  throw new ArchipelagoError('invalid-argument', `--bandwidth must be 0, or ${LIMIT_RANGES.bandwidth.text}`);
+}

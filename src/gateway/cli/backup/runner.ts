@@ -1,8 +1,8 @@
 /** Runs an operation on a backup target in this process, or with ARCHIPELAGO_URL on the node. */
 import type { TargetFields } from '../../../api/backups.ts';
 import { currentContext, isRemote } from '../../../api/locate.ts';
-import type { TransferProgress } from '../../../api/transfer-job.ts';
 import type { TargetContext } from '../../../backup/context.ts';
+import { trackProgress } from '../../../backup/progress.ts';
 import { printDiagnostic } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
 import { withJobProgress } from '../jobs.ts';
@@ -37,13 +37,13 @@ export async function runOnTarget<Result>(
   }
   const { withTarget } = await import('../../../backup/target/target.ts');
   const onWarning = (message: string) => warn([message]);
+  const { update, stop } = progressOf(title, clock, progressForm(options, call.asJson));
+  const progress = trackProgress((now) => update(now.doneBytes, now.totalBytes, now.waiting));
   return interruptible(noun, (signal) =>
-    withTarget(location, { ...access, clock, signal }, (target) => {
-      const { update, stop } = progressOf(title, clock, progressForm(options, call.asJson));
-      const onProgress = (now: TransferProgress) => update(now.doneBytes, now.totalBytes);
-      return local({ target, clock, signal, onProgress, onWarning }).finally(stop);
-    }),
-  );
+    withTarget(location, { ...access, ...progress.transport, clock, signal }, (target) =>
+      local({ ...progress.context, target, clock, signal, onWarning }),
+    ),
+  ).finally(stop);
 }
 
 export function warn(warnings: readonly string[]): void {

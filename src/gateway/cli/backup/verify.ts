@@ -6,7 +6,7 @@ import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
 import { progressOption } from '../transfer-commands.ts';
-import { EXAMPLE_ID, type FromOptions, targetOptions } from './options.ts';
+import { asOfOption, bandwidthOption, EXAMPLE_ID, type FromOptions, targetOptions } from './options.ts';
 import { runOnTarget, warn } from './runner.ts';
 
 export const verifyCommand = (): LeafCommand<FromOptions> => ({
@@ -15,7 +15,7 @@ export const verifyCommand = (): LeafCommand<FromOptions> => ({
   details:
     'Damaged and missing chunks are named, and the exit status is then 1. The next backup that contains such a ' +
     'chunk sends it again, which also repairs the older backups. Needs no cluster.',
-  options: [...targetOptions('--from'), progressOption()],
+  options: [...targetOptions('--from'), asOfOption(), bandwidthOption(), progressOption()],
   examples: ['backup verify --from /mnt/backups', `backup verify ${EXAMPLE_ID} --from s3://backups/cluster1`],
   async run(call) {
     const ids = [...call.rest];
