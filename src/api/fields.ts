@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import {
   blockSizeProblem,
+  chunkSizeProblem,
   type ErrorCode,
   labelKeyProblem,
   labelValueProblem,
@@ -36,6 +37,11 @@ export const volumeSize = (z: Zod) =>
 export const blockSize = (z: Zod) =>
   withRule(z.number(), blockSizeProblem).describe(
     `bytes, a power of two from ${MIN_BLOCK_BYTES} to ${MAX_BLOCK_BYTES}; default: 4 MiB`,
+  );
+
+export const chunkSize = (z: Zod) =>
+  withRule(z.number(), chunkSizeProblem).describe(
+    `bytes, a power of two from ${MIN_BLOCK_BYTES} to ${MAX_BLOCK_BYTES}; default: as in the last backup, or 1 MiB`,
   );
 
 export const labelValue = (z: Zod) =>

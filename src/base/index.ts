@@ -47,6 +47,7 @@ export { type Log, silentLog } from './log.ts';
 export { isLoopback } from './loopback.ts';
 export {
   blockSizeProblem,
+  chunkSizeProblem,
   labelKeyProblem,
   labelValueProblem,
   MAX_BLOCK_BYTES,

@@ -97,6 +97,12 @@ export function blockSizeProblem(blockSizeBytes: number): Problem | null {
   return { text: 'is not allowed', hint: 'a block size is a power of two from 64K (65536) to 64M (67108864)' };
 }
 
+/** The chunks of a backup have the same sizes as blocks. */
+export function chunkSizeProblem(chunkBytes: number): Problem | null {
+  const problem = blockSizeProblem(chunkBytes);
+  return problem && { ...problem, hint: 'a chunk size is a power of two from 64K (65536) to 64M (67108864)' };
+}
+
 export function labelKeyProblem(key: string): Problem | null {
   if (LABEL_KEY.test(key)) return null;
   return {

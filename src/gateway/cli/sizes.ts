@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import { parseArgument } from '../../api/arguments.ts';
 import * as quantities from '../../api/quantities.ts';
-import { blockSizeProblem, refuseProblem, sizeProblem } from '../../base/index.ts';
+import { blockSizeProblem, chunkSizeProblem, refuseProblem, sizeProblem } from '../../base/index.ts';
 
 export const sizeOption = () => new Option('--size <size>', 'size, such as 10G or 1.5TiB (powers of 1024), or bytes');
 
@@ -19,6 +19,12 @@ export function parseSize(text: string, option = '--size'): number {
 export function parseBlockSize(text: string): number {
   const bytes = parseArgument('--block-size', text, quantities.parseSize);
   refuseProblem(`--block-size '${text}'`, blockSizeProblem(bytes));
+  return bytes;
+}
+
+export function parseChunkSize(text: string): number {
+  const bytes = parseArgument('--chunk-size', text, quantities.parseSize);
+  refuseProblem(`--chunk-size '${text}'`, chunkSizeProblem(bytes));
   return bytes;
 }
 

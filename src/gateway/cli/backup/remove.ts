@@ -21,7 +21,9 @@ export const removeCommand = (): LeafCommand<FromOptions> => ({
 export const pruneCommand = (): LeafCommand<FromOptions> => ({
   usage: 'prune',
   summary: 'Delete the chunks that interrupted backups and removals have left',
-  details: 'No backup is removed. `backup rm` includes this step. Needs no cluster.',
+  details:
+    'No backup is removed. `backup rm` includes this step, but spares the chunks of backups that were interrupted in ' +
+    'the last 48 hours. Needs no cluster.',
   options: [...targetOptions('--from'), progressOption()],
   examples: ['backup prune --from /mnt/backups'],
   run: async (call) => removalResult(await remove(call, 'Pruning')),
