@@ -51,6 +51,7 @@ export const backupList = (z: Zod) =>
     unreadable: z
       .array(z.object({ id: z.string(), problem: z.string() }))
       .describe('damaged or newer manifests, and unfinished backups that lack chunks'),
+    noTarget: z.literal(true).exactOptional().describe('only if the location is empty; since 0.5.0'),
   });
 
 export type BackupVerification = Infer<typeof backupVerification>;

@@ -7,8 +7,20 @@ import type { Target } from './target/target.ts';
 const BASE_LABEL = 'archipelago/backup-base.';
 const TIMEOUT_MS = 5000;
 
-export async function targetKeyOf(target: Target): Promise<string> {
-  return sha256(await target.canonicalName()).slice(0, 16);
+/**
+ * The last bit distinguishes the plain and the encrypted target of a location, so the cluster records which of them a
+ * volume was backed up to.
+ */
+export async function targetKeyOf(target: Target, isEncrypted = target.isEncrypted): Promise<string> {
+  const key = sha256(await target.canonicalName()).slice(0, 16);
+  return isEncrypted ? counterpartOf(key) : key;
+}
+
+/** Converts between the two keys, or the two base labels, of a location. */
+export const counterpartOf = (key: string) => key.slice(0, -1) + (Number.parseInt(key.slice(-1), 16) ^ 1).toString(16);
+
+export async function baseLabelOf(target: Target, isEncrypted = target.isEncrypted): Promise<string> {
+  return BASE_LABEL + (await targetKeyOf(target, isEncrypted));
 }
 
 /**
@@ -26,7 +38,7 @@ export async function releaseBases(backupIds: readonly string[], context: Cluste
 }
 
 async function removeLabels(backupIds: readonly string[], { client, target, signal }: ClusterContext) {
-  const key = BASE_LABEL + (await targetKeyOf(target));
+  const key = await baseLabelOf(target);
   const options = { signal, timeoutMs: TIMEOUT_MS };
   for (const backupId of backupIds) {
     const bases = await client.request(

@@ -21,7 +21,8 @@ export interface HeaderList extends Pick<BackupList, 'unreadable'> {
 
 export async function listBackups(context: TargetContext): Promise<BackupList> {
   const { headers, unreadable } = await listHeaders(context);
-  return { backups: headers.filter(({ part }) => part === undefined).map(viewOf), unreadable };
+  const backups = headers.filter(({ part }) => part === undefined).map(viewOf);
+  return { backups, unreadable, ...(context.target.identity.isEmpty && { noTarget: true }) };
 }
 
 export async function listHeaders({ target, signal, onProgress }: TargetContext): Promise<HeaderList> {

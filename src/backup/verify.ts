@@ -52,7 +52,8 @@ export async function verifyBackups(
   requireAll(files);
   const result = await new Verifier(context, new Set(await listNames(target, DAMAGED)), share).run(files);
   requireAll(result.backups);
-  return result;
+  const { defects } = target.identity;
+  return { ...result, ok: result.ok && defects.length === 0, warnings: [...defects, ...result.warnings] };
 }
 
 class Verifier {

@@ -2,6 +2,9 @@
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 import type { Transport } from './transport.ts';
 
+/** The key of an encrypted target is wrong or missing. */
+export class KeyError extends ArchipelagoError {}
+
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is ArchipelagoError {
   return error instanceof ArchipelagoError && codes.includes(error.code);
 }

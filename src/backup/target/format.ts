@@ -1,13 +1,11 @@
 /** The layout of a target, and its version. docs/reference/backup-format.md specifies both. */
 import { hash, randomBytes } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
-import { hasCode } from './errors.ts';
+import type { Target } from './target.ts';
 import type { Transport } from './transport.ts';
 
+/** The version of manifests and of plain targets. */
 export const FORMAT_VERSION = 1;
-
-const TARGET_FILE = 'archipelago-backups.json';
-const MAX_TARGET_FILE_BYTES = 64 * 1024;
 
 export const CHUNKS = 'chunks';
 export const MANIFESTS = 'manifests';
@@ -28,37 +26,18 @@ export const DAMAGED = 'damaged';
 /** The files that are being written to a directory target. */
 export const INCOMPLETE = 'incomplete';
 
+export const DIRECTORIES = [CHUNKS, MANIFESTS, PENDING, RUNNING, RESTORING, UNCONFIRMED, DELETING, DAMAGED, INCOMPLETE];
+
 export const randomId = () => randomBytes(8).toString('hex');
 
 export const sha256 = (content: Uint8Array | string) => hash('sha256', content);
 
-/** Returns null if no backup was ever started in the target. Throws if the target has a newer format. */
-export async function readTargetId(target: Transport): Promise<string | null> {
-  const content = await target.read(TARGET_FILE, MAX_TARGET_FILE_BYTES);
-  if (content === null) return null;
-  const what = `${target.name}/${TARGET_FILE}`;
-  const id = parseVersioned(content.toString(), what)?.['id'];
-  if (typeof id === 'string') return id;
-  throw new ArchipelagoError('corrupt', `${what} is damaged`, { hint: 'delete it; the next backup creates it again' });
-}
+export const readTargetId = (target: Target) => target.identity.read();
 
-/** Prepares a new or existing target for backups, and returns its id. */
-export async function initializeTarget(target: Transport): Promise<string> {
-  const existing = await readTargetId(target).catch((error: unknown) => {
-    if (hasCode(error, 'not-found')) return null;
-    throw error;
-  });
-  // A prune could not create its directories in a full file system.
-  await target.prepare([CHUNKS, MANIFESTS, PENDING, RUNNING, RESTORING, UNCONFIRMED, DELETING, DAMAGED, INCOMPLETE]);
-  if (existing !== null) return existing;
-  const id = randomId();
-  await target.write(TARGET_FILE, Buffer.from(`${JSON.stringify({ version: FORMAT_VERSION, id })}\n`));
-  await target.sync('');
-  return id;
-}
+export const initializeTarget = (target: Target) => target.identity.initialize();
 
-/** Parses a JSON object of this format version. Throws for a newer version, and returns null for anything else. */
-export function parseVersioned(text: string, what: string): Record<string, unknown> | null {
+/** Parses a JSON object of a supported version. Throws for a newer version, and returns null for anything else. */
+export function parseVersioned(text: string, what: string, newest = FORMAT_VERSION): Record<string, unknown> | null {
   let value: Record<string, unknown> | null;
   try {
     value = JSON.parse(text);
@@ -66,11 +45,11 @@ export function parseVersioned(text: string, what: string): Record<string, unkno
     return null;
   }
   const version = value?.['version'];
-  if (typeof version === 'number' && version > FORMAT_VERSION) {
-    const message = `${what} has format version ${version}, but this program supports only ${FORMAT_VERSION}`;
+  if (typeof version === 'number' && version > newest) {
+    const message = `${what} has format version ${version}, but this program supports only ${newest}`;
     throw new ArchipelagoError('unsupported-version', message, { hint: 'use a newer version of Archipelago' });
   }
-  return version === FORMAT_VERSION ? value : null;
+  return version === FORMAT_VERSION || version === newest ? value : null;
 }
 
 /** Returns the file names in a directory, without the hidden files of NFS, rsync and file managers. */

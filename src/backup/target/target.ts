@@ -1,10 +1,17 @@
 /** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
 import type { TargetAccess } from '../../api/backups.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { encryptedSize, prefixSize } from '../crypto/cipher.ts';
+import { readKeyFile } from '../crypto/key-file.ts';
+import { KeyError } from './errors.ts';
 import { sha256 } from './format.ts';
+import { TargetIdentity } from './identity.ts';
+import type { TargetKeys } from './inspect.ts';
 import { forwardTo, type Transport, type TransportOptions, withTransport } from './transport.ts';
 
 /** A read throws `corrupt` if the file fails its authentication. Listings report stored sizes. */
 export interface Target extends Transport {
+  readonly identity: TargetIdentity;
   readonly isEncrypted: boolean;
   /** Returns the 64 hexadecimal digits that name a chunk with this data. */
   hash(data: Uint8Array): Promise<string>;
@@ -12,19 +19,57 @@ export interface Target extends Transport {
   storedSize(contentBytes: number): number;
 }
 
-export function plainTarget(transport: Transport): Target {
-  return {
-    ...forwardTo(transport),
-    isEncrypted: false,
-    hash: async (data) => sha256(data),
-    storedSize: (contentBytes) => contentBytes,
-  };
+export const plainTarget = (transport: Transport) => targetOver(transport, new TargetIdentity(transport, {}));
+
+/** Throws for a wrong or missing key, and for a plain target where `keys` requires an encrypted one. */
+export async function openTarget(transport: Transport, keys: TargetKeys): Promise<Target> {
+  const identity = new TargetIdentity(transport, keys);
+  await identity.open();
+  return targetOver(transport, identity);
 }
 
-export function withTarget<Result>(
+export async function withTarget<Result>(
   location: string,
-  options: TransportOptions & TargetAccess,
+  options: TransportOptions & TargetAccess & TargetKeys,
   work: (target: Target) => Promise<Result>,
 ): Promise<Result> {
-  return withTransport(location, options, (transport) => work(plainTarget(transport)));
+  const keys = { ...options, key: options.keyFile === undefined ? options.key : await readKeyFile(options.keyFile) };
+  return withTransport(location, options, async (transport) => {
+    const target = await openTarget(transport, keys).catch(async (error: unknown) => {
+      if (!(error instanceof KeyError) || options.asOf === undefined) throw error;
+      // The key may have changed since that time. If the current slots do not help, the first error is the cause.
+      const exportKey = async (current: Transport) => (await openTarget(current, keys)).identity.master?.export();
+      const key = await withTransport(location, { ...options, asOf: undefined }, exportKey).catch(() => undefined);
+      if (key === undefined) throw error;
+      return openTarget(transport, { key });
+    });
+    return work(target);
+  });
+}
+
+/** Markers stay empty, so that a full target can still be pruned. No data depends on their authenticity. */
+function targetOver(transport: Transport, identity: TargetIdentity): Target {
+  return {
+    ...forwardTo(transport),
+    identity,
+    get isEncrypted() {
+      return identity.isEncrypted;
+    },
+    hash: async (data) => identity.master?.hash(data) ?? sha256(data),
+    storedSize: (bytes) => (identity.isEncrypted && bytes > 0 ? encryptedSize(bytes) : bytes),
+    async read(key, maxBytes) {
+      if (!identity.isEncrypted) return transport.read(key, maxBytes);
+      const file = await transport.read(key, prefixSize(maxBytes));
+      if (file === null || file.length === 0) return file;
+      const content = identity.master!.decrypt(key, file, maxBytes);
+      if (content !== null) return content;
+      throw new ArchipelagoError('corrupt', `${transport.name}/${key} is damaged: it fails its authentication`, {
+        hint: 'the file was altered, truncated or swapped; replace it with an intact copy',
+      });
+    },
+    async write(key, content) {
+      const { master } = identity;
+      return transport.write(key, master === null || content.length === 0 ? content : master.encrypt(key, content));
+    },
+  };
 }

@@ -1,0 +1,46 @@
+/** Key files. A key must survive an editor, a password manager and another operating system. */
+import { isUtf8 } from 'node:buffer';
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+
+const MAX_KEY_FILE_BYTES = 16 * 1024;
+const hint = 'a key file holds a passphrase or random bytes, such as the output of `openssl rand -base64 32`';
+
+/** Returns the key in a file, which may be a pipe. */
+export async function readKeyFile(path: string): Promise<Buffer> {
+  const what = `the key file '${path}'`;
+  const content = await buffer(createReadStream(path, { end: MAX_KEY_FILE_BYTES })).catch((cause: unknown) => {
+    if (!isSystemError(cause, 'ENOENT', 'EISDIR', 'EACCES')) throw ArchipelagoError.from(cause, `reading ${what}`);
+    const problem = isSystemError(cause, 'ENOENT') ? 'does not exist' : 'is not a file that this user can read';
+    throw new ArchipelagoError('invalid-argument', `${what} ${problem}`, { cause });
+  });
+  return parseKey(content, what);
+}
+
+/** These rules are part of the backup format: a change would lock users out of their targets. */
+export function parseKey(content: Buffer, what: string): Buffer {
+  if (content.length > MAX_KEY_FILE_BYTES)
+    throw new ArchipelagoError('invalid-argument', `${what} is larger than ${MAX_KEY_FILE_BYTES} bytes`, { hint });
+  const bytes = withoutByteOrderMark(content);
+  const key = isUtf8(bytes)
+    ? Buffer.from(normalizeText(bytes.toString()))
+    : bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0x0a && byte !== 0x0d) + 1);
+  // After a power failure, a new file can consist of zeros.
+  if (key.every((byte) => byte === 0)) throw new ArchipelagoError('invalid-argument', `${what} is empty`, { hint });
+  return key;
+}
+
+/** Converts UTF-16, which Windows PowerShell writes, to UTF-8. */
+function withoutByteOrderMark(content: Buffer): Buffer {
+  if (content.toString('hex', 0, 3) === 'efbbbf') return content.subarray(3);
+  const mark = content.toString('hex', 0, 2);
+  if ((mark !== 'fffe' && mark !== 'feff') || content.length % 2 !== 0) return content;
+  const units = Buffer.from(content.subarray(2));
+  return Buffer.from((mark === 'feff' ? units.swap16() : units).toString('utf16le'));
+}
+
+function normalizeText(text: string): string {
+  const lines = text.split(/[\r\n]/).map((line) => line.trim());
+  return lines.filter(Boolean).join('\n').normalize('NFC');
+}

@@ -1,0 +1,73 @@
+/** The random key of an encrypted target. It never changes; the user's key only wraps it. */
+import { createHmac, randomBytes, scrypt, subtle, type webcrypto } from 'node:crypto';
+import { decrypt, encrypt } from './cipher.ts';
+
+const KEY_BYTES = 32;
+const SALT_BYTES = 32;
+/** Fixed by the format, so that a target can neither weaken the cost nor exhaust the memory. */
+const SCRYPT = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 1024 ** 2 };
+const WRAPPED_NAME = 'master';
+const EXPORT_PREFIX = 'archipelago-master-key-1:';
+const EXPORTED = new RegExp(`^${EXPORT_PREFIX}([0-9a-f]{64})$`);
+
+export class MasterKey {
+  /** The id of the target. */
+  readonly id: string;
+  // Unlike `private` fields, these appear in no log and no JSON.
+  readonly #secret: Buffer;
+  readonly #fileKey: Buffer;
+  #nameKey: Promise<webcrypto.CryptoKey> | undefined;
+
+  /** Returns null unless `key` is a result of `export`. */
+  static parse(key: Buffer): MasterKey | null {
+    const digits = EXPORTED.exec(key.toString('latin1'))?.[1];
+    return digits === undefined ? null : new MasterKey(Buffer.from(digits, 'hex'));
+  }
+
+  /** Returns null for a wrong key. */
+  static async unwrap(wrapped: Buffer, key: Buffer): Promise<MasterKey | null> {
+    const wrappingKey = await stretch(key, wrapped.subarray(0, SALT_BYTES));
+    const secret = decrypt(wrappingKey, WRAPPED_NAME, wrapped.subarray(SALT_BYTES), KEY_BYTES);
+    return secret && new MasterKey(secret);
+  }
+
+  constructor(secret: Buffer = randomBytes(KEY_BYTES)) {
+    this.#secret = secret;
+    this.#fileKey = this.derive('files');
+    this.id = this.derive('id').toString('hex', 0, 8);
+  }
+
+  async wrap(key: Buffer): Promise<Buffer> {
+    const salt = randomBytes(SALT_BYTES);
+    return Buffer.concat([salt, encrypt(await stretch(key, salt), WRAPPED_NAME, this.#secret)]);
+  }
+
+  /** Returns the content of a key file that opens the target, whatever the user's key is. */
+  export(): Buffer {
+    return Buffer.from(EXPORT_PREFIX + this.#secret.toString('hex'));
+  }
+
+  /** Computes a chunk's name in the thread pool. */
+  async hash(data: Uint8Array): Promise<string> {
+    this.#nameKey ??= subtle.importKey('raw', this.derive('names'), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
+    return Buffer.from(await subtle.sign('HMAC', await this.#nameKey, data as Uint8Array<ArrayBuffer>)).toString('hex');
+  }
+
+  encrypt(name: string, content: Uint8Array): Buffer {
+    return encrypt(this.#fileKey, name, content);
+  }
+
+  decrypt(name: string, file: Buffer, maxBytes: number): Buffer | null {
+    return decrypt(this.#fileKey, name, file, maxBytes);
+  }
+
+  private derive(purpose: string) {
+    return createHmac('sha256', this.#secret).update(purpose).digest();
+  }
+}
+
+function stretch(key: Buffer, salt: Buffer): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    scrypt(key, salt, KEY_BYTES, SCRYPT, (error, derived) => (error ? reject(error) : resolve(derived)));
+  });
+}

@@ -1,0 +1,149 @@
+/** The id and the master key of an open target. Once the id is known, no change of the location can alter either. */
+import { ArchipelagoError, SerialQueue } from '../../base/index.ts';
+import { MasterKey } from '../crypto/master-key.ts';
+import { hasCode, notATarget } from './errors.ts';
+import { DIRECTORIES, randomId } from './format.ts';
+import { EMPTY_LOCATION, inspect, missingKey, requireSlot, requiresEncryption, type TargetKeys } from './inspect.ts';
+import { addSlot, removeSlot, replaceSlots, writeCopies } from './key-slots.ts';
+import { createTargetFile, readTargetFile, TARGET_FILE, writeTargetFile } from './target-file.ts';
+import type { Transport } from './transport.ts';
+
+export class TargetIdentity {
+  private readonly transport: Transport;
+  readonly #keys: TargetKeys;
+  private readonly updates = new SerialQueue();
+  private state = EMPTY_LOCATION;
+
+  constructor(transport: Transport, keys: TargetKeys) {
+    this.transport = transport;
+    this.#keys = keys;
+  }
+
+  /** Null if the target is not initialized. */
+  get id(): string | null {
+    return this.state.id;
+  }
+
+  /** True if the location has neither a target nor the remains of one. */
+  get isEmpty(): boolean {
+    return this.state.isEmpty;
+  }
+
+  get isEncrypted(): boolean {
+    return this.state.master !== null || requiresEncryption(this.#keys);
+  }
+
+  /** Null for a plain target. Throws for an encrypted one that is not initialized. */
+  get master(): MasterKey | null {
+    if (this.isEncrypted && this.id === null) throw notATarget(this.transport);
+    return this.state.master;
+  }
+
+  /** The damage to the target file and the key slots, as warnings. */
+  get defects(): string[] {
+    const { id, master, targetFile, slots } = this.state;
+    if (id === null || master === null) return [];
+    const describe = (key: string, command: string) =>
+      `${this.transport.name}/${key} is missing or damaged; repair it with \`archipelago backup ${command}\``;
+    return [
+      ...(targetFile === 'intact' ? [] : [describe(TARGET_FILE, 'init')]),
+      ...(slots.length > 0 ? [] : [describe('keys', 'change-key')]),
+      ...slots.flatMap(({ lostCopies, wrapped }) =>
+        lostCopies.map((key) => describe(key, wrapped ? 'init' : 'change-key')),
+      ),
+    ];
+  }
+
+  /** Like `read`, but takes a missing directory or bucket for an empty location. */
+  open(): Promise<void> {
+    return this.updates.run(() => this.refreshIfPresent());
+  }
+
+  /** Reads the id from the location. Throws if that is missing, has a newer format, or now holds another target. */
+  async read(): Promise<string | null> {
+    await this.updates.run(() => this.refresh());
+    return this.id;
+  }
+
+  /** Prepares a new or existing target for backups, and returns its id. */
+  initialize(): Promise<string> {
+    return this.updates.run(async () => {
+      await this.refreshIfPresent();
+      // A prune could not create its directories in a full file system.
+      await this.transport.prepare(DIRECTORIES);
+      if (this.id === null) await this.create();
+      const { id, master, slots, targetFile } = this.state;
+      if (id === null) throw notATarget(this.transport);
+      // A node could write backups with its master key, but the user's key could not restore them.
+      if (master !== null) requireSlot(this.transport, slots);
+      // Version 0.4.0 would start a plain target here.
+      if (targetFile === 'missing') await this.rewriteTargetFile();
+      return id;
+    });
+  }
+
+  /** Rewrites the lost files of an initialized target from their copies, and returns their keys. */
+  async repair(): Promise<string[]> {
+    const repaired = this.state.targetFile === 'intact' ? [] : [TARGET_FILE];
+    if (repaired.length > 0) await this.rewriteTargetFile();
+    return [...repaired, ...(await this.repairSlots())];
+  }
+
+  /** Replaces the key with which the target was opened. Returns the number of other keys that still open it. */
+  async changeKey(newKey: Buffer): Promise<number> {
+    const { key } = this.#keys;
+    if (key === undefined) throw missingKey(this.transport);
+    return replaceSlots(this.transport, this.master!, key, newKey);
+  }
+
+  private async refresh(): Promise<void> {
+    const { transport, isEncrypted } = this;
+    const { id, master } = this.state;
+    if (id !== null) {
+      const file = await readTargetFile(transport);
+      if (typeof file !== 'string' && file.id === id && file.isEncrypted === isEncrypted) return;
+    }
+    const state = await inspect(transport, id === null ? this.#keys : { key: master?.export() });
+    // A plain target keeps its backups without its target file.
+    if (id !== null && (state.isEmpty || (state.id ?? id) !== id))
+      throw new ArchipelagoError('conflict', `the target ${transport.name} was removed or replaced while in use`, {
+        hint: 'check that the file system is still mounted',
+      });
+    this.state = { ...state, id: state.id ?? id };
+  }
+
+  private refreshIfPresent(): Promise<void> {
+    return this.refresh().catch((error: unknown) => {
+      if (this.id !== null || !hasCode(error, 'not-found')) throw error;
+    });
+  }
+
+  private async create(): Promise<void> {
+    const { transport, isEncrypted } = this;
+    const { key } = this.#keys;
+    const isNewKey = isEncrypted && this.state.master === null;
+    if (isNewKey && key === undefined) throw notATarget(transport);
+    const master = isNewKey ? new MasterKey() : this.state.master;
+    // The slot comes first, so that any process can finish this initialization.
+    const slot = isNewKey ? await addSlot(transport, master!, key!) : null;
+    // An interrupted initialization may have written only one copy.
+    await this.repairSlots();
+    await createTargetFile(transport, { id: master?.id ?? randomId(), isEncrypted });
+    const file = await readTargetFile(transport);
+    if (typeof file === 'string') throw notATarget(transport);
+    const isOwnKey = file.id === master?.id;
+    if (slot !== null && !isOwnKey) await removeSlot(transport, slot);
+    this.state = await inspect(transport, isOwnKey ? { key: master.export() } : this.#keys);
+  }
+
+  private async repairSlots(): Promise<string[]> {
+    const slots = this.state.slots.filter(({ wrapped }) => wrapped !== null);
+    for (const { wrapped, lostCopies } of slots) await writeCopies(this.transport, lostCopies, wrapped!);
+    return slots.flatMap(({ lostCopies }) => lostCopies);
+  }
+
+  private async rewriteTargetFile(): Promise<void> {
+    await writeTargetFile(this.transport, { id: this.id!, isEncrypted: this.isEncrypted });
+    this.state = { ...this.state, targetFile: 'intact' };
+  }
+}

@@ -1,0 +1,133 @@
+/** Determines which target a location holds, and unlocks it. Nothing in the location is trusted. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { looksEncrypted, prefixSize } from '../crypto/cipher.ts';
+import { MasterKey } from '../crypto/master-key.ts';
+import { KeyError } from './errors.ts';
+import { CHUNKS, MANIFESTS } from './format.ts';
+import { type KeySlot, openSlot, readSlots, SLOT_DIRECTORIES } from './key-slots.ts';
+import { encodeTargetFile, readTargetFile, refusePlainTargetFile, TARGET_FILE } from './target-file.ts';
+import type { Transport } from './transport.ts';
+
+/** Of each of the manifests and the chunks. */
+const SAMPLE_FILES = 4;
+
+export interface TargetKeys {
+  /** The key that the user has given. The target must then be encrypted, and a new one is created with it. */
+  readonly key?: Buffer | undefined;
+  /** Returns the keys to try if there is no `key`. */
+  readonly keyring?: (() => Promise<Buffer[]>) | undefined;
+  readonly mustBeEncrypted?: boolean | undefined;
+}
+
+export interface Inspection {
+  /** Null if the target is not initialized. */
+  readonly id: string | null;
+  /** Without an id, that of an initialization that may not have finished. */
+  readonly master: MasterKey | null;
+  readonly slots: readonly KeySlot[];
+  readonly targetFile: 'intact' | 'missing' | 'damaged';
+  readonly isEmpty: boolean;
+}
+
+export const EMPTY_LOCATION: Inspection = { id: null, master: null, slots: [], targetFile: 'missing', isEmpty: true };
+
+export const requiresEncryption = ({ key, mustBeEncrypted = false }: TargetKeys) =>
+  key !== undefined || mustBeEncrypted;
+
+export async function inspect(transport: Transport, keys: TargetKeys): Promise<Inspection> {
+  const file = await readTargetFile(transport);
+  if (typeof file === 'string') return inspectContent(transport, keys, file);
+  const { id } = file;
+  const intact = { id, targetFile: 'intact', isEmpty: false } as const;
+  if (!file.isEncrypted) {
+    if (requiresEncryption(keys)) throw notEncrypted(transport, await readSlots(transport));
+    return { ...intact, master: null, slots: [] };
+  }
+  const allSlots = await readSlots(transport);
+  const slots = slotsOf(allSlots, id);
+  if (slots.length === 0 && allSlots.length > 0) return inspectContent(transport, keys, 'damaged');
+  return { ...intact, slots, master: await unlock(transport, slots, keys, (master) => master.id === id) };
+}
+
+/** Without a usable target file, the key slots and the data identify the target. */
+async function inspectContent(
+  transport: Transport,
+  keys: TargetKeys,
+  targetFile: 'missing' | 'damaged',
+): Promise<Inspection> {
+  // In this order: an initialization writes its slot before a backup writes data.
+  const samples = [...(await readSamples(transport, MANIFESTS)), ...(await readSamples(transport, CHUNKS))];
+  const slots = await readSlots(transport);
+  const hasData = samples.length > 0;
+  if (slots.length > 0 || samples.some(({ start }) => looksEncrypted(start))) {
+    // An initialization that lost a race may have left the slot of another master key.
+    const isOwn = (master: MasterKey) =>
+      hasData ? samples.some(({ key, start }) => master.decrypt(key, start, 1)) : slotsOf(slots, master.id).length > 0;
+    const master = await unlock(transport, slots, keys, isOwn);
+    const id = hasData || targetFile === 'damaged' ? master.id : null;
+    return { id, master, slots: slotsOf(slots, master.id), targetFile, isEmpty: false };
+  }
+  if (targetFile === 'damaged') return refusePlainTargetFile(transport);
+  if (hasData && requiresEncryption(keys)) throw notEncrypted(transport, slots);
+  return { ...EMPTY_LOCATION, isEmpty: !hasData };
+}
+
+const slotsOf = (slots: readonly KeySlot[], id: string) => slots.filter(({ targetId }) => targetId === id);
+
+async function readSamples(transport: Transport, directory: string) {
+  const samples: { key: string; start: Buffer }[] = [];
+  for await (const { key } of transport.list(directory)) {
+    const start = /[/.][0-9a-f]{16}$/.test(key) ? await transport.read(key, prefixSize(1)) : null;
+    if (start !== null && samples.push({ key, start }) === SAMPLE_FILES) break;
+  }
+  return samples;
+}
+
+async function unlock(
+  transport: Transport,
+  slots: readonly KeySlot[],
+  { key, keyring }: TargetKeys,
+  isOwn: (master: MasterKey) => boolean,
+): Promise<MasterKey> {
+  const candidates = key === undefined ? ((await keyring?.()) ?? []) : [key];
+  // Master keys come first, because they need neither a slot nor a key derivation.
+  for (const master of candidates.map(MasterKey.parse)) if (master !== null && isOwn(master)) return master;
+  for (const candidate of candidates) {
+    for (const slot of slots) {
+      const master = await openSlot(slot, candidate);
+      if (master !== null && isOwn(master)) return master;
+    }
+  }
+  requireSlot(transport, slots);
+  throw key === undefined ? missingKey(transport) : wrongKey(transport);
+}
+
+export function requireSlot({ name }: Transport, slots: readonly KeySlot[]): void {
+  if (slots.some(({ wrapped }) => wrapped !== null)) return;
+  throw new ArchipelagoError('corrupt', `the target ${name} is encrypted, but its key slots are missing or damaged`, {
+    hint:
+      `put back the directory ${SLOT_DIRECTORIES.join(' or ')}, or run \`archipelago backup change-key\` with the ` +
+      "target's file in a node's backup-keys as the old key",
+  });
+}
+
+export function missingKey({ name }: Transport): KeyError {
+  return new KeyError('forbidden', `the target ${name} is encrypted, and its key is missing`, {
+    hint: 'pass the key with --key-file',
+  });
+}
+
+function wrongKey({ name }: Transport): KeyError {
+  return new KeyError('forbidden', `wrong key for the encrypted target ${name}`, {
+    hint: 'use the key file with which the target was created, or that of its last `backup change-key`',
+  });
+}
+
+function notEncrypted({ name }: Transport, [slot]: readonly KeySlot[]): ArchipelagoError {
+  return new ArchipelagoError('conflict', `the target ${name} is not encrypted, but an encrypted one was expected`, {
+    hint: slot
+      ? `it has a key slot, so its ${TARGET_FILE} may have been replaced; the original content is ` +
+        encodeTargetFile({ id: slot.targetId, isEncrypted: true })
+      : 'check whether the target was replaced; a plain target takes no key, and encryption needs a new location',
+  });
+}
