@@ -20,6 +20,8 @@ export interface TargetContext {
   /** Shared by the backups or restores of a batch. Without it, each has its own. */
   readonly chunks?: ChunkIndex;
   onProgress?(progress: TransferProgress): void;
+  /** Returns why the requests to the target are being repeated, if they are. */
+  outage?(): string | undefined;
   /** Receives the warnings that would be too late in the result. */
   onWarning?(message: string): void;
 }

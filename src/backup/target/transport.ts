@@ -30,6 +30,8 @@ export interface Transport {
   readonly listsByPrefix: boolean;
   /** Returns a text that is equal for all spellings of this location. */
   canonicalName(): Promise<string>;
+  /** Returns the `x-amz-id-2` that an S3 server has sent last. */
+  hostId?(): string | undefined;
   /** Creates the target's directory with these subdirectories. A bucket must exist already. */
   prepare(directories: readonly string[]): Promise<void>;
   /** Returns at most the first `maxBytes`, or null if there is no such file. Throws if the target is missing. */
@@ -90,6 +92,7 @@ export function forwardTo(transport: Transport): Transport {
     name: transport.name,
     listsByPrefix: transport.listsByPrefix,
     canonicalName: () => transport.canonicalName(),
+    hostId: () => transport.hostId?.(),
     prepare: (directories) => transport.prepare(directories),
     read: (...request) => transport.read(...request),
     stat: (key) => transport.stat(key),

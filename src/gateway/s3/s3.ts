@@ -32,16 +32,20 @@ const LABELS = new Map(ROUTES.map((route) => [route, `s3${route.operation.replac
 export interface S3Options {
   /** The host name below which each bucket has its own, in lower case. */
   readonly domain: string | null;
+  /** The value of `x-amz-id-2`. */
+  readonly hostId?: string;
 }
 
 export class S3 implements http.ProtocolHandler {
   private readonly core: core.ObjectCore;
   private readonly domain: string | null;
+  private readonly hostHeaders: Readonly<Record<string, string>>;
   private readonly ownBuckets: OwnBuckets;
 
-  constructor(objectCore: core.ObjectCore, { domain }: S3Options) {
+  constructor(objectCore: core.ObjectCore, { domain, hostId }: S3Options) {
     this.core = objectCore;
     this.domain = domain;
+    this.hostHeaders = hostId === undefined ? {} : { 'x-amz-id-2': hostId };
     this.ownBuckets = new OwnBuckets(objectCore.clock);
   }
 
@@ -90,7 +94,12 @@ export class S3 implements http.ProtocolHandler {
       user: identity ? `${identity.account}:${identity.user}` : null,
       ...response,
       requestId,
-      headers: { ...browserHeaders(received.method), ...response.headers, 'x-amz-request-id': requestId },
+      headers: {
+        ...browserHeaders(received.method),
+        ...response.headers,
+        ...this.hostHeaders,
+        'x-amz-request-id': requestId,
+      },
     };
   }
 

@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { s3HostIdOf } from '../../api/s3-host-id.ts';
 import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
@@ -142,7 +143,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const core = { authentication, rateLimiter, index, data, virtual, level, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
   const swift = new Swift(core, VERSION, async (feature) => supports(await level(), feature));
-  const handler = eitherProtocol(new S3(core, config.objects!), swift);
+  const handler = eitherProtocol(new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) }), swift);
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
   const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor });

@@ -25,8 +25,8 @@ export class Bucket {
   readonly location: S3Location;
   /** A URL, or 'AWS'. */
   readonly endpoint: string;
+  readonly connections: Connections;
   private readonly s3: S3;
-  private readonly connections: Connections;
   private readonly options: TransportOptions;
   private grace: Timer | null = null;
 

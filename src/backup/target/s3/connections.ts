@@ -16,6 +16,7 @@ const STALL_TIMEOUT_MS = 60_000;
 export class Connections {
   /** The origin of the proxy, once a request has used one. */
   proxy: string | null = null;
+  hostId: string | undefined;
   private readonly env: NodeJS.ProcessEnv;
   private readonly trust: SecureContext | undefined;
   private readonly stallMs: number;
@@ -40,6 +41,7 @@ export class Connections {
       const request = (protocol === 'https:' ? https : http).request(options, (message) => {
         received = message;
         const fields = message.headers as HttpResponse['headers'];
+        this.hostId = fields['x-amz-id-2'] ?? this.hostId;
         resolve({ response: { statusCode: message.statusCode!, headers: fields, body: message } });
       });
       const fail = (code: string) => {

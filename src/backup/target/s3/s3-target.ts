@@ -26,6 +26,10 @@ export class S3Target implements Transport {
     return `${this.name} at ${this.bucket.endpoint}`;
   }
 
+  hostId(): string | undefined {
+    return this.bucket.connections.hostId;
+  }
+
   async prepare(): Promise<void> {
     // A bucket has no directories.
   }

@@ -1,0 +1,35 @@
+/** Detects a target that would be lost together with the store that it protects. */
+import { stat } from 'node:fs/promises';
+import { dirname, isAbsolute } from 'node:path';
+import { s3HostIdOf } from '../api/s3-host-id.ts';
+import type { ClusterContext } from './context.ts';
+
+const REQUEST = { timeoutMs: 5000 };
+
+/** Returns at most one warning. The target must have been initialized through this context. */
+export async function ownStoreWarnings(context: Pick<ClusterContext, 'target' | 'client'>): Promise<string[]> {
+  // A warning is not worth a failed backup.
+  const place = await placeInStore(context).catch(() => null);
+  if (place === null) return [];
+  const name = await context.target.canonicalName();
+  return [`the target ${name} is ${place} of this cluster, so the backups would be lost with its store`];
+}
+
+async function placeInStore({ target, client }: Pick<ClusterContext, 'target' | 'client'>): Promise<string | null> {
+  const hostId = target.hostId?.();
+  if (hostId !== undefined) {
+    const { clusterId } = await client.request('identity', {}, REQUEST);
+    return hostId === s3HostIdOf(clusterId) ? 'in a bucket' : null;
+  }
+  if (!isAbsolute(target.name)) return null;
+  const { store } = await client.request('clusterStatus', {}, REQUEST);
+  const isInside = isAbsolute(store.location) && (await isBelow(await target.canonicalName(), store.location));
+  return isInside ? `inside the store directory ${store.location}` : null;
+}
+
+/** Compares inodes, because a bind mount gives a directory a second path. */
+async function isBelow(path: string, directory: string): Promise<boolean> {
+  const [one, other] = await Promise.all([stat(path, { bigint: true }), stat(directory, { bigint: true })]);
+  if (one.dev === other.dev && one.ino === other.ino) return true;
+  return path !== dirname(path) && isBelow(dirname(path), directory);
+}
