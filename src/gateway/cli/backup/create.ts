@@ -3,12 +3,13 @@ import { Option } from 'commander';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
+import { parseChunkSize, sizeField } from '../sizes.ts';
 import { progressOption } from '../transfer-commands.ts';
 import { checkedName } from '../volume-names.ts';
 import { bandwidthOption, type TargetFlags, targetOptions } from './options.ts';
 import { runOnTarget, warn } from './runner.ts';
 
-export const createCommand = (): LeafCommand<TargetFlags & { to: string; full?: true }> => ({
+export const createCommand = (): LeafCommand<TargetFlags & { to: string; full?: true; chunkSize?: string }> => ({
   usage: 'create <volume>',
   summary: 'Back up a volume or snapshot',
   details:
@@ -19,13 +20,14 @@ export const createCommand = (): LeafCommand<TargetFlags & { to: string; full?: 
   options: [
     ...targetOptions('--to'),
     new Option('--full', 'read all data; chunks that the target has are still not sent again'),
+    new Option('--chunk-size <size>', 'a power of two from 64K, for databases, to 64M (default: as last time, or 1M)'),
     bandwidthOption(),
     progressOption(),
   ],
   examples: ['backup create disk1 --to /mnt/backups', 'backup create disk1@monday --to s3://backups/cluster1'],
   async run(call) {
     const volume = checkedName(call.args[0]!, 'volume');
-    const request = { volume, full: call.options.full };
+    const request = { volume, full: call.options.full, ...sizeField('chunkSize', call.options.chunkSize, parseChunkSize) };
     const backup = await runOnTarget(call, call.options.to, {
       title: `Backing up ${volume}`,
       noun: 'the backup',
