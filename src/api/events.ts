@@ -64,6 +64,8 @@ export const EVENT_TYPES = [
   'scrub.blocksHealed',
   'schedule.created',
   'schedule.updated',
+  'schedule.paused',
+  'schedule.resumed',
   'schedule.removed',
   'schedule.started',
   'schedule.finished',

@@ -1,9 +1,11 @@
-/** Operations on schedules, which take snapshots or backups of the volumes with given labels. */
+/** Operations on schedules, which take snapshots or backups of all volumes, or of those with given labels. */
 import { backupTarget } from './backups.ts';
-import { errorBody, labelMap, labelValue, timestamp } from './fields.ts';
+import { blockSize, errorBody, labelMap, labelValue, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 export const MAX_KEEP = 1000;
+export const MAX_PARALLEL = 256;
+export const MAX_DAYS = 3650;
 const MAX_LABELS = 8;
 const olderNodeHint = 'update the node';
 
@@ -15,8 +17,47 @@ const scheduleName = (z: Zod) =>
       'a schedule name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit',
     );
 const nameOnly = (z: Zod) => z.strictObject({ name: scheduleName(z) });
-const cron = (z: Zod) => z.string().trim().max(255).describe('in UTC: five fields, or six with the seconds first');
-const keep = (z: Zod) => z.int().min(1).max(MAX_KEEP).describe('the snapshots or backups to keep of each volume');
+const cron = (z: Zod) =>
+  z
+    .string()
+    .overwrite((text) => text.trim().replace(/\s+/g, ' '))
+    .max(255)
+    .describe('five fields, or six with the seconds first');
+const labels = (z: Zod) =>
+  labelMap(z, labelValue(z))
+    .refine((labels) => Object.keys(labels).length <= MAX_LABELS, `the limit is ${MAX_LABELS} labels`)
+    .describe('the schedule covers the volumes that have all of them');
+const count = (z: Zod, max: number, description: string) => z.int().min(1).max(max).nullish().describe(description);
+
+/** Null stands for the default. All but `keep` need feature level 5, and a node before 0.5.0 omits them. */
+const settings = (z: Zod) => ({
+  all: z.boolean().optional().describe('covers all volumes; a backup schedule also covers objects and the catalog'),
+  groupBy: z
+    .string()
+    .regex(/^[A-Za-z0-9][\w./-]{0,62}$/, 'it must be the key of a label, without a value')
+    .nullish()
+    .describe('volumes with the same value of this label are captured at one instant'),
+  timeZone: z.string().trim().max(64).nullish().describe('an IANA name, for `cron` and the retention; default: UTC'),
+  keep: count(z, MAX_KEEP, 'the newest snapshots or backups to keep of each volume'),
+  keepDaily: count(z, MAX_KEEP, 'the days of which the last one is kept'),
+  keepWeekly: count(z, MAX_KEEP, 'the weeks of which the last one is kept'),
+  keepMonthly: count(z, MAX_KEEP, 'the months of which the last one is kept'),
+  keepRemovedDays: count(z, MAX_DAYS, "a removed volume's backups go when the newest has this age; default: never"),
+  parallel: count(z, MAX_PARALLEL, 'the volumes that a run backs up at once'),
+  bytesPerSecond: count(z, 2 ** 40, 'the bandwidth limit of a run'),
+  chunkBytes: blockSize(z).nullish().describe('a power of two from 64 KiB to 64 MiB; default: 1 MiB'),
+  verifyDays: z.int().min(0).max(MAX_DAYS).nullish().describe('runs read all chunks within this period; 0 for never'),
+});
+
+export type ScheduleUpdate = Infer<typeof scheduleUpdate>;
+const scheduleUpdate = (z: Zod) =>
+  z.strictObject({
+    labels: labels(z).optional(),
+    cron: cron(z).optional(),
+    target: backupTarget(z).nullish(),
+    allowPlain: z.boolean().optional().describe('`target` may be plain, although the previous one is encrypted'),
+    ...settings(z),
+  });
 
 export type ScheduleView = Infer<typeof scheduleView>;
 const scheduleView = (z: Zod) =>
@@ -25,14 +66,17 @@ const scheduleView = (z: Zod) =>
     name: z.string(),
     labels: z.record(z.string(), z.string()),
     cron: z.string(),
-    keep: z.number(),
+    ...settings(z),
     target: z.string().nullable().describe('null for a snapshot schedule'),
+    targetId: z.string().nullish(),
+    encrypted: z.boolean().optional(),
+    paused: z.boolean().optional(),
     createdAt: timestamp(z),
-    nextRunAt: timestamp(z),
+    nextRunAt: timestamp(z).describe('for a paused schedule, the next run if it were resumed now'),
     runningSince: timestamp(z).nullable(),
     lastSuccessAt: timestamp(z).nullable().describe('the end of the last run without an error'),
     overdue: z.boolean().describe('two runs have been due since the last success'),
-    pruningSuspended: z.boolean().describe('true from a recovery until an update sets `keep`'),
+    pruningSuspended: z.boolean().describe('true from a recovery until an update sets the retention'),
     lastRun: z
       .object({
         startedAt: timestamp(z),
@@ -44,8 +88,37 @@ const scheduleView = (z: Zod) =>
         failures: z
           .array(z.object({ volume: z.string().nullable(), error: errorBody(z) }))
           .describe('the first 10 errors; `volume` is null for an error of the whole run'),
+        verification: z
+          .object({
+            cursor: z.number().describe('the position in the current pass over all chunks, from 0 to 1'),
+            at: timestamp(z),
+            chunks: z.number(),
+            damagedChunks: z.number(),
+            damagedBackups: z.number(),
+            damagedVolumes: z.array(z.string()),
+          })
+          .optional(),
       })
       .nullable(),
+  });
+
+export type ScheduleForecast = Infer<typeof forecast>;
+const forecast = (z: Zod) =>
+  z.object({
+    nextRuns: z.array(timestamp(z)).describe('empty while the schedule is paused'),
+    minIntervalMs: z.number(),
+    maxIntervalMs: z.number(),
+    keptSpanMs: z.number().describe('about how far the retention reaches back, once it is full'),
+  });
+
+export type ScheduleDetails = Infer<typeof scheduleDetails>;
+const scheduleDetails = (z: Zod) =>
+  scheduleView(z).extend({ forecast: forecast(z).optional().describe('since 0.5.0') });
+
+const changedSchedule = (z: Zod) =>
+  scheduleDetails(z).extend({
+    volumes: z.number().describe('the volumes that the schedule covers now'),
+    uncheckedNodes: z.array(z.string()).describe('voters that did not respond to the check of the target'),
   });
 
 export const scheduleOperations = {
@@ -58,40 +131,51 @@ export const scheduleOperations = {
   },
   createSchedule: {
     route: 'POST /v1/schedules',
-    summary: 'Create a schedule; only an admin may create, update, run or remove one with a backup target',
+    summary: 'Create a schedule; only an admin may manage one with a backup target',
     role: 'operator',
     status: 201,
     body: (z) =>
       z.strictObject({
         name: scheduleName(z),
-        labels: labelMap(z, labelValue(z))
-          .refine((labels) => Object.keys(labels).length > 0, 'a schedule needs a label')
-          .refine((labels) => Object.keys(labels).length <= MAX_LABELS, `the limit is ${MAX_LABELS} labels`)
-          .describe('the schedule covers the volumes that have all of them'),
+        labels: labels(z).optional(),
         cron: cron(z),
-        keep: keep(z),
         target: backupTarget(z).nullable().default(null),
+        ...settings(z),
+        paused: z.boolean().optional(),
       }),
-    response: (z) =>
-      scheduleView(z).extend({
-        volumes: z.number().describe('the volumes that have the labels now'),
-        uncheckedNodes: z.array(z.string()).describe('voters that did not respond to the check of the target'),
-      }),
+    response: changedSchedule,
   },
   scheduleInfo: {
     route: 'GET /v1/schedules/:name',
     summary: 'Show a schedule',
     role: 'reader',
     params: nameOnly,
-    response: scheduleView,
+    response: scheduleDetails,
   },
   updateSchedule: {
     route: 'POST /v1/schedules/:name',
-    summary: 'Change the times or the retention of a schedule',
+    summary: 'Change the settings of a schedule; null clears one',
     role: 'operator',
     params: nameOnly,
-    body: (z) => z.strictObject({ cron: cron(z).optional(), keep: keep(z).optional() }),
+    body: scheduleUpdate,
+    response: (z) =>
+      changedSchedule(z)
+        .partial({ volumes: true, uncheckedNodes: true })
+        .extend({ notes: z.array(z.string()).optional().describe('the consequences of a new target') }),
+  },
+  pauseSchedule: {
+    route: 'POST /v1/schedules/:name/pause',
+    summary: 'Pause a schedule: it neither runs nor prunes',
+    role: 'operator',
+    params: nameOnly,
     response: scheduleView,
+  },
+  resumeSchedule: {
+    route: 'POST /v1/schedules/:name/resume',
+    summary: 'Resume a paused schedule',
+    role: 'operator',
+    params: nameOnly,
+    response: scheduleDetails,
   },
   runSchedule: {
     route: 'POST /v1/schedules/:name/run',

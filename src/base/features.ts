@@ -134,6 +134,8 @@ export const FEATURES = {
   extents: 5,
   /** Backups and restores of a whole site: its objects, the identity of its accounts, and the confirmation. */
   siteBackups: 5,
+  /** Schedules with `--all`, groups, calendar retention, time zones, backup settings, pauses and a new target. */
+  scheduleOptions: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

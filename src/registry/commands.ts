@@ -24,6 +24,7 @@ import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
 import { removalCommands } from './removals.ts';
+import { hasScheduleOptions } from './schedule-records.ts';
 import { scheduleCommands } from './schedules.ts';
 import { scrubCommands } from './scrub.ts';
 import { siteRestoreCommands } from './site-restore.ts';
@@ -81,5 +82,7 @@ export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
   if (hasBasis(command)) return FEATURES.basis;
+  if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return FEATURES.scheduleOptions;
+  if (command.type === 'finishRun' && 'verification' in command.outcome) return FEATURES.scheduleOptions;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

@@ -6,17 +6,22 @@ import { z } from 'zod';
 import { FEATURES, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { doubtOf } from './doubt.ts';
+import { groupSnapshotCommands } from './group-snapshots.ts';
 import { refusal, update, volumeOf } from './lookup.ts';
-import { checkLabels, checkTime, quote } from './names.ts';
+import { checkTime, quote } from './names.ts';
 import { scheduleRun, time, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
 import {
   latestStartOf,
+  optionalSetting,
+  retention,
   runOutcome,
   type Schedule,
   type ScheduleRun,
   scheduleDefinition,
   scheduleRecord,
+  scheduleSettings,
 } from './schedule-records.ts';
+import { checkSettings, withSettings } from './schedule-settings.ts';
 import type { State } from './state.ts';
 import { volumeCommands } from './volumes.ts';
 
@@ -24,6 +29,7 @@ import { volumeCommands } from './volumes.ts';
 const MAX_SCHEDULES = 256;
 const SCHEDULE_ID = /^[0-9a-f]{16}$/;
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+const RETENTION_SETTINGS = retention.keyof().options;
 const scheduleId = z.string();
 
 export const scheduleCommands = {
@@ -34,8 +40,7 @@ export const scheduleCommands = {
       const { name } = schedule;
       if (!NAME.test(name)) throw refusal('invalid-argument', `${quote(name)} is not a valid schedule name`);
       if (!SCHEDULE_ID.test(schedule.scheduleId)) throw refusal('invalid-argument', 'the schedule id is malformed');
-      if (Object.keys(schedule.labels).length === 0) throw refusal('invalid-argument', 'a schedule needs a label');
-      checkLabels(schedule.labels);
+      checkSettings(schedule);
       checkTime(schedule.createdAt);
       if (
         state.schedules.has(schedule.scheduleId) ||
@@ -51,9 +56,9 @@ export const scheduleCommands = {
     FEATURES.schedules,
   ),
 
-  /** Null leaves a setting unchanged. The schedule keeps its id, so it still prunes what it has made. */
+  /** The form of `changeSchedule` below level 5. Null leaves a setting unchanged. */
   updateSchedule: command(
-    { scheduleId, cron: z.string().nullable(), keep: scheduleDefinition.shape.keep.nullable() },
+    { scheduleId, cron: z.string().nullable(), keep: z.int().min(1).nullable() },
     scheduleRecord,
     (state, { scheduleId, cron, keep }) => {
       const schedule = scheduleOf(state, scheduleId);
@@ -61,6 +66,35 @@ export const scheduleCommands = {
       return state.putSchedule({ ...(keep === null ? schedule : { ...confirmed, keep }), cron: cron ?? schedule.cron });
     },
     FEATURES.schedules,
+  ),
+
+  /** The schedule keeps its id, so it still prunes what it has made. */
+  changeSchedule: command(
+    { scheduleId, set: scheduleSettings, clear: z.array(optionalSetting) },
+    scheduleRecord,
+    (state, { scheduleId, set, clear }) => state.putSchedule(withSettings(scheduleOf(state, scheduleId), set, clear)),
+    FEATURES.scheduleOptions,
+  ),
+
+  pauseSchedule: command(
+    { scheduleId },
+    scheduleRecord,
+    (state, { scheduleId }) => {
+      const schedule = scheduleOf(state, scheduleId);
+      return schedule.paused ? schedule : state.putSchedule({ ...schedule, paused: true });
+    },
+    FEATURES.scheduleOptions,
+  ),
+
+  resumeSchedule: command(
+    { scheduleId, resumedAt: time },
+    scheduleRecord,
+    (state, { scheduleId, resumedAt }) => {
+      const { paused, ...schedule } = scheduleOf(state, scheduleId);
+      checkTime(resumedAt);
+      return paused ? state.putSchedule({ ...schedule, resumedAt }) : schedule;
+    },
+    FEATURES.scheduleOptions,
   ),
 
   removeSchedule: command(
@@ -77,6 +111,10 @@ export const scheduleCommands = {
     (state, { run, after }) => {
       const schedule = scheduleOf(state, run.scheduleId);
       checkTime(run.startedAt);
+      if (schedule.paused) {
+        const hint = `check its retention, then run \`archipelago schedule resume ${schedule.name}\``;
+        throw refusal('conflict', `the schedule ${quote(schedule.name)} is paused`, hint);
+      }
       if (schedule.runningSince !== null || latestStartOf(schedule) !== after) {
         const hint = '`archipelago schedule ls` shows its state';
         throw refusal('in-use', `another run of the schedule ${quote(schedule.name)} has started`, hint);
@@ -90,7 +128,7 @@ export const scheduleCommands = {
     { run: scheduleRun, finishedAt: time, outcome: runOutcome },
     scheduleRecord,
     (state, { run, finishedAt, outcome }) => {
-      const schedule = runningSchedule(state, run);
+      const { resumedAt: _, ...schedule } = runningSchedule(state, run);
       checkTime(finishedAt);
       return state.putSchedule({
         ...schedule,
@@ -108,26 +146,52 @@ export const scheduleCommands = {
     volumeRecord,
     (state, { run, ...fields }, term) => {
       runningSchedule(state, run);
-      const taken = snapshotOfRun(snapshotsOf(state, fields.id), run);
-      if (taken !== undefined) throw refusal('exists', `this run has already taken the snapshot ${quote(taken.name)}`);
-      const { id, name } = volumeCommands.snapshot.execute(state, fields, term);
-      return update(state, volumeOf(state, id), { scheduled: { ...run, name } });
+      refuseSecondSnapshot(state, fields.id, run);
+      return markScheduled(state, volumeCommands.snapshot.execute(state, fields, term), run);
     },
     FEATURES.schedules,
   ),
 
-  /** Removes a snapshot permanently. Returns null if it has not expired, for example because it is protected now. */
+  scheduledGroup: command(
+    { ...groupSnapshotCommands.snapshotGroup.fields, run: scheduleRun },
+    z.array(volumeRecord),
+    (state, { run, ...fields }, term) => {
+      runningSchedule(state, run);
+      for (const { id } of fields.members) refuseSecondSnapshot(state, id, run);
+      const snapshots = groupSnapshotCommands.snapshotGroup.execute(state, fields, term);
+      return snapshots.map((snapshot) => markScheduled(state, snapshot, run));
+    },
+    FEATURES.scheduleOptions,
+  ),
+
+  /** The form of `pruneSnapshots` below level 5. It removes nothing until the run has taken its own snapshot. */
   pruneSnapshot: command(
     { id: volumeId, run: scheduleRun },
     volumeRecord.nullable(),
     (state, { id, run }) => {
-      const { keep, pruningSuspended } = runningSchedule(state, run);
-      if (pruningSuspended) return null;
-      const originId = state.volume(id)?.record.originId;
-      const expired = originId == null ? [] : expiredSnapshots(snapshotsOf(state, originId), run, keep);
-      return expired.some((snapshot) => snapshot.id === id) ? state.removeVolume(id) : null;
+      const schedule = runningSchedule(state, run);
+      // The proposer has not seen these rules.
+      if (schedule.keepDaily || schedule.keepWeekly || schedule.keepMonthly) return null;
+      const hasOwn = snapshotOfRun(siblingsOf(state, schedule, id), run) !== undefined;
+      return hasOwn && isPrunable(state, schedule, id) ? state.removeVolume(id) : null;
     },
     FEATURES.schedules,
+  ),
+
+  /**
+   * Removes the snapshots of a group permanently, all or none. The leader applies the calendar rules, because nodes may
+   * have different time zone data. The command checks everything else, and that those rules are still current.
+   */
+  pruneSnapshots: command(
+    { ids: z.array(volumeId), run: scheduleRun, retention },
+    z.array(volumeRecord),
+    (state, { ids, run, retention: applied }) => {
+      const schedule = runningSchedule(state, run);
+      if (RETENTION_SETTINGS.some((name) => schedule[name] !== applied[name])) return [];
+      if (!ids.every((id) => isPrunable(state, schedule, id))) return [];
+      return Array.from(new Set(ids), (id) => state.removeVolume(id));
+    },
+    FEATURES.scheduleOptions,
   ),
 };
 
@@ -143,18 +207,37 @@ export function snapshotOfRun(snapshots: readonly VolumeRecord[], run: ScheduleR
   );
 }
 
-/**
- * Returns the snapshots that a run may prune, given those of one volume in id order. There are none until the run has
- * taken its own. Renamed, trashed and doubtful snapshots are neither counted nor pruned.
- */
-export function expiredSnapshots(snapshots: readonly VolumeRecord[], run: ScheduleRun, keep: number): VolumeRecord[] {
-  const own = snapshots.filter(
+/** Returns the snapshots to which a retention applies. Renamed, trashed and doubtful ones neither count nor expire. */
+export function snapshotsOfSchedule(snapshots: readonly VolumeRecord[], scheduleId: string): VolumeRecord[] {
+  return snapshots.filter(
     (record) =>
-      record.scheduled?.scheduleId === run.scheduleId &&
-      record.scheduled.name === record.name &&
-      doubtOf(record) === null,
+      record.scheduled?.scheduleId === scheduleId && record.scheduled.name === record.name && doubtOf(record) === null,
   );
-  return snapshotOfRun(own, run) === undefined ? [] : own.slice(0, -keep).filter((record) => !record.protected);
+}
+
+function isPrunable(state: State, schedule: Schedule, id: VolumeId): boolean {
+  const { pruningSuspended, paused, keep = 1 } = schedule;
+  if (pruningSuspended || paused) return false;
+  return expiredSnapshots(siblingsOf(state, schedule, id), keep).some((record) => record.id === id);
+}
+
+export function expiredSnapshots(snapshots: readonly VolumeRecord[], keep: number): VolumeRecord[] {
+  return snapshots.slice(0, -keep).filter((record) => !record.protected);
+}
+
+/** Returns the schedule's snapshots of the same volume as a given snapshot, in id order. */
+function siblingsOf(state: State, { scheduleId }: Schedule, id: VolumeId): VolumeRecord[] {
+  const originId = state.volume(id)?.record.originId;
+  return originId == null ? [] : snapshotsOfSchedule(snapshotsOf(state, originId), scheduleId);
+}
+
+function refuseSecondSnapshot(state: State, id: VolumeId, run: ScheduleRun): void {
+  const taken = snapshotOfRun(snapshotsOf(state, id), run);
+  if (taken !== undefined) throw refusal('exists', `this run has already taken the snapshot ${quote(taken.name)}`);
+}
+
+function markScheduled(state: State, { id, name }: VolumeRecord, run: ScheduleRun): VolumeRecord {
+  return update(state, volumeOf(state, id), { scheduled: { ...run, name } });
 }
 
 function snapshotsOf(state: State, id: VolumeId): VolumeRecord[] {

@@ -368,6 +368,9 @@ const TYPES: [Command['type'], number][] = [
   ['removeToken', 3],
   ['createSchedule', 6],
   ['updateSchedule', 2],
+  ['changeSchedule', 2],
+  ['pauseSchedule', 1],
+  ['resumeSchedule', 1],
   ['removeSchedule', 2],
   ['beginRun', 8],
   ['finishRun', 4],
@@ -634,6 +637,15 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, schedule: definition(name) };
     case 'updateSchedule':
       return { type, scheduleId: RUN.scheduleId, cron: null, keep: intent.size };
+    case 'changeSchedule':
+      return { type, scheduleId: RUN.scheduleId, set: flag ? { all: true, keepDaily: 2 } : {}, clear: ['keep'] };
+    case 'resumeSchedule':
+      return { type, scheduleId: RUN.scheduleId, resumedAt: NOON };
+    case 'scheduledGroup':
+      return { ...commandFor({ ...intent, type: 'snapshotGroup' }, registry), type, run: RUN } as Command;
+    case 'pruneSnapshots':
+      return { type, ids: [volume], run: RUN, retention: { keep: 1 } };
+    case 'pauseSchedule':
     case 'removeSchedule':
       return { type, scheduleId: RUN.scheduleId };
     case 'beginRun':

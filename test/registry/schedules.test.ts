@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { FEATURES } from '../../src/base/index.ts';
 import { doubtLabel } from '../../src/registry/doubt.ts';
 import { latestStartOf, type ScheduleRun } from '../../src/registry/index.ts';
+import { type OptionalSetting, type ScheduleSettings } from '../../src/registry/schedule-records.ts';
 import { definition, epoch, id, NOON, ownedDisk, snapshotOf } from './harness.ts';
 
 const schedule = definition('s');
@@ -103,4 +104,55 @@ it('prunes nothing after a recovery until `keep` is set', () => {
   expect(prune()).toBeNull();
   setKeep();
   expect(prune()).toMatchObject({ name: 'old' });
+});
+
+it('refuses every option of level 5 below it', () => {
+  const { harness, begin } = setUp();
+  const other = definition('t', { scheduleId: '2'.repeat(16) });
+  const { keep: _, ...withoutKeep } = other;
+  const target = { location: '/b', id: '1', encrypted: true } as const;
+  const newer = [withoutKeep, { ...other, timeZone: 'UTC' }, { ...other, paused: true }, { ...other, target }] as const;
+  for (const schedule of newer) harness.refuse({ type: 'createSchedule', schedule }, 'conflict', /feature level 5/);
+  const run = runAt(13);
+  begin(run);
+  const counts = { chunks: 0, damagedChunks: 0, damagedBackups: 0, damagedVolumes: [] };
+  const verified = { ...outcome, verification: { targetId: '1', cursor: 0, at: NOON, ...counts } };
+  harness.refuse({ type: 'finishRun', run, finishedAt: NOON, outcome: verified }, 'conflict', /feature level 5/);
+});
+
+it('keeps the settings valid through changes, and stores them', () => {
+  const { harness } = setUp();
+  harness.do({ type: 'raiseLevel', level: FEATURES.scheduleOptions });
+  const change = (set: ScheduleSettings, ...clear: OptionalSetting[]) =>
+    ({ type: 'changeSchedule', scheduleId, set, clear }) as const;
+  harness.refuse(change({}, 'keep'), 'invalid-argument', /retention/);
+  harness.refuse(change({ parallel: 2 }), 'invalid-argument', /snapshot schedule/);
+  harness.refuse(change({ all: true, labels: { a: 'b' } }), 'invalid-argument', /no labels/);
+  const before = harness.registry.schedules.get(scheduleId);
+  const settings = { all: true, keepDaily: 2, target: { location: '/b', id: '1' }, verifyDays: 0 } as const;
+  harness.do(change(settings, 'keep'));
+  expect(harness.reload().schedules.get(scheduleId)).toEqual({ ...before, ...settings, keep: undefined, labels: {} });
+  harness.refuse(change({}, 'all'), 'invalid-argument', /label/);
+  expect(harness.do(change({ labels: schedule.labels, keep: 1, target: null }, 'keepDaily'))).toEqual(before);
+});
+
+it("checks the leader's choice of snapshots to prune, and removes all or none", () => {
+  const { harness, begin, finish, snapshot } = setUp();
+  harness.do({ type: 'raiseLevel', level: FEATURES.scheduleOptions });
+  const retention = { keepDaily: 2, timeZone: 'Mars/Tharsis' };
+  harness.do({ type: 'changeSchedule', scheduleId, set: retention, clear: ['keep'] });
+  begin(runAt(13));
+  const old = harness.do(snapshot(runAt(13), 'old'));
+  finish(runAt(13));
+  const run = runAt(14);
+  begin(run);
+  const fresh = harness.do(snapshot(run, 'fresh'));
+  const prune = (fields = {}) => harness.do({ type: 'pruneSnapshots', ids: [old.id], run, retention, ...fields });
+  expect(harness.do({ type: 'pruneSnapshot', id: old.id, run })).toBeNull();
+  expect(prune({ retention: { keepDaily: 2 } })).toEqual([]);
+  expect(prune({ ids: [old.id, fresh.id] })).toEqual([]);
+  harness.do({ type: 'pauseSchedule', scheduleId });
+  expect(prune()).toEqual([]);
+  harness.do({ type: 'resumeSchedule', scheduleId, resumedAt: NOON });
+  expect(prune({ ids: [old.id, old.id] })).toMatchObject([{ name: 'old' }]);
 });

@@ -1,24 +1,21 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { MAX_KEEP, type ScheduleView } from '../../api/schedules.ts';
+import { type Command, Option } from 'commander';
+import type { AdminClient, AdminRequest } from '../../api/client.ts';
+import { KEEP_RULES, newerOptionOf, nounOf } from '../../api/schedule-text.ts';
+import type { ScheduleUpdate, ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/target/location.ts';
-import { ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
-import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
-import { formatTime } from '../../terminal/times.ts';
+import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../base/index.ts';
+import { printDiagnostic } from '../../terminal/output.ts';
 import { listFiltered } from './filtered-lists.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from './leaf.ts';
 import { removeEach } from './removals.ts';
+import { parseSettings, type SettingOptions, settingOptions } from './schedule-options.ts';
+import { failureReport, forecastText, labelsOf, scheduleSheet, scheduleTable } from './schedule-output.ts';
 import { listInPages } from './volume-pages.ts';
 
-const MAX_NAMED_VOLUMES = 5;
 const POLL_MS = 200;
 /** A run outlasts an election and the restart of a node, and so does the wait for it. */
 const STATUS_RETRY = { timeoutMs: 30_000, intervalMs: 500 };
-
-const cronOption = () =>
-  new Option('--cron <expression>', "when to run, in UTC: '[SECOND] MINUTE HOUR DAY MONTH WEEKDAY', @hourly or @daily");
-const keepOption = () =>
-  new Option('--keep <count>', 'the snapshots or backups to keep of each volume, 1 to 1000').argParser(parseCount);
 
 export function addScheduleCommands(program: Command, session: CliSession): void {
   const group = addGroup(program, 'schedule', 'Take snapshots and backups periodically');
@@ -33,19 +30,27 @@ export function addScheduleCommands(program: Command, session: CliSession): void
     },
   });
   addLeaf(group, session, infoCommand());
-  addLeaf<{ cron?: string; keep?: number }>(group, session, {
-    usage: 'update <name>',
-    summary: 'Change the times or the retention of a schedule',
-    details:
-      'The next run applies the new retention to everything that the schedule has created. ' +
-      'After a recovery, a schedule prunes again only once --keep has been given.',
-    options: [cronOption(), keepOption()],
-    examples: ['schedule update hourly --keep 48', "schedule update nightly --cron '0 4 * * *'"],
-    async run({ args, options: { cron, keep }, api }) {
-      if (cron === undefined && keep === undefined)
-        throw new ArchipelagoError('invalid-argument', 'there is nothing to change', { hint: 'give --cron or --keep' });
-      const view = await api('updateSchedule', { name: args[0]!, body: { cron, keep } });
-      return { json: view, text: `Updated schedule '${view.name}'. The next run is at ${formatTime(view.nextRunAt)}.` };
+  addLeaf(group, session, updateCommand());
+  addLeaf(group, session, {
+    usage: 'pause <name>',
+    summary: 'Pause a schedule',
+    details: 'It neither runs nor prunes until it is resumed. Requires feature level 5.',
+    examples: ['schedule pause nightly'],
+    async run({ args, api }) {
+      await requireOptions(api, '`schedule pause`');
+      const view = await api('pauseSchedule', { name: args[0]! });
+      return { json: view, text: `Paused schedule '${view.name}'. It neither runs nor prunes until it is resumed.` };
+    },
+  });
+  addLeaf(group, session, {
+    usage: 'resume <name>',
+    summary: 'Resume a paused schedule',
+    details: 'It does not make up for the runs that were due during the pause; `schedule run` does.',
+    examples: ['schedule resume nightly'],
+    async run({ args, api }) {
+      await requireOptions(api, '`schedule resume`');
+      const view = await api('resumeSchedule', { name: args[0]! });
+      return { json: view, text: `Resumed schedule '${view.name}'. ${forecastText(view, 'next')}` };
     },
   });
   addLeaf<{ wait: boolean }>(group, session, {
@@ -78,40 +83,67 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   });
 }
 
-function createCommand(): LeafCommand<{ label: [string, string][]; cron: string; keep: number; to?: string }> {
+function createCommand(): LeafCommand<SettingOptions & { cron: string; paused?: true }> {
   return {
     usage: 'create <name>',
-    summary: 'Create a schedule for the volumes with a label',
+    summary: 'Create a schedule for all volumes, or for those with a label',
     details:
-      'Each run takes a snapshot of every such volume or, with --to, a backup. Where that succeeds, it permanently ' +
-      'removes the older ones that this schedule has created, except protected and attached snapshots. The nodes ' +
-      'access the target, with the S3 credentials in their own AWS_* environment or in the file aws-credentials in ' +
-      'their directories. Requires feature level 4.',
+      'Each run takes a snapshot of every such volume or, with --to, a backup. It then permanently removes those of ' +
+      'this schedule that no --keep option keeps, except protected and attached snapshots. The nodes access the ' +
+      'target, with the S3 credentials in their own AWS_* environment or in the file aws-credentials in their ' +
+      'directories. --label, --cron, --keep and --to require feature level 4, and the other options level 5.',
+    options: [...settingOptions('create'), new Option('--paused', 'do not run until `schedule resume`')],
+    examples: [
+      'schedule create hourly --label tier=gold --group-by vm --cron @hourly --keep 24',
+      "schedule create nightly --label tier=gold --cron '30 2 * * *' --keep 14 --to s3://backups/site1",
+      'schedule create site --all --cron @daily --keep-daily 7 --keep-monthly 6 --to /mnt/backups',
+    ],
+    async run({ args, options, client, asJson }) {
+      const settings = parseSettings(options);
+      if (!settings.labels && !settings.all) throw usageError('a schedule needs --label or --all', 'give one of them');
+      if (!KEEP_RULES.some((name) => settings[name]))
+        throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
+      const { node, body: given } = await locate(client, settings);
+      const body = { name: args[0]!, ...given, cron: options.cron, paused: options.paused };
+      await requireOptions(node.request, newerOptionOf(body, 'create'));
+      const view = await node.request('createSchedule', { body });
+      if (!asJson) warnOfUnchecked(view.uncheckedNodes);
+      const created = `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now.`;
+      return { json: view, text: `${created} ${forecastText(view, 'first')}` };
+    },
+  };
+}
+
+function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
+  return {
+    usage: 'update <name>',
+    summary: 'Change the settings of a schedule',
+    details:
+      'Options that you omit stay as they are, and --no-OPTION clears one, as in --no-keep-weekly. --label and --all ' +
+      'replace the previous selection. The next run applies the new retention to everything that the schedule has ' +
+      'created, also in a target that has moved. After a recovery, a schedule prunes again only once a --keep ' +
+      'option has been given.',
     options: [
-      new Option('--label <key=value>', 'cover the volumes with this label; if repeated, with all of them')
-        .argParser(addLabel)
-        .makeOptionMandatory(),
-      cronOption().makeOptionMandatory(),
-      keepOption().makeOptionMandatory(),
-      new Option('--to <target>', 'back up to s3://BUCKET/PREFIX, or to a directory that all hosts share'),
+      ...settingOptions('update'),
+      new Option('--allow-plain', 'let --to replace an encrypted target with a plain one'),
     ],
     examples: [
-      'schedule create hourly --label tier=gold --cron @hourly --keep 24',
-      "schedule create nightly --label tier=gold --cron '30 2 * * *' --keep 14 --to s3://backups/site1",
+      'schedule update hourly --keep 48',
+      "schedule update nightly --cron '0 4 * * *' --time-zone Europe/Athens",
+      'schedule update nightly --no-keep --keep-daily 7 --keep-weekly 4',
+      'schedule update nightly --to s3://backups/site2',
     ],
-    async run({ args, options: { label, cron, keep, to }, client, asJson }) {
-      const location = to === undefined ? null : parseLocation(to);
-      const node = await client();
-      // A remote node refuses a relative path.
-      const target = location?.kind === 'directory' && !node.isRemote ? location.path : to;
-      const body = { name: args[0]!, labels: Object.fromEntries(label), cron, keep, target };
-      const view = await node.request('createSchedule', { body });
-      if (view.uncheckedNodes.length > 0 && !asJson)
-        printDiagnostic(`warning: the target could not be checked on ${view.uncheckedNodes.join(', ')}`, 'warn');
-      const text =
-        `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now. ` +
-        `The first run is at ${formatTime(view.nextRunAt)}.`;
-      return { json: view, text };
+    async run({ args, options, client, asJson }) {
+      const settings = parseSettings(options);
+      if (Object.keys(settings).length === 0)
+        throw usageError('there is nothing to change', 'give --cron, --keep or another option');
+      const { node, body } = await locate(client, { ...settings, allowPlain: options.allowPlain });
+      await requireOptions(node.request, newerOptionOf(body, 'update'));
+      const view = await node.request('updateSchedule', { name: args[0]!, body });
+      if (!asJson) warnOfUnchecked(view.uncheckedNodes);
+      const extent = body.labels || body.all ? `, which covers ${plural(view.volumes!, 'volume')} now` : '';
+      const updated = `Updated schedule '${view.name}'${extent}. ${forecastText(view, 'next')}`;
+      return { json: view, text: [updated, ...(view.notes ?? [])].join('\n\n') };
     },
   };
 }
@@ -133,16 +165,22 @@ function infoCommand(): LeafCommand<object> {
   };
 }
 
-function addLabel(text: string, labels: readonly [string, string][] = []): [string, string][] {
-  const [, key, value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
-  if (key === undefined) throw new InvalidArgumentError('It must have the form KEY=VALUE.');
-  if (labels.some(([other]) => other === key)) throw new InvalidArgumentError('A volume has one value for each key.');
-  return [...labels, [key, value]];
+/** Connects to a node. For one on this host, it makes the target's path absolute; a remote one refuses another. */
+async function locate(client: () => Promise<AdminClient>, body: ScheduleUpdate) {
+  const location = body.target == null ? null : parseLocation(body.target);
+  const node = await client();
+  return { node, body: location?.kind === 'directory' && !node.isRemote ? { ...body, target: location.path } : body };
 }
 
-function parseCount(text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_KEEP) return Number(text);
-  throw new InvalidArgumentError(`It must be a whole number from 1 to ${MAX_KEEP}.`);
+function warnOfUnchecked(nodes: readonly string[] = []): void {
+  if (nodes.length > 0) printDiagnostic(`warning: the target could not be checked on ${nodes.join(', ')}`, 'warn');
+}
+
+const usageError = (message: string, hint: string) => new ArchipelagoError('invalid-argument', message, { hint });
+
+/** A node before 0.5.0 would report an unknown field or route, which hides the cause. */
+async function requireOptions(api: AdminRequest, subject: string | null): Promise<void> {
+  if (subject !== null) requireFeature((await api('clusterStatus')).level, 'scheduleOptions', subject);
 }
 
 async function waitForRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
@@ -153,63 +191,4 @@ async function waitForRun({ api, clock }: CommandContext<object>, started: Sched
     if (view.id !== id) throw new ArchipelagoError('not-found', `the schedule '${name}' was removed`);
     if (view.runningSince !== runningSince) return view;
   }
-}
-
-const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => label.join('='));
-const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
-
-function scheduleTable(views: readonly ScheduleView[]): string {
-  const rows = views.map((view) => [
-    view.name,
-    labelsOf(view).join(','),
-    view.cron,
-    String(view.keep),
-    view.target ?? '-',
-    stateOf(view),
-    formatTime(view.lastSuccessAt ?? 'never'),
-    formatTime(view.nextRunAt),
-  ]);
-  const header = ['NAME', 'LABELS', 'CRON', 'KEEP', 'TARGET', 'STATE', 'LAST SUCCESS', 'NEXT RUN'];
-  const optional = ['NEXT RUN', 'CRON', 'KEEP', 'LABELS', 'TARGET'];
-  return [table(header, rows, ['KEEP'], optional), ...views.flatMap(failureReport)].join('\n\n');
-}
-
-function scheduleSheet(view: ScheduleView, volumes: readonly string[]): string {
-  const { lastRun, runningSince } = view;
-  const more = volumes.length > MAX_NAMED_VOLUMES ? ` and ${volumes.length - MAX_NAMED_VOLUMES} more` : '';
-  const suspended = view.pruningSuspended ? '; nothing is pruned until `schedule update --keep`' : '';
-  const outcome = lastRun && `${lastRun.succeeded} created, ${lastRun.failed} failed, ${lastRun.pruned} pruned`;
-  return sheet([
-    ['name', view.name],
-    ['state', stateOf(view) + (runningSince === null ? '' : ` since ${formatTime(runningSince)}`)],
-    ['labels', labelsOf(view).join(' ')],
-    ['volumes', volumes.slice(0, MAX_NAMED_VOLUMES).join(', ') + more || 'none'],
-    ['cron', `${view.cron} (UTC)`],
-    ['keep', `${plural(view.keep, nounOf(view))} of each volume${suspended}`],
-    ['target', view.target ?? '-'],
-    ['created', formatTime(view.createdAt)],
-    ['last run', lastRun === null ? 'never' : `${formatTime(lastRun.finishedAt)}: ${outcome}`],
-    ['last success', formatTime(view.lastSuccessAt ?? 'never')],
-    ['next run', formatTime(view.nextRunAt)],
-  ]);
-}
-
-function stateOf({ runningSince, lastRun, overdue, pruningSuspended }: ScheduleView): string {
-  if (runningSince !== null) return 'running';
-  if (lastRun?.ok === false) return 'failed';
-  if (overdue) return 'overdue';
-  if (pruningSuspended) return 'not pruning';
-  if (lastRun === null) return 'new';
-  return lastRun.succeeded === 0 ? 'no volumes' : 'ok';
-}
-
-/** Returns the paragraphs that explain a failed run. */
-function failureReport({ name, lastRun }: ScheduleView): string[] {
-  if (lastRun === null || lastRun.ok) return [];
-  const { failed, succeeded, failures } = lastRun;
-  const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
-  const errors = failures.map(({ volume, error: { message, hint } }) =>
-    sheet(Object.entries({ volume, error: message, hint }).flatMap(([key, text]) => (text ? [[key, text]] : []))),
-  );
-  return [`The last run of '${name}' failed${extent}.`, ...errors];
 }

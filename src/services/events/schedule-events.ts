@@ -1,8 +1,9 @@
 /** The events of schedules and their runs. */
 
 import { plural } from '../../base/index.ts';
-import type { Schedule } from '../../registry/index.ts';
+import type { Schedule, VolumeRecord } from '../../registry/index.ts';
 import type { Describers, Description } from './description.ts';
+import { describeGroupSnapshot } from './volume-events.ts';
 
 const scheduleEvent =
   (type: Description['type'], predicate: string) =>
@@ -16,6 +17,9 @@ const scheduleEvent =
 export const SCHEDULE_EVENTS = {
   createSchedule: scheduleEvent('schedule.created', 'was created'),
   updateSchedule: scheduleEvent('schedule.updated', 'was updated'),
+  changeSchedule: scheduleEvent('schedule.updated', 'was updated'),
+  pauseSchedule: scheduleEvent('schedule.paused', 'was paused'),
+  resumeSchedule: scheduleEvent('schedule.resumed', 'was resumed'),
   removeSchedule: scheduleEvent('schedule.removed', 'was removed'),
   beginRun: scheduleEvent('schedule.started', 'started a run'),
   finishRun({ value: { name, target }, command: { outcome } }) {
@@ -36,11 +40,13 @@ export const SCHEDULE_EVENTS = {
     const message = `Snapshot ${snapshot.name} was taken of ${source.name}`;
     return { type: 'volume.snapshotted', message, volumes: [snapshot, source], isRoutine: true };
   },
-  pruneSnapshot: ({ value: snapshot }) =>
-    snapshot && {
-      type: 'volume.removed',
-      message: `Snapshot ${snapshot.name} was pruned`,
-      volumes: [snapshot],
-      isRoutine: true,
-    },
+  scheduledGroup: ({ value }, { registry }) => ({ ...describeGroupSnapshot(value, registry), isRoutine: true }),
+  pruneSnapshot: ({ value: snapshot }) => snapshot && describePruning([snapshot]),
+  pruneSnapshots: ({ value: snapshots }) => describePruning(snapshots),
 } satisfies Partial<Describers>;
+
+function describePruning(snapshots: readonly VolumeRecord[]): Description {
+  const others = snapshots.length > 1 ? `, together with ${plural(snapshots.length - 1, 'other')}` : '';
+  const message = `Snapshot ${snapshots[0]!.name} was pruned${others}`;
+  return { type: 'volume.removed', message, volumes: [...snapshots], isRoutine: true };
+}

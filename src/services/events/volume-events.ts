@@ -165,16 +165,7 @@ export const VOLUME_EVENTS = {
     const message = `The I/O limits of ${name} were ${limits ? `set to ${formatLimits(limits)}` : 'removed'}`;
     return { type: 'volume.limited', message, details: { limits: limits ?? null } };
   }),
-  snapshotGroup: ({ value: snapshots }, { registry }) => {
-    const { id, name } = snapshots[0]!;
-    const others = snapshots.length > 1 ? `, together with ${plural(snapshots.length - 1, 'other')}` : '';
-    return {
-      type: 'volume.snapshotted',
-      message: `Group snapshot ${name} was taken${others}`,
-      volumes: snapshots.flatMap((snapshot) => [snapshot, registry.byId(snapshot.originId!)!]),
-      details: { group: String(id) },
-    };
-  },
+  snapshotGroup: ({ value }, { registry }) => describeGroupSnapshot(value, registry),
   revert: onVolume<'revert'>(({ volume, command, registry }) => {
     const snapshot = registry.byId(command.snapshotId)!;
     const message = `Volume ${volume.name} was reverted to ${snapshot.name}`;
@@ -255,3 +246,17 @@ export const VOLUME_EVENTS = {
   closeGenerations: null,
   closeEarlierGenerations: null,
 } satisfies Partial<Describers>;
+
+export function describeGroupSnapshot(
+  snapshots: readonly VolumeRecord[],
+  registry: DescriptionContext['registry'],
+): Description {
+  const { id, name } = snapshots[0]!;
+  const others = snapshots.length > 1 ? `, together with ${plural(snapshots.length - 1, 'other')}` : '';
+  return {
+    type: 'volume.snapshotted',
+    message: `Group snapshot ${name} was taken${others}`,
+    volumes: snapshots.flatMap((snapshot) => [snapshot, registry.byId(snapshot.originId!)!]),
+    details: { group: String(id) },
+  };
+}

@@ -3,7 +3,7 @@ import { MAX_AFFECTED } from '../../api/health.ts';
 import type { HealthFacts } from '../../api/health-facts.ts';
 import type { VolumeId } from '../../base/index.ts';
 import { DOUBT_LABEL, doubtOf, type Registry } from '../../registry/index.ts';
-import { scheduleViews } from '../schedules/handlers.ts';
+import { scheduleViews } from '../schedules/views.ts';
 import { scrubResults } from '../scrub/handlers.ts';
 import { isListed } from '../volumes/filters.ts';
 

@@ -1,7 +1,10 @@
-/** When schedules are due. Cron expressions are in UTC, and have five fields, or six with the seconds first. */
-import { Cron } from 'croner';
+/** When schedules are due. Cron expressions have five fields, or six with the seconds first. */
+import { Cron, type CronOptions, CronPattern } from 'croner';
 import { ArchipelagoError, BoundedMap } from '../../base/index.ts';
 import { latestStartOf, type Schedule } from '../../registry/index.ts';
+import { fromLocalMs, isKnownZone, toLocalMs } from './time-zones.ts';
+
+type Timing = Pick<Schedule, 'cron' | 'timeZone'>;
 
 /** A start that is further in the future was recorded with a wrong clock, and must not suspend the schedule. */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
@@ -13,7 +16,7 @@ export function checkCron(expression: string, wallMs: number): void {
   const problem = cronProblem(expression, wallMs);
   if (problem === null) return;
   throw new ArchipelagoError('invalid-argument', `the cron expression '${expression}' is invalid: ${problem}`, {
-    hint: "write MINUTE HOUR DAY MONTH WEEKDAY in UTC, such as '30 2 * * *', or @hourly, @daily, @weekly or @monthly",
+    hint: "write MINUTE HOUR DAY MONTH WEEKDAY, such as '30 2 * * *', or @hourly, @daily, @weekly or @monthly",
   });
 }
 
@@ -21,30 +24,60 @@ function cronProblem(expression: string, wallMs: number): string | null {
   // Croner would take a text with a colon for a single date.
   if (!/^(@\w+|[^\s:]+( +[^\s:]+){4,5})$/.test(expression)) return 'it must have five fields, or six with seconds';
   try {
-    return Number.isFinite(nextMatchMs(expression, wallMs)) ? null : 'it matches no date';
+    return Number.isFinite(nextMatchMs({ cron: expression }, wallMs)) ? null : 'it matches no date';
   } catch (error) {
     return (error as Error).message.replace(/^CronPattern: /, '');
   }
 }
 
-function nextMatchMs(expression: string, afterMs: number): number {
-  const key = `${afterMs} ${expression}`;
+/**
+ * Returns a function for the first match after a time. If this node lacks the rules of the time zone, it uses UTC: a
+ * run at another hour is better than none.
+ */
+export function matcherOf({ cron, timeZone }: Timing): (afterMs: number) => number {
+  const matcher = (options: CronOptions) => {
+    const pattern = new Cron(cron, options);
+    return (afterMs: number) => pattern.nextRun(new Date(afterMs))?.getTime() ?? Infinity;
+  };
+  const nextInUtc = matcher({ utcOffset: 0 });
+  if (timeZone === undefined || !isKnownZone(timeZone)) return nextInUtc;
+  // An expression for every hour keeps its interval when the clocks change.
+  if (new CronPattern(cron).hour.every(Boolean)) return matcher({ timezone: timeZone });
+  // Any other runs once for each local time. Croner would skip 02:30 of '30 2,14 * * *' in spring, and double it later.
+  return (afterMs) => {
+    for (let localMs = toLocalMs(afterMs, timeZone); ; ) {
+      localMs = nextInUtc(localMs);
+      const matchMs = localMs === Infinity ? localMs : fromLocalMs(localMs, timeZone);
+      if (matchMs > afterMs) return matchMs;
+    }
+  };
+}
+
+export function nextMatchMs(timing: Timing, afterMs: number): number {
+  const key = `${afterMs} ${timing.timeZone} ${timing.cron}`;
   const known = matches.get(key);
   if (known !== undefined) return known;
-  const matchMs = new Cron(expression, { utcOffset: 0 }).nextRun(new Date(afterMs))?.getTime() ?? Infinity;
+  const matchMs = matcherOf(timing)(afterMs);
   matches.set(key, matchMs);
   return matchMs;
 }
 
-/** Returns when the next run is due. After an outage that time has passed, and one run replaces all missed ones. */
+/**
+ * Returns when the next run is due, or Infinity during a pause. After an outage that time has passed, and one run
+ * replaces all missed ones.
+ */
 export function dueMs(schedule: Schedule, wallMs: number): number {
-  const latestMs = Date.parse(latestStartOf(schedule));
-  return latestMs > wallMs + MAX_CLOCK_SKEW_MS ? wallMs : nextMatchMs(schedule.cron, latestMs);
+  if (schedule.paused) return Infinity;
+  const startedAt = latestStartOf(schedule);
+  const latestMs = Math.max(Date.parse(startedAt), Date.parse(schedule.resumedAt ?? startedAt));
+  return latestMs > wallMs + MAX_CLOCK_SKEW_MS ? wallMs : nextMatchMs(schedule, latestMs);
 }
 
-/** Returns the time from which the last success is too old: when the second run after it is due. */
-export function overdueMs({ cron, lastSuccessAt, createdAt }: Schedule): number {
-  return nextMatchMs(cron, nextMatchMs(cron, Date.parse(lastSuccessAt ?? createdAt)));
+/** Returns when the second run after the last success, or after a later pause, is due. Infinity during a pause. */
+export function overdueMs(schedule: Schedule): number {
+  if (schedule.paused) return Infinity;
+  const { resumedAt, lastSuccessAt, createdAt } = schedule;
+  return nextMatchMs(schedule, nextMatchMs(schedule, Date.parse(resumedAt ?? lastSuccessAt ?? createdAt)));
 }
 
 /** Returns the start time of a new run. It identifies the run, so it is a whole second after the previous start. */

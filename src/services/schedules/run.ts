@@ -1,10 +1,10 @@
 /** One run of a schedule: its volumes and its outcome. Its steps are idempotent, so a new leader can repeat them. */
 import type { JobControl } from '../../api/job.ts';
+import { retentionFlags } from '../../api/schedule-text.ts';
 import { ArchipelagoError, abbreviate, forEachBounded, type Log, nextTurn, retryUntil } from '../../base/index.ts';
 import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import {
   latestStartOf,
-  type Registry,
   type RunOutcome,
   type Schedule,
   type ScheduleRun,
@@ -26,17 +26,6 @@ export function beginRun(cluster: ClusterAccess, schedule: Schedule): Promise<Sc
   return cluster.propose({ type: 'beginRun', run, after: latestStartOf(schedule) });
 }
 
-/** Returns the volumes that have all labels of a schedule. */
-export function volumesOf(registry: Registry, { labels }: Schedule): VolumeRecord[] {
-  const { indexes } = registry;
-  const count = ([key, value]: [string, string]) => indexes.byLabel(key).count(value);
-  const [rarest, ...others] = Object.entries(labels).sort((a, b) => count(a) - count(b));
-  return registry
-    .byIds(indexes.byLabel(rarest![0]).ids(rarest![1]))
-    .filter(({ kind, importer }) => kind === 'volume' && importer === null)
-    .filter((volume) => others.every(([key, value]) => volume.labels[key] === value));
-}
-
 export class ScheduledRun {
   readonly cluster: ClusterAccess;
   readonly schedule: Schedule;
@@ -56,30 +45,28 @@ export class ScheduledRun {
     this.log = log;
   }
 
-  /** Calls `work` for each volume, whether or not others fail. Returns the volumes for which it succeeded. */
-  async forEachVolume(work: (volume: VolumeRecord) => Promise<unknown>): Promise<VolumeRecord[]> {
+  /** Calls `work` for each group of volumes, whether or not others fail. */
+  async forEachGroup(groups: readonly VolumeRecord[][], work: (group: VolumeRecord[]) => Promise<unknown>) {
     const { registry } = this.cluster;
-    const volumes = volumesOf(registry, this.schedule);
-    const succeeded: VolumeRecord[] = [];
-    const progress = { done: 0, total: volumes.length, unit: 'volumes' };
+    const progress = { done: 0, total: groups.flat().length, unit: 'volumes' };
     this.job.progress = progress;
-    await forEachBounded(volumes, PARALLEL_VOLUMES, async (volume) => {
+    await forEachBounded(groups, PARALLEL_VOLUMES, async (group) => {
       // The volumes that a previous leader has finished need no I/O, and must not block the event loop.
       await nextTurn();
+      // A volume that was removed meanwhile no longer belongs to the schedule.
+      const remaining = () => group.filter(({ id }) => registry.byId(id) !== null);
       try {
-        await this.retry(() => work(volume));
-        this.outcome.succeeded = succeeded.push(volume);
+        await this.retry(() => work(group));
+        this.outcome.succeeded += remaining().length;
       } catch (error) {
         this.signal.throwIfAborted();
-        // A volume that was removed meanwhile no longer belongs to the schedule.
-        if (registry.byId(volume.id) !== null) {
+        for (const { name } of remaining()) {
           this.outcome.failed++;
-          this.recordFailure(volume.name, error);
+          this.recordFailure(name, error);
         }
       }
-      progress.done++;
+      progress.done += group.length;
     });
-    return succeeded;
   }
 
   /** Returns the current settings. Throws if the run has ended, which a deposed leader may not have noticed. */
@@ -91,11 +78,11 @@ export class ScheduledRun {
   }
 
   /** Returns what has expired under the current retention. While pruning is suspended, the run fails instead. */
-  async expired<Item>(select: (keep: number) => Item[]): Promise<Item[]> {
-    const { name, keep, pruningSuspended } = await this.currentSchedule();
-    const items = select(keep);
-    if (!pruningSuspended || items.length === 0) return items;
-    if (!this.hasSkippedPruning) this.recordFailure(null, pruningSuspendedError(name, keep));
+  async expired<Item>(select: (schedule: Schedule) => Item[]): Promise<Item[]> {
+    const schedule = await this.currentSchedule();
+    const items = schedule.paused ? [] : select(schedule);
+    if (!schedule.pruningSuspended || items.length === 0) return items;
+    if (!this.hasSkippedPruning) this.recordFailure(null, pruningSuspendedError(schedule));
     this.hasSkippedPruning = true;
     return [];
   }
@@ -121,12 +108,13 @@ export class ScheduledRun {
   }
 }
 
-function pruningSuspendedError(name: string, keep: number): ArchipelagoError {
+function pruningSuspendedError(schedule: Schedule): ArchipelagoError {
+  const command = `archipelago schedule update ${schedule.name} ${retentionFlags(schedule)}`;
   return new ArchipelagoError(
     'conflict',
     'nothing was pruned: a recovery may have lost a protection or a newer retention',
     {
-      hint: `protect the snapshots that you need, then run \`archipelago schedule update ${name} --keep ${keep}\``,
+      hint: `protect the snapshots that you need, then run \`${command}\``,
     },
   );
 }

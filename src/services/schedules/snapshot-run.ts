@@ -1,17 +1,43 @@
 /** The steps of a snapshot schedule. */
-import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
-import { expiredSnapshots, snapshotOfRun, type VolumeRecord } from '../../registry/index.ts';
+import { MAX_GROUP_VOLUMES } from '../../api/group-snapshots.ts';
+import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../../base/index.ts';
+import { refuseDoubtful, type Schedule, snapshotOfRun, type VolumeRecord } from '../../registry/index.ts';
+import { type Retention, retentionOf } from '../../registry/schedule-records.ts';
+import { snapshotsOfSchedule } from '../../registry/schedules.ts';
 import { changeVolume } from '../volumes/changing.ts';
+import { takeGroup } from '../volumes/group-snapshots.ts';
 import { refuseInUse } from '../volumes/in-use.ts';
+import { applyRetention } from './retention.ts';
 import type { ScheduledRun } from './run.ts';
+import { groupsOf, volumesOf } from './selection.ts';
+
+type Group = readonly VolumeRecord[];
+
+/** The snapshots that one run has taken of a group, and the retention under which they have expired. */
+interface ExpiredGroup {
+  readonly snapshots: Group;
+  readonly retention: Retention;
+}
 
 export async function runSnapshots(run: ScheduledRun): Promise<void> {
-  for (const volume of await run.forEachVolume(({ id }) => takeOnce(run, id))) {
+  const groups = groupsOf(volumesOf(run.cluster.registry, run.schedule), run.schedule.groupBy);
+  const prunable = new Set<Group>();
+  await run.forEachGroup(groups, async (group) => {
+    try {
+      await (group.length === 1 ? takeOnce(run, group[0]!.id) : takeGroupOnce(run, group));
+      prunable.add(group);
+    } catch (error) {
+      // What exceeds the retention may be what fills the store.
+      if (ArchipelagoError.from(error, 'taking a snapshot').code === 'no-space') prunable.add(group);
+      throw error;
+    }
+  });
+  for (const group of prunable) {
     await run
-      .retry(() => prune(run, volume.id))
+      .retry(() => prune(run, group))
       .catch((error: unknown) => {
         run.signal.throwIfAborted();
-        run.recordFailure(volume.name, error);
+        run.recordFailure(group[0]!.name, error);
       });
   }
 }
@@ -32,18 +58,59 @@ async function takeOnce(run: ScheduledRun, id: VolumeId): Promise<void> {
   }
 }
 
-async function prune(run: ScheduledRun, id: VolumeId): Promise<void> {
+async function takeGroupOnce(run: ScheduledRun, group: Group): Promise<void> {
+  const { cluster, schedule } = run;
+  if (group.length > MAX_GROUP_VOLUMES) throw oversizedError(group, schedule.groupBy!);
+  const findPending = async () => {
+    await cluster.barrier();
+    const volumes = group.flatMap(({ id }) => cluster.registry.byId(id) ?? []);
+    return volumes.filter(({ id }) => snapshotOfRun(snapshotsOf(run, id), run.id) === undefined);
+  };
+  const volumes = await findPending();
+  if (volumes.length === 0) return;
+  for (const volume of volumes) refuseDoubtful(volume);
+  const sources = volumes.map((volume) => ({ volume, name: snapshotName(volume, schedule.name, run.id.startedAt) }));
+  try {
+    await takeGroup(cluster, sources, run.signal, run.id);
+  } catch (error) {
+    // A previous leader may have come first, or a member was removed.
+    if ((await findPending()).length >= volumes.length) throw error;
+    await takeGroupOnce(run, group);
+  }
+}
+
+function oversizedError(group: Group, key: string): ArchipelagoError {
+  const label = `${key}=${group[0]!.labels[key]}`;
+  const message = `${group.length} volumes have the label ${label}, and a group has at most ${MAX_GROUP_VOLUMES}`;
+  return new ArchipelagoError('invalid-argument', message, { hint: 'group by a label that has one value for each VM' });
+}
+
+async function prune(run: ScheduledRun, group: Group): Promise<void> {
   const { cluster } = run;
-  for (const snapshot of await run.expired((keep) => expiredSnapshots(snapshotsOf(run, id), run.id, keep))) {
+  for (const { snapshots, retention } of await run.expired((schedule) => expiredGroups(run, group, schedule))) {
     try {
-      await refuseInUse(cluster, snapshot, 'remove');
+      for (const snapshot of snapshots) await refuseInUse(cluster, snapshot, 'remove');
     } catch (error) {
       if (ArchipelagoError.from(error, 'pruning').code === 'in-use') continue;
       throw error;
     }
     run.signal.throwIfAborted();
-    if ((await cluster.propose({ type: 'pruneSnapshot', id: snapshot.id, run: run.id })) !== null) run.outcome.pruned++;
+    const ids = snapshots.map(({ id }) => id);
+    if (supports(cluster.registry.level, 'scheduleOptions'))
+      run.outcome.pruned += (await cluster.propose({ type: 'pruneSnapshots', ids, run: run.id, retention })).length;
+    else if (await cluster.propose({ type: 'pruneSnapshot', id: ids[0]!, run: run.id })) run.outcome.pruned++;
   }
+}
+
+/** A run stays for the whole group if any member keeps it. Ids order the snapshots, whatever the leaders' clocks. */
+function expiredGroups(run: ScheduledRun, group: Group, schedule: Schedule): ExpiredGroup[] {
+  const retention = retentionOf(schedule);
+  const startOf = ({ scheduled }: VolumeRecord) => scheduled!.startedAt;
+  const histories = group.map(({ id }) => snapshotsOfSchedule(snapshotsOf(run, id), schedule.scheduleId));
+  const kept = new Set(histories.flatMap((history) => [...applyRetention(history.map(startOf), retention)]));
+  return [...Map.groupBy(histories.flat(), startOf)]
+    .filter(([start, snapshots]) => !kept.has(start) && !snapshots.some((snapshot) => snapshot.protected))
+    .map(([, snapshots]) => ({ snapshots, retention }));
 }
 
 function snapshotsOf({ cluster: { registry } }: ScheduledRun, id: VolumeId): VolumeRecord[] {

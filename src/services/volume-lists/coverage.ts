@@ -3,6 +3,7 @@ import type { CoverageGap, CoverageView } from '../../api/admin.ts';
 import { BACKUP_ID } from '../../api/backup-views.ts';
 import { BACKUP_BASE_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
 import { overdueMs } from '../schedules/cron.ts';
+import { covers } from '../schedules/selection.ts';
 import { isInternal, isListed } from '../volumes/filters.ts';
 
 type CoveringSchedule = CoverageView['schedules'][number];
@@ -11,14 +12,14 @@ type CoveringSchedule = CoverageView['schedules'][number];
 export class Coverage {
   private readonly registry: Registry;
   private readonly wallMs: number;
-  private readonly schedules: { schedule: Schedule; labels: [string, string][]; isOverdue?: boolean }[];
+  private readonly schedules: { schedule: Schedule; isOverdue?: boolean }[];
 
   constructor(registry: Registry, wallMs: number) {
     this.registry = registry;
     this.wallMs = wallMs;
     this.schedules = [...registry.schedules.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
-      .map((schedule) => ({ schedule, labels: Object.entries(schedule.labels) }));
+      .map((schedule) => ({ schedule }));
   }
 
   /** Returns the number of records that a query about this one may visit, for `visitInSlices`. */
@@ -59,13 +60,11 @@ export class Coverage {
   }
 
   schedulesOf(volume: VolumeRecord): CoveringSchedule[] {
-    const covering = this.schedules.filter(({ labels }) =>
-      labels.every(([key, value]) => volume.labels[key] === value),
-    );
+    const covering = this.schedules.filter(({ schedule }) => covers(schedule, volume));
     return covering.map((entry) => {
       const { schedule } = entry;
       const view = { name: schedule.name, kind: schedule.target === null ? 'snapshot' : 'backup' } as const;
-      if (this.registry.awaitsAdoption) return { ...view, state: 'paused' };
+      if (schedule.paused || this.registry.awaitsAdoption) return { ...view, state: 'paused' };
       if (this.hasFailed(schedule, volume)) return { ...view, state: 'failed' };
       // For this volume the last run was a success, even if it failed for others.
       entry.isOverdue ??= this.wallMs > overdueMs({ ...schedule, lastSuccessAt: schedule.last?.finishedAt ?? null });

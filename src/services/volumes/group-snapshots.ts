@@ -2,13 +2,21 @@
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { ArchipelagoError, refuseProblem, requireFeature, volumeNameProblem } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { GROUP_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import {
+  GROUP_LABEL,
+  type Registry,
+  refuseDoubtful,
+  type ScheduleRun,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
 import { volumeView } from './views.ts';
 import { refuseAbandoned } from './volume-change.ts';
 
 /** Longer than for one volume, because each attempt opens and closes the volumes that have no owner. */
 const RETRY_MS = 250;
+/** The attempts that each node has coordinated. A simulation has several nodes in one process. */
+const attempts = new WeakMap<ClusterAccess, number>();
 
 /** A volume, and the name of its snapshot. */
 interface Source {
@@ -18,33 +26,12 @@ interface Source {
 
 export function groupSnapshotHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
-  let attempts = 0;
-
-  async function takeGroup(sources: readonly Source[], signal: AbortSignal): Promise<readonly VolumeRecord[]> {
-    refuseAbandoned(signal);
-    // The registry would detect this too, but only after the volumes have paused.
-    const taken = sources.find(({ name }) => registry.isTaken(name));
-    if (taken)
-      throw new ArchipelagoError('exists', `the name '${taken.name}' is taken`, { hint: 'choose another suffix' });
-    return coordinateGroup({
-      group: `${cluster.node}/${cluster.livenessEpoch()}/${++attempts}`,
-      members: sources.map(({ volume }) => ({ id: volume.id, name: volume.name, node: nodeFor(cluster, volume) })),
-      clock: cluster.clock,
-      call: (node, request, timeoutMs) => cluster.atNode(node, 'groupStep', request, timeoutMs),
-      publish(points) {
-        refuseAbandoned(signal);
-        const members = points.map((point, place) => ({ ...point, name: sources[place]!.name }));
-        return cluster.propose({ type: 'snapshotGroup', members, createdAt: cluster.now() });
-      },
-    });
-  }
-
   return {
     async snapshotGroup({ query, body }, { signal }) {
       const snapshots = await cluster.followOwner(
         () => findSources(cluster, body),
         (sources) =>
-          takeGroup(sources, signal).catch(
+          takeGroup(cluster, sources, signal).catch(
             (error: unknown) => (query.ifMissing && existingGroup(registry, sources)) || Promise.reject(error),
           ),
         { intervalMs: RETRY_MS },
@@ -52,6 +39,36 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
       return snapshots.map((snapshot) => volumeView(registry, snapshot));
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+/** Makes one attempt. With `run`, the snapshots belong to that run of a schedule. */
+export async function takeGroup(
+  cluster: ClusterAccess,
+  sources: readonly Source[],
+  signal: AbortSignal,
+  run?: ScheduleRun,
+): Promise<readonly VolumeRecord[]> {
+  refuseAbandoned(signal);
+  // The registry would detect this too, but only after the volumes have paused.
+  const taken = sources.find(({ name }) => cluster.registry.isTaken(name));
+  if (taken)
+    throw new ArchipelagoError('exists', `the name '${taken.name}' is taken`, {
+      hint: run ? 'rename that snapshot' : 'choose another suffix',
+    });
+  attempts.set(cluster, (attempts.get(cluster) ?? 0) + 1);
+  return coordinateGroup({
+    group: `${cluster.node}/${cluster.livenessEpoch()}/${attempts.get(cluster)}`,
+    members: sources.map(({ volume }) => ({ id: volume.id, name: volume.name, node: nodeFor(cluster, volume) })),
+    clock: cluster.clock,
+    call: (node, request, timeoutMs) => cluster.atNode(node, 'groupStep', request, timeoutMs),
+    publish(points) {
+      refuseAbandoned(signal);
+      const members = points.map((point, place) => ({ ...point, name: sources[place]!.name }));
+      const fields = { members, createdAt: cluster.now() };
+      if (run !== undefined) return cluster.propose({ type: 'scheduledGroup', ...fields, run });
+      return cluster.propose({ type: 'snapshotGroup', ...fields });
+    },
+  });
 }
 
 async function findSources(cluster: ClusterAccess, { suffix, volumes }: Input<'snapshotGroup'>['body']) {

@@ -66,6 +66,8 @@ const EXPECTED = {
     'POST /v1/schedules/:name',
     'DELETE /v1/schedules/:name',
     'POST /v1/schedules/:name/run',
+    'POST /v1/schedules/:name/pause',
+    'POST /v1/schedules/:name/resume',
     'POST /v1/scrub',
     'DELETE /v1/scrub',
     'POST /v1/health/mutes/:code',

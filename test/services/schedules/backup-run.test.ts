@@ -15,6 +15,6 @@ it.each([
   ['by the order of the runs, whatever the clocks of the leaders', 'a4s a3s a2s', 'a2s'],
   ['nothing of later runs', 'a3s a4s a5s a6s a7s', ''],
 ])('run 4 of a schedule that keeps 2 prunes %s', (_, ids, expected) => {
-  const expired = expiredBackups(ids.split(' ').map(backupOf), { scheduleId: 's', startedAt: '4' }, 2);
+  const expired = expiredBackups(ids.split(' ').map(backupOf), { scheduleId: 's', startedAt: '4' }, { keep: 2 });
   expect(expired.join(' ')).toBe(expected);
 });

@@ -17,7 +17,7 @@ it('an operator manages snapshot schedules, but no backup schedules', async () =
     members: () => [],
     methods: () => ({}),
   });
-  await cluster.propose({ type: 'raiseLevel', level: FEATURES.schedules });
+  await cluster.propose({ type: 'raiseLevel', level: FEATURES.scheduleOptions });
   await cluster.propose({
     type: 'createSchedule',
     schedule: definition('backups', { target: { location: '/b', id: '1' } }),
@@ -29,8 +29,18 @@ it('an operator manages snapshot schedules, but no backup schedules', async () =
     () => handlers.createSchedule({ body: { name, labels: { a: 'b' }, cron: '@daily', keep: 1, target } }, context),
     () => handlers.updateSchedule({ name, body: { keep: 2 } }, context),
     () => handlers.runSchedule({ name }, context),
+    () => handlers.updateSchedule({ name, body: { all: true } }, context),
+    () => handlers.pauseSchedule({ name }, context),
+    () => handlers.resumeSchedule({ name }, context),
     () => handlers.removeSchedule({ name }, context),
   ];
   for (const change of changesOf('snapshots', null)) await change();
   for (const change of changesOf('backups', '/b')) await expect(change()).rejects.toMatchObject({ code: 'forbidden' });
+  await changesOf('snapshots', null)[0]!();
+  const conversions = [
+    { name: 'snapshots', body: { target: '/b' } },
+    { name: 'backups', body: { target: null } },
+  ];
+  for (const input of conversions)
+    await expect(handlers.updateSchedule(input, context)).rejects.toMatchObject({ code: 'forbidden' });
 });

@@ -3,13 +3,14 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
 import type { AdminRequest } from '../../../src/api/client.ts';
-import { DOUBT_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { ArchipelagoError, FEATURES } from '../../../src/base/index.ts';
+import { DOUBT_LABEL, GROUP_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
 
 const labels = { tier: 'gold' };
 const SCHEDULE = { name: 's', labels, cron: '* * * * *', keep: 2 };
 const nameAt = (minute: number, volume = 'a') => `${volume}@s-19700101T000${minute}00Z`;
 
-async function setUp({ volumes = ['a'], keep = 2 } = {}) {
+async function setUp({ volumes = ['a'], keep = 2, level = LATEST_LEVEL as number } = {}) {
   const cluster = new Cluster({ collectsByItself: false });
   const { time } = cluster;
   onTestFinished(() => {
@@ -18,7 +19,7 @@ async function setUp({ volumes = ['a'], keep = 2 } = {}) {
   for (const name of ['n1', 'n2']) await time.until(cluster.start(name));
   const node = cluster.nodes.get('n2')!;
   const api = ((...call: unknown[]) => time.until(Reflect.apply(node.admin.request, null, call))) as AdminRequest;
-  await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
+  await node.propose({ type: 'raiseLevel', level });
   for (const name of volumes) await api('createVolume', { body: { name, size: 1 << 20, labels } });
   await api('createSchedule', { body: { ...SCHEDULE, keep } });
   const { registry } = cluster.log;
@@ -175,4 +176,86 @@ it('cuts long volume names at a character, and keeps them distinct', async () =>
   const { passTo, snapshots } = await setUp({ volumes: ['a', 'b'].map((end) => '🌊'.repeat(63) + end) });
   await passTo(1);
   expect(snapshots()).toEqual([1, 2].map((id) => nameAt(1, `${'🌊'.repeat(58)}~${id}`)));
+});
+
+it('runs and prunes at level 4, and names the options that need level 5', async () => {
+  const { api, passTo, snapshots } = await setUp({ level: FEATURES.schedules });
+  await api('updateSchedule', { name: 's', body: { keep: 1, cron: ' *\t* * *  * ' } });
+  expect((await passTo(2)).cron).toBe('* * * * *');
+  expect(snapshots()).toEqual([nameAt(2)]);
+  await expect(api('updateSchedule', { name: 's', body: { keep: null } })).rejects.toThrow(/--no-keep` needs feature/);
+  const body = { ...SCHEDULE, name: 't', all: false, groupBy: null };
+  await expect(api('createSchedule', { body: { ...body, keepDaily: 1 } })).rejects.toThrow(/--keep-daily` needs/);
+  await api('createSchedule', { body });
+});
+
+it('covers all volumes, except those in the trash and the temporary ones of hosts', async () => {
+  const { api, passTo, snapshots } = await setUp();
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  for (const name of ['b', 'c', 'archipelago-format-1']) await api('createVolume', { body: { name, size: 512 } });
+  await api('removeVolume', { name: 'c' });
+  expect(await api('updateSchedule', { name: 's', body: { all: true } })).toMatchObject({ volumes: 2 });
+  expect((await passTo(2)).lastRun).toMatchObject({ ok: true, succeeded: 2 });
+  expect(snapshots()).toEqual([nameAt(1), nameAt(2), nameAt(1, 'b'), nameAt(2, 'b')]);
+  const uncovered = await api('listVolumes', { query: { without: 'schedule' } });
+  expect(uncovered.map(({ name }) => name)).toEqual(['archipelago-format-1']);
+});
+
+it("keeps the last snapshot of each day in the schedule's time zone", async () => {
+  const { cluster, api, finish, snapshots } = await setUp();
+  // The day ends there at 01:00 UTC.
+  const body = { cron: '@yearly', timeZone: 'Etc/GMT+1', keep: null, keepDaily: 2 };
+  await api('updateSchedule', { name: 's', body });
+  const { id: scheduleId, createdAt } = await finish();
+  let after = createdAt;
+  for (const time of ['00:10', '00:20', '01:00']) {
+    const startedAt = `1970-01-01T${time}:00.000Z`;
+    await cluster.nodes.get('n1')!.propose({ type: 'beginRun', run: { scheduleId, startedAt }, after });
+    await finish();
+    after = startedAt;
+  }
+  expect(snapshots()).toEqual(['a@s-19700101T002000Z', 'a@s-19700101T010000Z']);
+});
+
+it('takes and prunes the snapshots of a group together, also under two leaders', async () => {
+  const { node, api, passTo, snapshots } = await setUp({ volumes: ['a', 'b', 'c', 'd'], keep: 1 });
+  for (const name of ['a', 'b']) await api('labelVolume', { name, body: { vm: 'one' } });
+  await api('updateSchedule', { name: 's', body: { groupBy: 'vm' } });
+  node.leaderChanged(true);
+  expect((await passTo(1)).lastRun).toMatchObject({ ok: true, succeeded: 4 });
+  node.leaderChanged(false);
+  const taken = await api('listVolumes', { query: { kind: 'snapshot' } });
+  expect(taken.map(({ labels }) => labels?.[GROUP_LABEL])).toEqual([taken[0]!.id, taken[0]!.id, undefined, undefined]);
+  for (const volume of ['b', 'c']) await api('protectVolume', { name: nameAt(1, volume) });
+  await passTo(2);
+  const oldest = () => snapshots().filter((name) => name.endsWith(nameAt(1, '')));
+  expect(oldest()).toEqual([nameAt(1), nameAt(1, 'b'), nameAt(1, 'c')]);
+  await api('unprotectVolume', { name: nameAt(1, 'b') });
+  await passTo(3);
+  expect(oldest()).toEqual([nameAt(1, 'c')]);
+  await api('labelVolume', { name: 'a', body: { [DOUBT_LABEL]: 'its log is missing' } });
+  expect((await passTo(4)).lastRun).toMatchObject({ succeeded: 2, failures: [{ volume: 'a' }, { volume: 'b' }] });
+  expect(snapshots()).toContain(nameAt(3, 'b'));
+});
+
+it('prunes what exceeds the retention on a full store, and no more', async () => {
+  const { cluster, api, passTo, snapshots } = await setUp({ keep: 3 });
+  await passTo(3);
+  for (const { data } of cluster.nodes.values())
+    vi.spyOn(data.services.volumes, 'snapshot').mockRejectedValue(new ArchipelagoError('no-space', 'full'));
+  await api('updateSchedule', { name: 's', body: { keep: 1 } });
+  expect((await passTo(4)).lastRun).toMatchObject({ failed: 1, pruned: 2 });
+  await passTo(5);
+  expect(snapshots()).toEqual([nameAt(3)]);
+});
+
+it('neither runs nor becomes overdue during a pause, and does not make up for it', async () => {
+  const { api, passTo, snapshots } = await setUp();
+  await api('pauseSchedule', { name: 's' });
+  expect(await passTo(3)).toMatchObject({ paused: true, overdue: false, lastRun: null, forecast: { nextRuns: [] } });
+  await expect(api('runSchedule', { name: 's' })).rejects.toThrow(/is paused/);
+  expect(await api('listVolumes', { query: { without: 'schedule' } })).toHaveLength(1);
+  expect(await api('resumeSchedule', { name: 's' })).toMatchObject({ paused: false, overdue: false });
+  await passTo(4);
+  expect(snapshots()).toEqual([nameAt(4)]);
 });

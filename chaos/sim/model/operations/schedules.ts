@@ -60,7 +60,7 @@ async function runSchedule(run: Run): Promise<void> {
       const disk = model.disks.get(id);
       return disk?.originId === volume.id && disk.name === givenName && !isDoubtful(id) && !wasTrashed(id);
     });
-    for (const [id, givenName] of own.slice(0, -schedule.keep)) {
+    for (const [id, givenName] of own.slice(0, -schedule.keep!)) {
       if (before.get(id)!.protected) continue;
       run.note('snapshot pruned', givenName);
       model.disks.delete(id);

@@ -1,11 +1,10 @@
 /** The dialogs that create, edit, run and remove a schedule. Its events refresh the list. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
+import { describeRetention, nounOf } from '../../../../../api/schedule-text.ts';
 import { api } from '../../api.ts';
 import { formatList, plural } from '../../format.ts';
 import { can } from '../../session.ts';
 import { Checkbox, confirmAction, Field, FormDialog, type FormValues, showDialog, toast } from '../../ui.ts';
-
-export const nounOf = ({ target }: ScheduleView) => (target === null ? 'snapshot' : 'backup');
 
 function SettingFields({ cron, keep }: Pick<ScheduleView, 'cron' | 'keep'>) {
   return (
@@ -88,10 +87,10 @@ export function showEdit({ name, cron, keep, pruningSuspended }: ScheduleView): 
 }
 
 export function confirmRun(schedule: ScheduleView): void {
-  const { name, keep, pruningSuspended } = schedule;
+  const { name, pruningSuspended } = schedule;
   const effect = pruningSuspended
     ? 'nothing until you resume pruning'
-    : `like any other: it keeps ${plural(keep, nounOf(schedule))} of each volume`;
+    : `like any other: it keeps ${describeRetention(schedule)} of each volume`;
   confirmAction({
     title: `Run ${name} now?`,
     body: <p>The run prunes {effect}.</p>,

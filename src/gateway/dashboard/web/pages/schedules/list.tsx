@@ -1,5 +1,6 @@
 /** The schedules for snapshots and backups, with the errors of their last runs. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
+import { describeRetention } from '../../../../../api/schedule-text.ts';
 import { api } from '../../api.ts';
 import { plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
@@ -20,7 +21,7 @@ import {
   Table,
   Time,
 } from '../../ui.ts';
-import { confirmRemoval, confirmRun, nounOf, showCreate, showEdit } from './dialogs.tsx';
+import { confirmRemoval, confirmRun, showCreate, showEdit } from './dialogs.tsx';
 
 /** A schedule becomes overdue without an event. */
 const REFRESH_MS = 30_000;
@@ -54,7 +55,7 @@ const COLUMNS: Column<ScheduleView>[] = [
       </code>
     ),
   },
-  { header: 'Keeps', cell: retention, sortBy: ({ keep }) => keep },
+  { header: 'Keeps', cell: retention },
   { header: 'State', cell: state },
   {
     header: 'Last success',
@@ -100,8 +101,8 @@ export function SchedulesPage() {
 }
 
 export function retention(schedule: ScheduleView) {
-  const { keep, target } = schedule;
-  const count = plural(keep, nounOf(schedule));
+  const { target } = schedule;
+  const count = describeRetention(schedule);
   if (target === null) return count;
   const href = can('listBackups') ? `#/backups?${new URLSearchParams({ target })}` : undefined;
   return (

@@ -1,0 +1,32 @@
+/** The volumes that a schedule covers, and their groups. */
+import { ACCOUNT_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
+import { isListed } from '../volumes/filters.ts';
+
+type Selection = Pick<Schedule, 'labels' | 'all'>;
+
+/** Hosts create these while they format or mount another volume. Their snapshots would never be pruned. */
+const TEMPORARY_VOLUME = /^archipelago-(format-\d+$|replay-\d+-)/;
+
+export function covers({ labels, all }: Selection, volume: VolumeRecord): boolean {
+  if (volume.kind !== 'volume' || !isListed(volume)) return false;
+  if (all) return !TEMPORARY_VOLUME.test(volume.name);
+  for (const key in labels) if (volume.labels[key] !== labels[key]) return false;
+  return true;
+}
+
+export function volumesOf(registry: Registry, selection: Selection): VolumeRecord[] {
+  const { indexes } = registry;
+  const count = ([key, value]: [string, string]) => indexes.byLabel(key).count(value);
+  const [rarest] = Object.entries(selection.labels).sort((a, b) => count(a) - count(b));
+  const candidates = rarest ? registry.byIds(indexes.byLabel(rarest[0]).ids(rarest[1])) : registry.sortedRecords('');
+  return candidates.filter((volume) => covers(selection, volume));
+}
+
+/** Groups the volumes of one account that have the same value of a label. A volume without a value is alone. */
+export function groupsOf(volumes: readonly VolumeRecord[], groupBy: string | undefined): VolumeRecord[][] {
+  const groups = Map.groupBy(volumes, ({ id, labels }) => {
+    const value = groupBy !== undefined && Object.hasOwn(labels, groupBy) && labels[groupBy];
+    return value ? `${labels[ACCOUNT_LABEL] ?? ''}\n${value}` : id;
+  });
+  return [...groups.values()];
+}

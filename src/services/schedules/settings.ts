@@ -1,0 +1,101 @@
+/** Creates schedules, and changes their settings. */
+import { randomBytes } from 'node:crypto';
+import type { Input } from '../../api/handlers.ts';
+import { newerOptionOf } from '../../api/schedule-text.ts';
+import { requireFeature, supports } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { type Schedule } from '../../registry/index.ts';
+import { type OptionalSetting, type ScheduleSettings, type ScheduleTarget } from '../../registry/schedule-records.ts';
+import { checkSettings, withSettings } from '../../registry/schedule-settings.ts';
+import { targetAt } from '../backups/handlers.ts';
+import { checkCron } from './cron.ts';
+import { prepareTarget, type ScheduleOptions } from './targets.ts';
+import { checkTimeZone } from './time-zones.ts';
+
+type Creation = Input<'createSchedule'>['body'];
+type Update = Input<'updateSchedule'>['body'];
+
+export async function createSchedule(
+  cluster: ClusterAccess,
+  options: ScheduleOptions,
+  body: Creation,
+  signal: AbortSignal,
+) {
+  const { name, labels = {}, cron, paused, target: location, ...settings } = body;
+  await cluster.barrier();
+  requireFeature(cluster.registry.level, 'schedules', 'a schedule');
+  checkRequest(cluster, body, 'create');
+  const reference = referenceOf(location);
+  const definition = {
+    ...splitSettings(settings).set,
+    ...(paused && { paused }),
+    scheduleId: randomBytes(8).toString('hex'),
+    name,
+    labels,
+    cron,
+    target: reference && { ...reference, id: '' },
+    createdAt: cluster.now(),
+  };
+  // An invalid request must not initialize a target.
+  checkSettings(definition);
+  const { target = null, uncheckedNodes = [] } =
+    reference === null ? {} : await prepareTarget(cluster, options, reference, signal);
+  if (target?.encrypted) requireFeature(cluster.registry.level, 'scheduleOptions', 'an encrypted target');
+  const schedule = await cluster.propose({ type: 'createSchedule', schedule: { ...definition, target } });
+  return { schedule, uncheckedNodes };
+}
+
+export async function updateSchedule(
+  cluster: ClusterAccess,
+  options: ScheduleOptions,
+  { current, body }: { current: Schedule; body: Update },
+  signal: AbortSignal,
+): Promise<{ schedule: Schedule; uncheckedNodes: string[]; notes?: string[] }> {
+  const { scheduleId } = current;
+  checkRequest(cluster, body, 'update');
+  if (!supports(cluster.registry.level, 'scheduleOptions')) {
+    const { cron = null, keep = null } = body;
+    return { schedule: await cluster.propose({ type: 'updateSchedule', scheduleId, cron, keep }), uncheckedNodes: [] };
+  }
+  const { target: location, allowPlain, ...settings } = body;
+  const { set, clear } = splitSettings(settings);
+  const change = (set: ScheduleSettings) => cluster.propose({ type: 'changeSchedule', scheduleId, set, clear });
+  if (location === undefined) return { schedule: await change(set), uncheckedNodes: [] };
+  const reference = referenceOf(location, current.target?.encrypted && !allowPlain);
+  // An invalid request must not initialize a target.
+  withSettings(current, { ...set, target: reference && { ...reference, id: '' } }, clear);
+  const { target = null, uncheckedNodes = [] } =
+    reference === null ? {} : await prepareTarget(cluster, options, reference, signal);
+  return { schedule: await change({ ...set, target }), uncheckedNodes, notes: describeChange(current.target, target) };
+}
+
+function checkRequest({ registry, clock }: ClusterAccess, body: Update, command: 'create' | 'update'): void {
+  if (body.cron !== undefined) checkCron(body.cron, clock.wallMs());
+  if (body.timeZone != null) checkTimeZone(body.timeZone);
+  const option = newerOptionOf(body, command);
+  if (option !== null) requireFeature(registry.level, 'scheduleOptions', option);
+}
+
+/** In a request, null and false stand for a setting that the record lacks. */
+function splitSettings(settings: Omit<Update, 'target' | 'allowPlain'>) {
+  const given = Object.entries(settings).filter(([, value]) => value !== undefined);
+  const isCleared = ([, value]: [string, unknown]) => value === null || value === false;
+  return {
+    set: Object.fromEntries(given.filter((entry) => !isCleared(entry))) as ScheduleSettings,
+    clear: given.filter(isCleared).map(([name]) => name as OptionalSetting),
+  };
+}
+
+function referenceOf(location: string | null, encrypted = false) {
+  return location === null ? null : { location: targetAt(location).location, ...(encrypted && { encrypted }) };
+}
+
+/** Explains what becomes of the snapshots or backups from before a change of the target. */
+function describeChange(previous: ScheduleTarget | null, next: ScheduleTarget | null): string[] {
+  if (previous === null) return next === null ? [] : ['The snapshots of this schedule stay, and are no longer pruned.'];
+  if (previous.id === next?.id) return ['The target has the same id as before, so its backups are still pruned.'];
+  return [
+    `The backups in the previous target, at ${previous.location}, stay, and are no longer pruned. Remove them with ` +
+      '`archipelago backup rm` when you no longer need them.',
+  ];
+}

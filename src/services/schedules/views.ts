@@ -1,0 +1,51 @@
+/** Schedules as the admin API shows them. */
+import type { ScheduleView } from '../../api/admin.ts';
+import type { Registry, Schedule } from '../../registry/index.ts';
+import { dueMs, nextMatchMs, overdueMs } from './cron.ts';
+
+export function scheduleViews({ schedules }: Registry, wallMs: number): ScheduleView[] {
+  return [...schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => scheduleView(each, wallMs));
+}
+
+export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
+  const { scheduleId, name, labels, cron, target, createdAt, runningSince, lastSuccessAt, paused = false } = schedule;
+  return {
+    id: scheduleId,
+    name,
+    labels,
+    all: schedule.all === true,
+    groupBy: schedule.groupBy ?? null,
+    cron,
+    timeZone: schedule.timeZone ?? null,
+    keep: schedule.keep ?? null,
+    keepDaily: schedule.keepDaily ?? null,
+    keepWeekly: schedule.keepWeekly ?? null,
+    keepMonthly: schedule.keepMonthly ?? null,
+    keepRemovedDays: schedule.keepRemovedDays ?? null,
+    target: target?.location ?? null,
+    targetId: target?.id ?? null,
+    encrypted: target?.encrypted === true,
+    parallel: schedule.parallel ?? null,
+    bytesPerSecond: schedule.bytesPerSecond ?? null,
+    chunkBytes: schedule.chunkBytes ?? null,
+    verifyDays: schedule.verifyDays ?? null,
+    createdAt,
+    paused,
+    nextRunAt: new Date(paused ? nextMatchMs(schedule, wallMs) : dueMs(schedule, wallMs)).toISOString(),
+    runningSince,
+    lastSuccessAt,
+    overdue: wallMs > overdueMs(schedule),
+    pruningSuspended: schedule.pruningSuspended === true,
+    lastRun: lastRunView(schedule),
+  };
+}
+
+function lastRunView({ last, target }: Schedule): ScheduleView['lastRun'] {
+  if (last === null) return null;
+  const { verification, failures, ...counts } = last;
+  const view = { ...counts, ok: failures.length === 0, failures: [...failures] };
+  // The findings about a replaced target do not apply to the new one.
+  if (verification === undefined || verification.targetId !== target?.id) return view;
+  const { targetId: _, damagedVolumes, ...progress } = verification;
+  return { ...view, verification: { ...progress, damagedVolumes: [...damagedVolumes] } };
+}
