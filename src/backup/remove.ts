@@ -17,8 +17,10 @@ export interface RemovalOptions {
 }
 
 interface RemovalHooks {
-  /** Receives the ids that are not being restored, and returns the manifests to remove. It may throw. */
-  readonly select?: (ids: readonly string[]) => Promise<readonly string[]>;
+  /** Returns the run of a backup, whose lease also protects it. */
+  readonly runOf?: (id: string) => string | null;
+  /** Runs after the removal, and returns the manifests that only removed ones have needed. */
+  readonly findDependents?: () => Promise<{ ids: string[]; warnings: string[] }>;
   /** Runs before the pruning, which may take long, fail or be interrupted. Returns warnings. */
   readonly onRemoved?: (ids: readonly string[]) => Promise<string[]>;
 }
@@ -27,9 +29,10 @@ interface RemovalHooks {
 export async function removeBackups(
   ids: readonly string[],
   context: TargetContext,
-  { skipsInUse = false, keepsInterrupted = ids.length > 0, select, onRemoved }: RemovalOptions & RemovalHooks = {},
+  { skipsInUse = false, keepsInterrupted = ids.length > 0, ...hooks }: RemovalOptions & RemovalHooks = {},
 ): Promise<BackupRemoval> {
   const { target, signal } = context;
+  const { runOf, findDependents, onRemoved } = hooks;
   if ((await readTargetId(target)) === null && ids.length === 0) throw notATarget(target);
   const report = () => context.onProgress?.({ doneBytes: 0, totalBytes: null });
   const files = await findManifestFiles(target, ids);
@@ -46,19 +49,30 @@ export async function removeBackups(
   // A power failure must not lose the newer backup that replaces these. Its writer may have died before its sync.
   await target.sync(MANIFESTS);
   const leases = await sweepRestoreLeases(context);
-  const inUse = ids.find((id) => leases.has(id));
+  const leaseOf = (id: string) => leases.get(id) ?? leases.get(runOf?.(id) ?? id);
+  const inUse = ids.find(leaseOf);
   if (inUse !== undefined && !skipsInUse)
     throw new ArchipelagoError('in-use', `backup ${inUse} is being restored, so no backup was removed`, {
       hint:
         `wait for the restore, or cancel it; if it was killed, wait ${LEASE_MINUTES} minutes or delete ` +
-        `${target.name}/${leases.get(inUse)}`,
+        `${target.name}/${leaseOf(inUse)}`,
     });
-  const unleased = (all: readonly string[]) => [...new Set(all)].filter((id) => !leases.has(id));
-  const removed = unleased((await select?.(unleased(ids))) ?? ids);
+  const removed = [...new Set(ids)].filter((id) => leaseOf(id) === undefined);
   signal.throwIfAborted();
-  await forEachBounded(removed, PARALLEL_LOOKUPS, (id) => target.remove(`${MANIFESTS}/${id}`).then(report));
-  await target.sync(MANIFESTS);
+  const removeManifests = async (some: readonly string[]) => {
+    await forEachBounded(some, PARALLEL_LOOKUPS, (id) => target.remove(`${MANIFESTS}/${id}`).then(report));
+    await target.sync(MANIFESTS);
+  };
+  await removeManifests(removed);
   const warnings = onRemoved && removed.length > 0 ? await onRemoved(removed) : [];
+  const dependents = await findDependents?.();
+  warnings.push(...(dependents?.warnings ?? []));
+  if (dependents !== undefined && dependents.ids.length > 0) {
+    await pruner.release([...(await findManifestFiles(target, dependents.ids)).values()]);
+    // A catalog that another process has removed must not return without its parts after a power failure.
+    await target.sync(MANIFESTS);
+    await removeManifests(dependents.ids);
+  }
   await pruner.run().catch((error: unknown) => {
     if (!isUnreadable(error) || removed.length === 0) throw error;
     warnings.push(`unused chunks were kept, because ${error.message}; ${error.hint}`);
