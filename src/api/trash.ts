@@ -5,7 +5,7 @@ import type { Infer, Operations, Zod } from './operation.ts';
 import { nameOnly, volumeView } from './volumes.ts';
 
 export const MAX_TRASH_PAGE = 1000;
-const MAX_RETENTION_MS = 3650 * 86_400_000;
+export const MAX_RETENTION_MS = 3650 * 86_400_000;
 const olderNodeHint = 'update the node';
 
 export type TrashView = Infer<typeof trashView>;

@@ -39,7 +39,13 @@ export type {
 } from './records.ts';
 export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
-export { latestStartOf, type RunOutcome, type Schedule, type ScheduleRun } from './schedule-records.ts';
+export {
+  latestStartOf,
+  scheduleDefinition,
+  type RunOutcome,
+  type Schedule,
+  type ScheduleRun,
+} from './schedule-records.ts';
 export { expiredSnapshots, snapshotOfRun } from './schedules.ts';
 export type { ScrubDamage, ScrubProgress, ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';

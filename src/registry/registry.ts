@@ -328,9 +328,8 @@ export class Registry implements StateMachine {
     return this.state.accounts.get(name) ?? null;
   }
 
-  /** Returns the names of the restored accounts that have not got their users. */
-  reservedAccounts(): string[] {
-    return [...this.state.accounts.values()].flatMap(({ name, reserved }) => (reserved ? name : []));
+  accounts(): AccountIdentity[] {
+    return [...this.state.accounts.values()];
   }
 
   /** The last site restore into this cluster. */

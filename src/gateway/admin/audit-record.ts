@@ -91,10 +91,11 @@ export function auditRecordOf(
 
 const printable = (text: string, maxLength: number) => abbreviate(redactTokens(text), maxLength);
 
-/** A user's key, or a backup target into which the caller may have written credentials. */
+/** A key, restored secrets, or a backup target into which the caller may have written credentials. */
 function isSecret(name: string, value: unknown): boolean {
   return (
-    Boolean(value) && (name === 'key' || (name === 'target' && (typeof value !== 'string' || /[@?#]/.test(value))))
+    Boolean(value) &&
+    (name === 'key' || name === 'secrets' || (name === 'target' && (typeof value !== 'string' || /[@?#]/.test(value))))
   );
 }
 

@@ -24,6 +24,8 @@ export const JOB_LIMITS = {
 };
 /** How long a cancellation waits for the end of the job. */
 const CANCEL_WAIT_MS = 3000;
+/** The kinds of jobs whose work a client performs. */
+const CLIENT_KINDS = ['import', 'export', 'backup', 'restore', 'site-backup', 'site-restore'];
 /** Targets and errors quote the request. */
 const MAX_TARGET_CHARACTERS = 300;
 const MAX_ERROR_CHARACTERS = 1000;
@@ -157,7 +159,7 @@ export class JobTable {
   report(id: string, caller: string, { done, total, waiting, complete }: Input<'reportProgress'>['body']): JobView {
     const entry = this.find(id);
     const { job, view } = entry;
-    if (view.caller !== caller || !['import', 'export', 'backup', 'restore'].includes(view.kind))
+    if (view.caller !== caller || !CLIENT_KINDS.includes(view.kind))
       throw new ArchipelagoError('conflict', `job ${id} is not an import or an export that '${caller}' has started`);
     if (view.state === 'cancelled') throw ArchipelagoError.fromBody(view.error!);
     if (job === null) return view;

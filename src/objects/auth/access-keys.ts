@@ -21,10 +21,22 @@ export interface Signer extends S3Keys {
   readonly identity: Identity;
 }
 
-export function s3KeysOf(s3Secret: string, { account, name, keyHash }: UserRecord): S3Keys {
+export function s3KeysOf(s3Secret: string, { account, name, keyHash, s3KeyMask }: UserRecord): S3Keys {
   const digest = createHmac('sha256', createSecretKey(s3Secret, 'hex')).update(`${account}\n${name}\n${keyHash}`);
-  return { accessKey: `${account}~${name}`, secretKey: digest.digest('hex').slice(0, SECRET_KEY_LENGTH) };
+  const derived = digest.digest('hex').slice(0, SECRET_KEY_LENGTH);
+  return { accessKey: `${account}~${name}`, secretKey: s3KeyMask === undefined ? derived : xor(derived, s3KeyMask) };
 }
+
+/**
+ * Returns the mask with which a restored user has `secretKey` in this cluster, whose own secret stays. A new key or a
+ * new S3 secret still changes the result.
+ */
+export function s3KeyMaskFor(s3Secret: string, user: UserRecord, secretKey: string): string {
+  return s3KeysOf(s3Secret, { ...user, s3KeyMask: secretKey }).secretKey;
+}
+
+const xor = (a: string, b: string) =>
+  (BigInt(`0x${a}`) ^ BigInt(`0x${b}`)).toString(16).padStart(SECRET_KEY_LENGTH, '0');
 
 /** Returns null for a key that no user can have. */
 export function parseAccessKey(accessKey: string): { account: string; name: string } | null {

@@ -29,6 +29,7 @@ export interface UserRecord {
   readonly role: 'owner' | 'operator' | 'member';
   readonly keyHash: string;
   readonly changedAtMs: number;
+  readonly s3KeyMask?: string | undefined;
 }
 
 /** A user with the secrets of the cluster. */

@@ -53,6 +53,29 @@ export class AccountRemoval {
     await this.shares.revokeReceived(account, null);
   }
 
+  /** Returns true if no tenant has users or data under this name, and no restore has reserved it. */
+  async isVacant(account: string): Promise<boolean> {
+    const { registry } = this.cluster;
+    // Until `gc adopt`, the store may have data of any account.
+    if (registry.awaitsAdoption || registry.account(account)?.reserved || this.usersOf(account).length > 0)
+      return false;
+    return this.remainsOf(account, await this.recordOf(account)) === '';
+  }
+
+  private remainsOf(account: string, record: AccountRecord | null): string {
+    return describeRemains(
+      record,
+      this.byAccount.count(account),
+      this.cluster.registry.trashed.ofAccount(account).length,
+    );
+  }
+
+  /** A restored account inherits neither blocks nor shares from an earlier tenant of its name. */
+  async prepareVacant(account: string): Promise<void> {
+    if ((await this.recordOf(account)) !== null) await this.endTenancy(account);
+    await this.shares.revokeReceived(account, null);
+  }
+
   private async prepareData(account: string, record: AccountRecord | null, reuse: boolean): Promise<void> {
     const { registry } = this.cluster;
     if (!reuse && registry.table() === null && registry.awaitsAdoption) {
@@ -65,7 +88,7 @@ export class AccountRemoval {
     }
     if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
     if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
-    const remains = describeRemains(record, this.byAccount.count(account), registry.trashed.ofAccount(account).length);
+    const remains = this.remainsOf(account, record);
     if (remains === '') return record === null ? undefined : this.endTenancy(account);
     const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
     throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
@@ -96,9 +119,13 @@ export class AccountRemoval {
         'conflict',
         `the purge of account '${account}' has stopped, because a user was added to it`,
       );
+    // Before the data, so that a running restore stops adding to it.
+    const identity = cluster.registry.account(account);
+    if (identity !== null)
+      await cluster.propose({ type: 'forgetAccount', name: account, accountId: identity.accountId });
     const volumes = await this.unlabelVolumes(account);
     const before = await this.recordOf(account);
-    if (!resume && before === null && users.length + volumes === 0)
+    if (!resume && before === null && users.length + volumes === 0 && !identity?.reserved)
       throw new ArchipelagoError('not-found', `there is no account '${account}'`, {
         hint: 'list them with `archipelago account ls`',
       });

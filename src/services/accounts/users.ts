@@ -31,17 +31,10 @@ export function userHandlers(
     region: S3_REGION,
     ...s3KeysOf(secret, user),
   });
-  async function setS3Secret(replace: boolean) {
-    await cluster.barrier();
-    requireFeature(registry.level, 's3', 'S3');
-    return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
-  }
-  /** The secret is created with the first S3 keys, which also covers the users of an upgraded cluster. */
-  const s3Secret = async () => registry.s3Secret ?? (await setS3Secret(false)).secret;
   /** Nothing that can fail follows `commit`, because the key cannot be shown again. */
   async function issueKey(key: string, commit: () => Promise<User>): Promise<KeyView> {
     await cluster.barrier();
-    const secret = supports(registry.level, 's3') ? await s3Secret() : null;
+    const secret = supports(registry.level, 's3') ? await ensureS3Secret(cluster) : null;
     const user = await commit();
     const url = endpoint();
     const authUrl = url === null ? null : `${url}/auth/v1.0`;
@@ -59,8 +52,11 @@ export function userHandlers(
       const role = operator ? 'operator' : member ? 'member' : 'owner';
       const { key, keyHash } = await prepareKey(body.key, registry.level);
       const view = await issueKey(key, async () => {
-        await removal.prepareForUser(account, name, body.reuse);
+        const identity = registry.account(account);
+        // Without `reuse`, the registry refuses the user of a reserved account.
+        if (!identity?.reserved) await removal.prepareForUser(account, name, body.reuse);
         const user = { account, name, role, keyHash, changedAtMs: now() } as const;
+        if (identity?.reserved && body.reuse) return addToRestored(cluster, identity.accountId, user);
         return cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() });
       });
       // The caller may use the URL in the response at once.
@@ -78,7 +74,7 @@ export function userHandlers(
         const hint = 'list them with `archipelago account ls`';
         throw new ArchipelagoError('not-found', `there is no user '${name}' in account '${account}'`, { hint });
       }
-      return { ...userView(user), s3: s3View(await s3Secret(), user) };
+      return { ...userView(user), s3: s3View(await ensureS3Secret(cluster), user) };
     },
     async removeUser({ account, user: name }) {
       await beforeUserRemoval(cluster.raft, registry);
@@ -91,12 +87,31 @@ export function userHandlers(
       return view;
     },
     async rotateS3Secret() {
-      const { rotated } = await setS3Secret(true);
+      const { rotated } = await setS3Secret(cluster, true);
       // The object gateways cache secret keys.
       if (rotated) await pause(clock, REVOCATION_MS);
       return { rotated };
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+async function setS3Secret(cluster: ClusterAccess, replace: boolean) {
+  await cluster.barrier();
+  requireFeature(cluster.registry.level, 's3', 'S3');
+  return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
+}
+
+/** The secret is created with the first S3 keys, which also covers the users of an upgraded cluster. */
+export async function ensureS3Secret(cluster: ClusterAccess): Promise<string> {
+  return cluster.registry.s3Secret ?? (await setS3Secret(cluster, false)).secret;
+}
+
+/** Opens an account that was restored without its users. It keeps its identity, and thus its shares. */
+async function addToRestored(cluster: ClusterAccess, accountId: string, user: User): Promise<User> {
+  const fields = { name: user.account, accountId, users: [user], tokenSecret: newSecret(), isLast: true };
+  const [added] = await cluster.propose({ type: 'addRestoredUsers', ...fields });
+  if (added !== undefined) return added;
+  throw new ArchipelagoError('exists', `there is a user '${user.name}' in account '${user.account}'`);
 }
 
 /** Validates and hashes a key. Generates one if `supplied` is null. */
@@ -113,7 +128,7 @@ async function prepareKey(supplied: string | null, level: number): Promise<{ key
   };
 }
 
-const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');
+export const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');
 
 function userView({ account, name, role, changedAtMs }: User): UserView {
   return {

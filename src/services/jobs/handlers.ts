@@ -56,7 +56,7 @@ export function jobMethods(table: JobTable): Handlers<JobMethods> {
 }
 
 /** Returns the jobs of all nodes. The list has no results, so every role may see it. */
-async function listJobs(cluster: ClusterAccess, limit: number): Promise<JobList> {
+export async function listJobs(cluster: ClusterAccess, limit: number): Promise<JobList> {
   const nodes = cluster.members();
   const lists = await cluster.tryNodes(nodes, 'jobs', () => ({ limit }));
   const keyOf = ({ finishedAt, startedAt }: JobView) => (finishedAt === null ? `1${startedAt}` : `0${finishedAt}`);
