@@ -1,35 +1,17 @@
 /** The S3 target against a server that misbehaves. The end-to-end tests use a real one. */
-import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
-import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
+import type { RequestListener, ServerResponse } from 'node:http';
 import { inspect } from 'node:util';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { listNames } from '../../src/backup/target/format.ts';
-import { type Target, withTarget } from '../../src/backup/target/target.ts';
-import { systemClock } from '../../src/daemon/clock.ts';
-import { temporaryDirectory } from './support.ts';
+import type { Transport } from '../../src/backup/target/transport.ts';
+import { against, skippingClock, useEnvironment } from './s3-server.ts';
 
-async function serve(listener: RequestListener): Promise<string> {
-  const server = createServer(listener).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  onTestFinished(() => server.close().closeAllConnections());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
+beforeEach(() => useEnvironment());
 
-async function against<Result>(
-  listener: RequestListener,
-  work: (target: Target) => Promise<Result>,
-  signal = new AbortController().signal,
-) {
-  const endpoint = await serve(listener);
-  const s3 = { endpoint, region: 'test', credentials: { accessKeyId: 'hush', secretAccessKey: 'hush' } };
-  return withTarget('s3://bucket/p', { clock: systemClock, s3, signal }, work);
-}
-
-const list = (target: Target) => listNames(target, 'd');
-const read = (target: Target) => target.read('key', 100);
+const list = (target: Transport) => listNames(target, 'd');
+const read = (target: Transport) => target.read('key', 100);
+const refuse = (status: number, name: string) => (response: ServerResponse) =>
+  response.writeHead(status).end(`<Error><Code>${name}</Code><Message>hush</Message></Error>`);
 const page = (name: string, isTruncated: boolean, token = '') =>
   `<ListBucketResult><IsTruncated>${isTruncated}</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>` +
   `<Contents><Key>p/d/${name}</Key></Contents></ListBucketResult>`;
@@ -44,22 +26,96 @@ it('follows the pages of a listing, and refuses one that is incomplete', async (
   await expect(against((_, response) => response.end(encoded), list)).rejects.toThrow('outside');
 });
 
-it('repeats a download that breaks off', async () => {
-  let requests = 0;
-  const flaky: RequestListener = (_, response) =>
-    response
-      .writeHead(200, { 'content-length': 4 })
-      .write('da', () => (requests++ ? response.end('ta') : response.destroy()));
-  expect(String(await against(flaky, read))).toBe('data');
+const partly = (then: (response: ServerResponse) => unknown) => (response: ServerResponse) =>
+  response.writeHead(200, { 'content-length': 400 }).write('<L', () => then(response));
+
+it.each<[string, (response: ServerResponse) => unknown]>([
+  ['HTTP 500', refuse(500, 'InternalError')],
+  ['the page of a load balancer', (response) => response.writeHead(502).end('<html><hr>Bad Gateway</html>')],
+  ['HTTP 503', refuse(503, 'SlowDown')],
+  ['HTTP 429', (response) => response.writeHead(429).end('later')],
+  ['RequestTimeout', refuse(400, 'RequestTimeout')],
+  ['a reset', (response) => response.socket!.resetAndDestroy()],
+  ['a stall', () => undefined],
+  ['a body that breaks off', partly((response) => response.destroy())],
+  ['a body that stalls', partly(() => undefined)],
+])('repeats each kind of request after %s', async (name, fail) => {
+  const seen = new Set<string>();
+  const flaky: RequestListener = ({ method, url }, response) => {
+    if (seen.size < seen.add(`${method} ${url}`).size) return fail(response);
+    if (!url!.includes('list-type')) return response.end(method === 'GET' ? 'data' : '');
+    return response.end(url!.includes('token=t') ? page('b', false) : page('a', true, 't'));
+  };
+  const all = (target: Transport) =>
+    Promise.all([read(target).then(String), list(target), target.write('key', Buffer.from('x')), target.remove('key')]);
+  const options = { isUnattended: true, stallMs: name.includes('stall') ? 100 : undefined };
+  expect(await against(flaky, all, options)).toEqual(['data', ['a', 'b'], undefined, undefined]);
+});
+
+it('reads the start of files over one connection', async () => {
+  const ports = new Set<unknown>();
+  const ranged: RequestListener = ({ url, headers, socket }, response) => {
+    ports.add(socket.remotePort);
+    if (url!.includes('empty')) refuse(416, 'InvalidRange')(response);
+    else response.end(Buffer.alloc(headers.range === 'bytes=0-99' ? 100 : 1 << 20));
+  };
+  await against(ranged, async (target) => {
+    for (const key of ['a', 'empty', 'b']) expect(await target.read(key, 100)).toHaveLength(key === 'empty' ? 0 : 100);
+  });
+  expect(ports.size).toBe(1);
+});
+
+it('does not take the HTTP 404 of a reverse proxy for a missing file', async () => {
+  const stat = (target: Transport) => target.stat('key');
+  expect(await against((_, response) => refuse(404, 'NoSuchKey')(response), stat)).toBeNull();
+  await expect(against((_, response) => response.writeHead(404).end('no route'), stat)).rejects.toThrow('HTTP 404');
+});
+
+it('limits the bandwidth of parallel reads and writes together', async () => {
+  const [clock, file] = [skippingClock(), Buffer.alloc(10_000)];
+  const transfer = (target: Transport) =>
+    Promise.all(['a', 'b'].flatMap((key) => [target.write(key, file), target.read(key, file.length)]));
+  await against(({ method }, response) => response.end(method === 'GET' ? file : ''), transfer, {
+    clock,
+    bandwidth: 4000,
+  });
+  expect(Math.ceil(clock.nowMs() / 1000)).toBe(10);
+});
+
+it('selects the versions of a time, also across the pages of a listing', async () => {
+  const at = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
+  // The key, the second, and whether it is a delete marker.
+  const rows = ['a7-', 'a6', 'a5', 'a1', 'b4-', 'b3', 'c6', 'd2-', 'd2', 'e3', 'e2-', 'e1'].map((id) => {
+    const tag = id.endsWith('-') ? 'DeleteMarker' : 'Version';
+    const time = `<LastModified>${at(Number(id[1]))}</LastModified>`;
+    return `<${tag}><Key>p/d/${id[0]}</Key><VersionId>${id}</VersionId>${time}</${tag}>`;
+  });
+  for (const pageSize of [1, 3, 100]) {
+    const versioned: RequestListener = ({ url }, response) => {
+      const query = new URLSearchParams(url!.split('?')[1]);
+      if (query.has('versioning')) return refuse(403, 'AccessDenied')(response);
+      if (!query.has('versions')) return response.end(query.get('versionId'));
+      const matching = rows.filter((row) => row.includes(`<Key>${query.get('prefix')}`));
+      const end = Number(query.get('key-marker')) + pageSize;
+      const next = `<IsTruncated>${end < matching.length}</IsTruncated><NextKeyMarker>${end}</NextKeyMarker>`;
+      return response.end(`<Result>${next}${matching.slice(end - pageSize, end).join('')}</Result>`);
+    };
+    const check = async (target: Transport) => {
+      expect([String(await target.read('d/a', 9)), await target.read('d/b', 9)]).toEqual(['a5', null]);
+      expect(await list(target)).toEqual(['a', 'e']);
+      await expect(target.remove('d/a')).rejects.toMatchObject({ code: 'read-only' });
+    };
+    await against(versioned, check, { asOf: at(5) });
+  }
 });
 
 it.each([
   [403, 'InvalidAccessKeyId', 'forbidden'],
+  [400, 'ExpiredToken', 'forbidden'],
   [404, 'NoSuchBucket', 'not-found'],
   [403, 'QuotaExceeded', 'no-space'],
 ])('reports HTTP %d %s without the text of the response', async (status, name, code) => {
-  const body = `<Error><Code>${name}</Code><Message>hush</Message></Error>`;
-  const error = await against((_, response) => response.writeHead(status).end(body), read).catch((thrown) => thrown);
+  const error = await against((_, response) => refuse(status, name)(response), read).catch((thrown) => thrown);
   expect(error).toMatchObject({ code });
   expect(inspect(error)).not.toContain('hush');
 });
@@ -67,26 +123,5 @@ it.each([
 it('stops waiting for a stalled download when it is aborted', async () => {
   const controller = new AbortController();
   const stall: RequestListener = (_, response) => response.write('da', () => controller.abort(new Error('stopped')));
-  await expect(against(stall, read, controller.signal)).rejects.toThrow('stopped');
-});
-
-it.each([
-  ['no instance metadata by default', '', false],
-  ['instance metadata if the profile selects it', 'role_arn = role\ncredential_source = Ec2InstanceMetadata', true],
-])('requests %s', async (_, profile, isRequested) => {
-  const paths: string[] = [];
-  const endpoint = await serve(({ url }, response) => {
-    paths.push(url!);
-    response.writeHead(404).end();
-  });
-  const file = join(temporaryDirectory(), 'config');
-  writeFileSync(file, `[default]\n${profile}\n`);
-  onTestFinished(() => void vi.unstubAllEnvs());
-  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
-  for (const name of ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE']) vi.stubEnv(name, file);
-  // No request may leave this host, even if the fallback is enabled.
-  for (const name of ['AWS_EC2_METADATA_SERVICE_ENDPOINT', 'AWS_ENDPOINT_URL']) vi.stubEnv(name, endpoint);
-  const options = { clock: systemClock, s3: { endpoint, region: 'test' } };
-  await expect(withTarget('s3://bucket', options, read)).rejects.toMatchObject({ code: 'forbidden' });
-  expect(paths[0]).toBe(isRequested ? '/latest/api/token' : undefined);
+  await expect(against(stall, read, { signal: controller.signal })).rejects.toThrow('stopped');
 });

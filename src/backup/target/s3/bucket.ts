@@ -91,7 +91,7 @@ export class Bucket {
       const message = `${what}: the request to ${server} failed (${code ?? name})`;
       if (!TLS_CODES.test(code ?? '')) return new TransientError('unreachable', message, { hint });
       return new TransientError('untrusted', message, {
-        hint: "check the server's certificate and port; for a private CA, set AWS_CA_BUNDLE or ca_bundle",
+        hint: "check the server's certificate; for a private CA, set NODE_EXTRA_CA_CERTS, AWS_CA_BUNDLE or ca_bundle",
       });
     }
     if (status === 507 || /Quota|StorageFull/.test(name)) return fullTarget(this, undefined);

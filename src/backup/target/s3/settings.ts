@@ -37,7 +37,7 @@ export async function resolveSettings(env: Environment): Promise<S3Settings> {
   const addressingStyle = lookUp(sources, 'addressing_style')?.toLowerCase() ?? 'auto';
   if (addressingStyle !== 'auto' && addressingStyle !== 'path' && addressingStyle !== 'virtual')
     throw new ArchipelagoError('invalid-argument', 'the S3 setting addressing_style must be auto, path or virtual');
-  const region = env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || lookUp(sources, 'region') || DEFAULT_REGION;
+  const region = env['AWS_REGION'] || lookUp(sources, 'region') || env['AWS_DEFAULT_REGION'] || DEFAULT_REGION;
   if (!/^[\w.*-]+$/.test(region))
     throw new ArchipelagoError('invalid-argument', 'the S3 region must be a name such as us-east-1');
   refuseMissingProfile(sources);
