@@ -1,6 +1,16 @@
 /** The health rules for the leader's background work. */
 import type { HealthFacts } from './health-facts.ts';
-import { argumentOf, causeOf, namesOf, problemOf, type RuleResults, sentenceOf, subjectOf } from './health-problem.ts';
+import {
+  argumentOf,
+  causeOf,
+  listOf,
+  namesOf,
+  problemOf,
+  type RuleResults,
+  sentenceOf,
+  subjectOf,
+} from './health-problem.ts';
+import { retentionFlags } from './schedule-text.ts';
 import type { ScheduleView } from './schedules.ts';
 
 const MAX_BACKUP_LAG_MS = 60_000;
@@ -9,7 +19,7 @@ const MIN_OVERDUE_MS = 30_000;
 const SPACE_IS_KEPT = 'Removed volumes, snapshots and objects keep their space in the store.';
 
 export function checkWorkers(facts: HealthFacts): RuleResults {
-  return [...checkSchedules(facts), ...checkRecordedWork(facts), ...checkLeader(facts)];
+  return [...checkSchedules(facts), checkBackups(facts), ...checkRecordedWork(facts), ...checkLeader(facts)];
 }
 
 function checkSchedules({ schedules, nowMs }: HealthFacts): RuleResults {
@@ -20,8 +30,10 @@ function checkSchedules({ schedules, nowMs }: HealthFacts): RuleResults {
   const overdue = schedules.filter(
     (each) => each.overdue && nowMs - Date.parse(each.lastSuccessAt ?? each.createdAt) > MIN_OVERDUE_MS,
   );
-  const empty = schedules.filter(({ lastRun }) => lastRun?.ok && lastRun.succeeded === 0);
+  const empty = schedules.filter(({ all, lastRun }) => !all && lastRun?.ok && lastRun.succeeded === 0);
+  const paused = schedules.filter((each) => each.paused);
   const unpruned = schedules.filter(({ pruningSuspended }) => pruningSuspended);
+  const retention = unpruned.length === 1 ? retentionFlags(unpruned[0]!) : '--keep N';
   const command = (verb: string, some: readonly { name: string }[], flags = '') =>
     `\`archipelago schedule ${verb} ${argumentOf(some, 'NAME')}${flags}\``;
   const repair = (some: readonly { name: string }[]) =>
@@ -42,11 +54,37 @@ function checkSchedules({ schedules, nowMs }: HealthFacts): RuleResults {
       message: `${subjectOf('Schedule', empty, 'has')} found no volume in the last run.`,
       hint: `Label the volumes and run ${command('run', empty)}, or remove the schedule.`,
     })),
+    problemOf('schedule-paused', 'schedule', paused, () => ({
+      message: `${subjectOf('Schedule', paused, 'is')} paused.`,
+      hint: `Check the retention, then run ${command('resume', paused)}.`,
+    })),
     problemOf('schedule-not-pruning', 'schedule', unpruned, () => ({
       message: `${subjectOf('Schedule', unpruned, 'has')} pruned nothing since a recovery.`,
-      hint: `Protect the snapshots that you need, then run ${command('update', unpruned, ' --keep N')}.`,
+      hint: `Protect the snapshots that you need, then run ${command('update', unpruned, ` ${retention}`)}.`,
     })),
   ];
+}
+
+function checkBackups({ schedules }: HealthFacts): RuleResults[number] {
+  if (typeof schedules === 'string') return false;
+  const damaged = schedules.flatMap(({ id, name, target, lastRun }) =>
+    lastRun?.verification?.damagedBackups ? { id, name, target: String(target), ...lastRun.verification } : [],
+  );
+  const volumes = Array.from(new Set(damaged.flatMap(({ damagedVolumes }) => damagedVolumes)), (name) => ({ name }));
+  const examples = volumes.length === 0 ? '' : `, including some of ${namesOf('volume', volumes)}`;
+  // The targets come last, because redaction cuts off a text at its first path.
+  const counts = listOf(damaged, ({ damagedBackups, target }) => `${damagedBackups} in ${target}`);
+  return problemOf('backup-damaged', 'schedule', damaged, () => ({
+    message: `${subjectOf('Schedule', damaged, 'has')} found damaged backups${examples}: ${counts}.`,
+    hint:
+      `Run \`archipelago schedule run ${argumentOf(damaged, 'NAME')}\`, which repairs the data that the volumes still have. ` +
+      'Then remove the backups that `archipelago backup verify` names.',
+    keys: () =>
+      damaged.flatMap(({ id, damagedChunks, damagedVolumes }) => [
+        `${id}#${damagedChunks}`,
+        ...damagedVolumes.map((name) => `${id}/${name}`),
+      ]),
+  }));
 }
 
 /** A truncated list of failures differs between runs, so their number stands for it. */

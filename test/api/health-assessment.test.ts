@@ -141,6 +141,12 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ],
   ['critical schedule-overdue', 'nightly', schedule({ overdue: true })],
   ['warning schedule-empty', 'nightly', schedule({}, { succeeded: 0 })],
+  ['warning schedule-paused', 'nightly', schedule({ paused: true })],
+  [
+    'warning backup-damaged',
+    'volume db: 2 in s3://offsite',
+    schedule({ target: 's3://offsite' }, { verification: { damagedBackups: 2, damagedVolumes: ['db'] } }),
+  ],
   ['note schedule-not-pruning', 'nightly', schedule({ pruningSuspended: true })],
   [
     'warning gc-failing',

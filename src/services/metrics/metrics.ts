@@ -19,6 +19,7 @@ import type { AccountList } from '../accounts/handlers.ts';
 import { scheduleMetrics } from '../schedules/metrics.ts';
 import { scrubMetrics } from '../scrub/metrics.ts';
 import { trashMetrics } from '../trash/metrics.ts';
+import { coverageMetric } from '../volume-lists/metrics.ts';
 import type { ControlCounts } from './counts.ts';
 import { healthMetrics } from './health.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
@@ -38,21 +39,7 @@ export interface MetricSources {
   readonly version: string;
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<
-    Registry,
-    | 'byId'
-    | 'collection'
-    | 'removals'
-    | 'nodes'
-    | 'schedules'
-    | 'scrub'
-    | 'damageInUse'
-    | 'byIds'
-    | 'indexes'
-    | 'table'
-    | 'trash'
-    | 'trashed'
-  >;
+  readonly registry: Registry;
   readonly accounts: Pick<AccountList, 'list'>;
   /** The number of block objects and pages that GC cycles on this node have examined. */
   readonly seenByGc: () => number;
@@ -103,10 +90,11 @@ export class NodeMetrics {
 
   /** Returns the `archipelago_*` metrics. */
   async collect(): Promise<MetricFamily[]> {
-    const [health, remote, gateway] = await Promise.all([
+    const [health, remote, gateway, coverage] = await Promise.all([
       this.sources.health(),
       this.fetchRemote(),
       objectGatewayMetrics(this.sources.gatewayStatistics()),
+      coverageMetric(this.sources.registry, this.sources.clock.wallMs()),
     ]);
     const { data } = remote;
     return [
@@ -127,6 +115,7 @@ export class NodeMetrics {
       ...this.gcMetrics(),
       ...trashMetrics(this.sources.registry),
       ...scheduleMetrics([...this.sources.registry.schedules.values()]),
+      coverage,
       ...scrubMetrics(this.sources.registry),
     ];
   }

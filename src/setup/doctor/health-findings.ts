@@ -80,6 +80,8 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'schedule-failing': SCHEDULE,
   'schedule-overdue': SCHEDULE,
   'schedule-empty': SCHEDULE,
+  'schedule-paused': { check: 'schedules', reason: 'Its volumes get no snapshots or backups.' },
+  'backup-damaged': { check: 'schedules', reason: 'A restore of these backups would fail.' },
   'schedule-not-pruning': { check: 'schedules', reason: 'Snapshots or backups accumulate.' },
   'gc-failing': { check: 'gc' },
   'gc-disabled': { check: 'gc', reason: SPACE_IS_KEPT },

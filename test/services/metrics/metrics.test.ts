@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest';
 import { ArchipelagoError, pause } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { BACKUP_BASE_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { ControlCounts } from '../../../src/services/metrics/counts.ts';
 import { type MetricSources, NodeMetrics } from '../../../src/services/metrics/metrics.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
@@ -270,4 +270,33 @@ it('reports the object gateway, and only that it is down while it does not respo
   });
   expect(await scrape(async () => ({ ...totals, processes: 0 }))).toEqual({ gateway_up: 0 });
   expect(await scrape(() => null), 'a node that runs no gateway').toEqual({});
+});
+
+it('counts the volumes without a recent backup', async () => {
+  const harness = new RegistryHarness();
+  harness.startNode('a');
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+  const labels = { tier: 'gold' };
+  const scheduleId = '0123456789abcdef';
+  const { createdAt } = harness.create('never');
+  const schedule = { scheduleId, name: 's', labels, cron: '@weekly', keep: 1, createdAt };
+  harness.do({ type: 'createSchedule', schedule: { ...schedule, target: { location: '/t', id: 't' } } });
+  for (const { id, name } of [harness.create('manual'), harness.create('weekly', { labels })]) {
+    harness.acquire(id, 'a');
+    harness.do({
+      type: 'label',
+      id: harness.snapshot(id, `${name}@base`).id,
+      labels: { [`${BACKUP_BASE_LABEL}1`]: scheduleId },
+    });
+  }
+  const after = async (days: number) => {
+    const clock = { ...systemClock, wallMs: () => Date.parse(createdAt) + days * 86_400_000 };
+    const links = { memberNames: () => [], ...NO_LINKS, call: never };
+    return Object.values(await values(nodeMetrics(harness, { clock, links }), 'archipelago_volumes_without_recent'));
+  };
+  expect(await Promise.all([1, 3, 15].map(after))).toEqual([
+    [0, 1],
+    [0, 2],
+    [1, 2],
+  ]);
 });

@@ -127,6 +127,33 @@ export const WORKER_FAULTS: readonly Fault[] = [
     },
   },
   {
+    name: 'a paused schedule',
+    findings: { 'schedule-paused': 'warning' },
+    affects: 'resting',
+    async cause(cluster) {
+      await createSchedule(cluster, 'resting');
+      await cluster.json('schedule', 'pause', 'resting');
+      return () => cluster.json('schedule', 'resume', 'resting');
+    },
+  },
+  {
+    name: 'a damaged manifest',
+    findings: { 'backup-damaged': 'warning' },
+    affects: 'verified',
+    async cause(cluster) {
+      const target = `${cluster.directory}.verified`;
+      const id = '0123456789abcdef';
+      const { run, addVolume } = await createSchedule(cluster, 'verified', target);
+      writeFileSync(`${target}/manifests/${id}`, 'damaged');
+      await addVolume().then(run);
+      return () =>
+        cluster
+          .admin('n1')
+          .request('removeBackups', { body: { target, ids: [id] } })
+          .then(run);
+    },
+  },
+  {
     name: 'a backup target that has disappeared',
     findings: { 'schedule-failing': 'warning', 'schedule-overdue': 'critical' },
     affects: 'backups',
