@@ -136,6 +136,8 @@ export const FEATURES = {
   siteBackups: 5,
   /** Schedules with `--all`, groups, calendar retention, time zones, backup settings, pauses and a new target. */
   scheduleOptions: 5,
+  /** A scheduled backup run is spread over several nodes. */
+  backupWorkers: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -72,6 +72,8 @@ export const runOutcome = z.strictObject({
   pruned: counter,
   /** The first errors; none after a success. `volume` is null for an error of the whole run. */
   failures: z.array(z.strictObject({ volume: z.string().nullable(), error: errorBody })),
+  /** Level 5: the key in the labels of the base snapshots, and the target to which it belongs. */
+  bases: z.strictObject({ location: z.string(), targetId: z.string(), key: z.string() }).exactOptional(),
   /** Level 5: the state of the target's verification, which each run continues. */
   verification: z
     .strictObject({

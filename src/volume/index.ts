@@ -1,5 +1,6 @@
 export { type Binding, lateRequestError, ownershipEpoch } from './binding.ts';
 export { type AccessMode, type CatalogEntry, VolumeCatalog } from './catalog.ts';
+export { ChangeSignal } from './change-signal.ts';
 export type { CheckResult } from './check.ts';
 export type { HandOverState, RegistryPort, VolumeContext } from './context.ts';
 export {

@@ -13,8 +13,8 @@ const DELAY_MS = { least: 30_000, most: 3_600_000 };
 /** Returns when the last run is repeated, or Infinity. */
 export function repeatMs(schedule: Schedule): number {
   const { target, last, runningSince } = schedule;
-  if (target === null || last === null || runningSince !== null || 'paused' in schedule) return Infinity;
-  const codes = last.failures.flatMap(({ volume, error }) => (volume === null ? error.code : []));
+  if (target === null || last === null || runningSince !== null || schedule.paused) return Infinity;
+  const codes = last.failures.flatMap(({ volume, error }) => (volume === null || last.failed === 0 ? error.code : []));
   // Only an operator can end a suspension of pruning, or remove a damaged manifest.
   const canSucceed = (code: string) => last.succeeded === 0 || (code !== 'conflict' && code !== 'corrupt');
   if (codes.includes('cancelled') || (last.failed === 0 && !codes.some(canSucceed))) return Infinity;

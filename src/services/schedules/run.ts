@@ -1,8 +1,16 @@
 /** One run of a schedule: its volumes and its outcome. Its steps are idempotent, so a new leader can repeat them. */
 import type { JobControl } from '../../api/job.ts';
 import { retentionFlags } from '../../api/schedule-text.ts';
-import { ArchipelagoError, abbreviate, forEachBounded, type Log, nextTurn, retryUntil } from '../../base/index.ts';
-import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type ErrorBody,
+  forEachBounded,
+  type Log,
+  nextTurn,
+  retryUntil,
+} from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   latestStartOf,
   type RunOutcome,
@@ -12,10 +20,10 @@ import {
 } from '../../registry/index.ts';
 import { nextStartOf } from './cron.ts';
 
-/** Leaves link credit and backup processes for other requests. */
+/** Leaves link credit for other requests. */
 const PARALLEL_VOLUMES = 2;
 /** Outlasts the takeover of a failed owner's volumes. */
-const RETRY = { timeoutMs: 30_000, intervalMs: 500 };
+export const RETRY = { timeoutMs: 30_000, intervalMs: 500 };
 /** These limits keep the outcome within the size of a registry command. The log has every failure. */
 const MAX_FAILURES = 10;
 const MAX_ERROR_CHARACTERS = 400;
@@ -26,13 +34,37 @@ export function beginRun(cluster: ClusterAccess, schedule: Schedule): Promise<Sc
   return cluster.propose({ type: 'beginRun', run, after: latestStartOf(schedule) });
 }
 
+/** Returns the current settings. Throws if the run has ended, which a deposed leader may not have noticed. */
+export async function currentSchedule(cluster: ClusterAccess, run: ScheduleRun): Promise<Schedule> {
+  await cluster.barrier();
+  const schedule = cluster.registry.schedules.get(run.scheduleId);
+  if (schedule?.runningSince === run.startedAt) return schedule;
+  throw new ArchipelagoError('cancelled', 'the run has already ended');
+}
+
+export function hasSameTarget({ target: a }: Schedule, { target: b }: Schedule): boolean {
+  return a?.location === b?.location && a?.id === b?.id;
+}
+
+export const targetChanged = () =>
+  new ArchipelagoError('unavailable', 'the target of the schedule has changed', {
+    hint: 'the run continues as a new job',
+  });
+
+/** Returns true for the errors of a takeover or an election. */
+export function isTransient({ code }: Pick<ErrorBody, 'code'>): boolean {
+  return code === 'stale-epoch' || code === 'unavailable' || code === 'timeout';
+}
+
 export class ScheduledRun {
   readonly cluster: ClusterAccess;
   readonly schedule: Schedule;
   readonly id: ScheduleRun;
   readonly signal: AbortSignal;
-  readonly outcome = { succeeded: 0, failed: 0, pruned: 0, failures: [] as RunOutcome['failures'][number][] };
-  private readonly job: JobControl;
+  readonly outcome: { -readonly [Field in keyof RunOutcome]: RunOutcome[Field] };
+  /** The earlier outcome of this run, if it is being repeated. */
+  readonly repeated: RunOutcome | null;
+  readonly job: JobControl;
   private readonly log: Log;
   private hasSkippedPruning = false;
 
@@ -40,6 +72,12 @@ export class ScheduledRun {
     this.cluster = cluster;
     this.schedule = schedule;
     this.id = { scheduleId: schedule.scheduleId, startedAt: latestStartOf(schedule) };
+    const { last } = schedule;
+    const { bases, verification } = last ?? {};
+    // Even a run that fails at once must pass these on.
+    const carried = { ...(bases && { bases }), ...(verification && { verification }) };
+    this.outcome = { succeeded: 0, failed: 0, pruned: 0, failures: [], ...carried };
+    this.repeated = last?.startedAt === this.id.startedAt ? last : null;
     this.signal = job.signal;
     this.job = job;
     this.log = log;
@@ -69,31 +107,26 @@ export class ScheduledRun {
     });
   }
 
-  /** Returns the current settings. Throws if the run has ended, which a deposed leader may not have noticed. */
-  async currentSchedule(): Promise<Schedule> {
-    await this.cluster.barrier();
-    const schedule = this.cluster.registry.schedules.get(this.id.scheduleId);
-    if (schedule?.runningSince === this.id.startedAt) return schedule;
-    throw new ArchipelagoError('cancelled', 'the run has already ended');
-  }
-
   /** Returns what has expired under the current retention. While pruning is suspended, the run fails instead. */
   async expired<Item>(select: (schedule: Schedule) => Item[]): Promise<Item[]> {
-    const schedule = await this.currentSchedule();
+    const schedule = await currentSchedule(this.cluster, this.id);
     const items = schedule.paused ? [] : select(schedule);
     if (!schedule.pruningSuspended || items.length === 0) return items;
-    if (!this.hasSkippedPruning) this.recordFailure(null, pruningSuspendedError(schedule));
-    this.hasSkippedPruning = true;
+    this.skipPruning();
     return [];
   }
 
-  /** Repeats a step while a node or the target is unavailable. A backup may run for hours before that happens. */
+  skipPruning(): void {
+    if (!this.hasSkippedPruning) this.recordFailure(null, pruningSuspendedError(this.schedule));
+    this.hasSkippedPruning = true;
+  }
+
+  /** Repeats a step while a node is unavailable. The time counts from the first failure. */
   async retry<Result>(step: () => Promise<Result>): Promise<Result> {
-    const retryOn = (error: ArchipelagoError) => hadNoEffect(error) || error.code === 'timeout';
     this.signal.throwIfAborted();
     return step().catch((error: unknown) => {
-      if (!retryOn(ArchipelagoError.from(error, 'retry'))) throw error;
-      return retryUntil({ ...RETRY, clock: this.cluster.clock, retryOn, signal: this.signal }, step);
+      if (!isTransient(ArchipelagoError.from(error, 'retry'))) throw error;
+      return retryUntil({ ...RETRY, clock: this.cluster.clock, retryOn: isTransient, signal: this.signal }, step);
     });
   }
 
@@ -103,8 +136,10 @@ export class ScheduledRun {
     this.log.warn({ schedule: this.schedule.name, volume, code, error: message, hint }, 'a scheduled run has an error');
     const shorten = (text: string) => abbreviate(text, MAX_ERROR_CHARACTERS);
     const { failures } = this.outcome;
-    if (failures.length < MAX_FAILURES)
-      failures.push({ volume, error: { code, message: shorten(message), hint: hint && shorten(hint) } });
+    // An error of the whole run, such as its cancellation, decides whether the run is repeated.
+    if (failures.length === MAX_FAILURES && volume !== null) return;
+    const error = { code, message: shorten(message), hint: hint && shorten(hint) };
+    this.outcome.failures = [...failures.slice(0, MAX_FAILURES - 1), { volume, error }];
   }
 }
 

@@ -1,4 +1,6 @@
 /** The volumes that a schedule covers, and their groups. */
+import { MAX_GROUP_VOLUMES } from '../../api/group-snapshots.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 
@@ -29,4 +31,11 @@ export function groupsOf(volumes: readonly VolumeRecord[], groupBy: string | und
     return value ? `${labels[ACCOUNT_LABEL] ?? ''}\n${value}` : id;
   });
   return [...groups.values()];
+}
+
+export function refuseOversized(group: readonly VolumeRecord[], key = ''): void {
+  if (group.length <= MAX_GROUP_VOLUMES) return;
+  const label = `${key}=${group[0]!.labels[key]}`;
+  const message = `${group.length} volumes have the label ${label}, and a group has at most ${MAX_GROUP_VOLUMES}`;
+  throw new ArchipelagoError('invalid-argument', message, { hint: 'group by a label that has one value for each VM' });
 }

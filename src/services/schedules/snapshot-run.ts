@@ -1,5 +1,4 @@
 /** The steps of a snapshot schedule. */
-import { MAX_GROUP_VOLUMES } from '../../api/group-snapshots.ts';
 import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../../base/index.ts';
 import { refuseDoubtful, type Schedule, snapshotOfRun, type VolumeRecord } from '../../registry/index.ts';
 import { type Retention, retentionOf } from '../../registry/schedule-records.ts';
@@ -9,7 +8,7 @@ import { takeGroup } from '../volumes/group-snapshots.ts';
 import { refuseInUse } from '../volumes/in-use.ts';
 import { applyRetention } from './retention.ts';
 import type { ScheduledRun } from './run.ts';
-import { groupsOf, volumesOf } from './selection.ts';
+import { groupsOf, refuseOversized, volumesOf } from './selection.ts';
 
 type Group = readonly VolumeRecord[];
 
@@ -60,7 +59,7 @@ async function takeOnce(run: ScheduledRun, id: VolumeId): Promise<void> {
 
 async function takeGroupOnce(run: ScheduledRun, group: Group): Promise<void> {
   const { cluster, schedule } = run;
-  if (group.length > MAX_GROUP_VOLUMES) throw oversizedError(group, schedule.groupBy!);
+  refuseOversized(group, schedule.groupBy);
   const findPending = async () => {
     await cluster.barrier();
     const volumes = group.flatMap(({ id }) => cluster.registry.byId(id) ?? []);
@@ -77,12 +76,6 @@ async function takeGroupOnce(run: ScheduledRun, group: Group): Promise<void> {
     if ((await findPending()).length >= volumes.length) throw error;
     await takeGroupOnce(run, group);
   }
-}
-
-function oversizedError(group: Group, key: string): ArchipelagoError {
-  const label = `${key}=${group[0]!.labels[key]}`;
-  const message = `${group.length} volumes have the label ${label}, and a group has at most ${MAX_GROUP_VOLUMES}`;
-  return new ArchipelagoError('invalid-argument', message, { hint: 'group by a label that has one value for each VM' });
 }
 
 async function prune(run: ScheduledRun, group: Group): Promise<void> {

@@ -42,7 +42,7 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
 
 function lastRunView({ last, target }: Schedule): ScheduleView['lastRun'] {
   if (last === null) return null;
-  const { verification, failures, ...counts } = last;
+  const { verification, failures, bases: _bases, ...counts } = last;
   const view = { ...counts, ok: failures.length === 0, failures: [...failures] };
   // The findings about a replaced target do not apply to the new one.
   if (verification === undefined || verification.targetId !== target?.id) return view;

@@ -9,7 +9,8 @@ import type { RegistryChange, RunOutcome, Schedule } from '../../registry/index.
 import type { BackupProcesses } from '../backups/processes.ts';
 import { runBackups } from './backup-run.ts';
 import { dueMs } from './cron.ts';
-import { beginRun, ScheduledRun } from './run.ts';
+import { repeatMs, repeatRun } from './repeat.ts';
+import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, targetChanged } from './run.ts';
 import { runSnapshots } from './snapshot-run.ts';
 
 /** The wall clock may be set, so due times are computed again at this interval. */
@@ -32,7 +33,7 @@ export class ScheduleWorker implements LeaderWorker {
   private readonly options: ScheduleWorkerOptions;
   private tenure: Tenure | null = null;
   /** By schedule id. On the leader, each schedule has either a job or a timer. */
-  private readonly jobs = new Map<string, Job<unknown>>();
+  private readonly jobs = new Map<string, { readonly job: Job<unknown>; readonly schedule: Schedule }>();
   private readonly timers = new Map<string, Timer>();
 
   constructor(options: ScheduleWorkerOptions) {
@@ -62,20 +63,27 @@ export class ScheduleWorker implements LeaderWorker {
     this.timers.get(id)?.cancel();
     this.timers.delete(id);
     if (schedule === undefined || !this.tenure?.isActive) {
-      this.jobs.get(id)?.cancel(schedule === undefined ? scheduleRemoved() : leadershipLost());
+      this.jobs.get(id)?.job.cancel(schedule === undefined ? scheduleRemoved() : leadershipLost());
       return;
     }
-    // The end of the job calls this method again.
-    if (this.jobs.has(id)) return;
+    const running = this.jobs.get(id);
+    if (running !== undefined) {
+      if (isPausedBackup(schedule)) running.job.cancel(schedulePaused());
+      if (!hasSameTarget(schedule, running.schedule)) running.job.cancel(targetChanged());
+      // The end of the job calls this method again.
+      return;
+    }
     if (schedule.runningSince !== null) {
       const job = this.start(schedule, (control) => this.perform(schedule, control));
       jobs.add(job, { caller: null, role: schedule.target === null ? 'operator' : 'admin' });
       return;
     }
-    const delayMs = dueMs(schedule, clock.wallMs()) - clock.wallMs();
+    const wallMs = clock.wallMs();
+    const nextRunMs = dueMs(schedule, wallMs);
+    const delayMs = Math.min(nextRunMs, repeatMs(schedule)) - wallMs;
     const replan = () => this.plan(id);
     if (delayMs > 0) this.timers.set(id, clock.setTimer(Math.min(delayMs, PLAN_MS), replan));
-    else this.start(schedule, () => beginRun(cluster, schedule));
+    else this.start(schedule, () => (nextRunMs <= wallMs ? beginRun : repeatRun)(cluster, schedule));
   }
 
   private start(schedule: Schedule, work: (job: JobControl) => Promise<unknown>): Job<unknown> {
@@ -83,7 +91,7 @@ export class ScheduleWorker implements LeaderWorker {
     const { scheduleId, name } = schedule;
     const { tenure } = this;
     const job = startJob('schedule', name, work);
-    this.jobs.set(scheduleId, job);
+    this.jobs.set(scheduleId, { job, schedule });
     // A backup may take days, and its process has a watchdog.
     if (schedule.target === null) void tenure?.track(job.result);
     void job.result
@@ -105,9 +113,11 @@ export class ScheduleWorker implements LeaderWorker {
     const { cluster, backupProcesses, log } = this.options;
     const { tenure } = this;
     const run = new ScheduledRun(cluster, schedule, job, log);
-    const { target } = await run.currentSchedule();
+    const { target } = schedule;
+    await currentSchedule(cluster, run.id);
     try {
       tenure?.admitRun();
+      if (isPausedBackup(schedule)) throw schedulePaused();
       await (target === null ? runSnapshots(run) : runBackups(run, target, backupProcesses));
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
@@ -124,6 +134,11 @@ export class ScheduleWorker implements LeaderWorker {
     return outcome;
   }
 }
+
+/** A run of snapshots ends soon by itself. */
+const isPausedBackup = ({ paused, target }: Schedule) => paused && target !== null;
+
+const schedulePaused = () => new ArchipelagoError('cancelled', 'the schedule was paused');
 
 const scheduleRemoved = () => new ArchipelagoError('cancelled', 'the schedule was removed');
 

@@ -1,5 +1,5 @@
 /** The handler for group snapshots. The node that receives the request is the coordinator. */
-import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, refuseProblem, requireFeature, volumeNameProblem } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
@@ -14,7 +14,7 @@ import { volumeView } from './views.ts';
 import { refuseAbandoned } from './volume-change.ts';
 
 /** Longer than for one volume, because each attempt opens and closes the volumes that have no owner. */
-const RETRY_MS = 250;
+export const GROUP_RETRY = { intervalMs: 250 };
 /** The attempts that each node has coordinated. A simulation has several nodes in one process. */
 const attempts = new WeakMap<ClusterAccess, number>();
 
@@ -29,12 +29,12 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
   return {
     async snapshotGroup({ query, body }, { signal }) {
       const snapshots = await cluster.followOwner(
-        () => findSources(cluster, body),
+        () => findSources(cluster, body.volumes, (volume) => `${volume}@${body.suffix}`),
         (sources) =>
           takeGroup(cluster, sources, signal).catch(
             (error: unknown) => (query.ifMissing && existingGroup(registry, sources)) || Promise.reject(error),
           ),
-        { intervalMs: RETRY_MS },
+        GROUP_RETRY,
       );
       return snapshots.map((snapshot) => volumeView(registry, snapshot));
     },
@@ -71,7 +71,11 @@ export async function takeGroup(
   });
 }
 
-async function findSources(cluster: ClusterAccess, { suffix, volumes }: Input<'snapshotGroup'>['body']) {
+export async function findSources(
+  cluster: ClusterAccess,
+  volumes: readonly string[],
+  nameOf: (volume: string) => string,
+) {
   const records = await Promise.all(volumes.map((name) => cluster.find(name)));
   requireFeature(cluster.registry.level, 'groupSnapshots', 'a group snapshot');
   return records.map((volume, place): Source => {
@@ -80,7 +84,7 @@ async function findSources(cluster: ClusterAccess, { suffix, volumes }: Input<'s
     if (records.findIndex(({ id }) => id === volume.id) < place)
       throw new ArchipelagoError('invalid-argument', `volume '${volume.name}' is named twice`);
     refuseDoubtful(volume);
-    const name = `${volume.name}@${suffix}`;
+    const name = nameOf(volume.name);
     refuseProblem(`the snapshot name '${name}'`, volumeNameProblem(name));
     return { volume, name };
   });
