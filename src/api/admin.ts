@@ -19,6 +19,7 @@ import { jobOperations } from './jobs.ts';
 import { loadOperations } from './load.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
+import { restoreSessionOperations } from './restore-sessions.ts';
 import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
 import { tokenOperations } from './tokens.ts';
@@ -49,6 +50,7 @@ export const OPERATIONS = {
   ...ioLimitOperations,
   ...transferOperations,
   ...backupSessionOperations,
+  ...restoreSessionOperations,
   ...trashOperations,
   ...usageOperations,
   ...gcOperations,

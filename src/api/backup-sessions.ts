@@ -1,6 +1,6 @@
-/** The cluster's side of a backup or a restore. The client moves the data, and only the client accesses the target. */
+/** The cluster's side of a backup. The client moves the data, and only the client accesses the target. */
 import { backupId, sourceDetails } from './backup-views.ts';
-import { accountName, blockSize, timestamp, volumeName, volumeSize } from './fields.ts';
+import { timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 /** Identifies the content of a snapshot. No request can change any of these fields. */
@@ -11,6 +11,8 @@ const snapshotIdentity = (z: Zod) =>
     root: z.string().nullable().describe('the root page of its map, with its checksum; null for an empty map'),
     createdAt: timestamp(z),
   });
+
+const baseList = (z: Zod) => z.array(z.object({ backup: backupId(z), snapshot: snapshotIdentity(z) }));
 
 const idOnly = (z: Zod) => z.strictObject({ id: backupId(z) });
 
@@ -27,6 +29,7 @@ export const backupSessionOperations = {
           .string()
           .regex(/^[0-9a-f]{16}$/)
           .describe("a hash of the target's location; a volume has one base for each"),
+        part: z.literal('snapshot').optional().describe('stores a snapshot for a site backup; since 0.5.0'),
       }),
     response: (z) =>
       z.object({
@@ -42,9 +45,10 @@ export const backupSessionOperations = {
         blocks: z.number().describe('the number of mapped blocks'),
         uri: z.string().describe("the snapshot's NBD URI on the responding node"),
         snapshot: snapshotIdentity(z),
-        bases: z
-          .array(z.object({ backup: backupId(z), snapshot: snapshotIdentity(z) }))
-          .describe('candidates, the best first; the client must match each snapshot to the manifest of its backup'),
+        bases: baseList(z).describe(
+          'candidates, the best first; the client must match each snapshot to the manifest of its backup',
+        ),
+        relatives: baseList(z).optional().describe('further candidates, such as the origin of a clone; since 0.5.0'),
       }),
   },
   backupExtents: {
@@ -67,19 +71,5 @@ export const backupSessionOperations = {
     summary: 'Make the snapshot of a finished backup the base of the next one, and remove the previous base',
     params: idOnly,
     response: idOnly,
-  },
-  beginRestore: {
-    route: 'POST /v1/restore-sessions',
-    summary: 'Begin an import that restores a backup; it is finished like any other import',
-    kind: 'stream',
-    status: 201,
-    body: (z) =>
-      z.strictObject({
-        name: volumeName(z),
-        size: volumeSize(z),
-        blockSize: blockSize(z),
-        account: accountName(z).optional(),
-      }),
-    response: (z) => z.object({ uri: z.string().describe("the hidden volume's NBD URI on the responding node") }),
   },
 } as const satisfies Operations;

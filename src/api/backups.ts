@@ -1,9 +1,9 @@
 /** Operations on a backup target. The node that receives the request accesses the target, with its own credentials. */
 import { backupId, backupList, backupRemoval, backupVerification, createdBackup } from './backup-views.ts';
-import { accountName, flag, volumeName } from './fields.ts';
+import { chunkSize, flag, volumeName } from './fields.ts';
 import { LIMIT_RANGES } from './io-limits.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
-import { volumeView } from './volumes.ts';
+import { restoredVolume, restoreOptions } from './restore-views.ts';
 
 const MAX_IDS = 1000;
 
@@ -49,6 +49,7 @@ export const backupOperations = {
         ...targetFields(z).shape,
         ...bandwidthFields(z).shape,
         full: flag(z, 'read all data, even if there is a base'),
+        chunkSize: chunkSize(z).optional(),
       }),
     response: createdBackup,
   },
@@ -93,10 +94,27 @@ export const backupOperations = {
         ...targetFields(z).shape,
         ...asOfFields(z).shape,
         ...bandwidthFields(z).shape,
-        id: backupId(z),
+        id: z
+          .string()
+          .regex(/^([0-9a-f]{16}|latest:.{1,255})$/s, 'a backup id has 16 hexadecimal digits, or is latest:VOLUME'),
         name: volumeName(z),
-        account: accountName(z).optional().describe('default: none'),
+        ...restoreOptions(z),
       }),
-    response: volumeView,
+    response: restoredVolume,
+  },
+  restoreGroup: {
+    route: 'POST /v1/backups/restore-group',
+    summary: 'Restore the backups of a group snapshot as new volumes, all or none',
+    kind: 'job',
+    body: (z) =>
+      z.strictObject({
+        ...targetFields(z).shape,
+        ...asOfFields(z).shape,
+        ...bandwidthFields(z).shape,
+        group: z.string().min(1).max(512).describe("its id or suffix, a member's backup id, or latest:VOLUME"),
+        suffix: z.string().max(255).optional().describe('is appended to the name of each volume'),
+        ...restoreOptions(z),
+      }),
+    response: (z) => z.array(restoredVolume(z)),
   },
 } as const satisfies Operations;

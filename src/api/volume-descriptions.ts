@@ -2,7 +2,7 @@
 import { timestamp, volumeName } from './fields.ts';
 import type { Infer, Zod } from './operation.ts';
 
-const recordId = (z: Zod) => z.string().regex(/^\d{1,16}$/);
+export const recordId = (z: Zod) => z.string().regex(/^\d{1,16}$/);
 
 /** The part of a description that the manifests of version 0.4.0 lack. */
 export type VolumeSettings = Infer<typeof volumeSettings>;

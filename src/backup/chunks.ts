@@ -91,18 +91,3 @@ export async function isIntact(target: Target, name: string): Promise<boolean> {
 export const missingChunk = (hash: string) => `${chunkKey(hash)}.* is missing`;
 
 export const wrongLength = (hash: string) => `${chunkKey(hash)}.* does not have the length that the manifest requires`;
-
-/** The lookup of `restore.ts`, until it uses `ChunkReader`. */
-export class ChunkIndex {
-  private readonly target: Target;
-
-  constructor(target: Target) {
-    this.target = target;
-  }
-
-  async copiesOf(hash: string): Promise<string[]> {
-    const names: string[] = [];
-    for await (const { key } of this.target.list(shardOf(hash), hash)) names.push(key.slice(shardOf(hash).length + 1));
-    return names;
-  }
-}

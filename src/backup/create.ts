@@ -6,7 +6,8 @@ import type { ClusterContext } from './context.ts';
 import { viewOf } from './manifest.ts';
 import { planBackup } from './plan.ts';
 import { inSession, refuseOlderNode } from './session.ts';
-import { initializeTarget } from './target/format.ts';
+import { prepareForBackup } from './identity.ts';
+import { ownStoreWarnings } from './own-store.ts';
 import { type BackupSource, BackupWriter } from './writer.ts';
 
 export interface BackupRequest {
@@ -15,24 +16,28 @@ export interface BackupRequest {
   /** Reads all data, even if there is a base. */
   readonly full?: boolean | undefined;
   readonly schedule?: BackupView['schedule'] | undefined;
+  /** By default, that of the base. */
+  readonly chunkSize?: number | undefined;
+  /** The site backup that this one belongs to. */
+  readonly run?: string | undefined;
+  readonly part?: 'snapshot' | undefined;
+  /** Set by a caller that has prepared the target. */
+  readonly targetKey?: string | undefined;
 }
 
 export async function createBackup(request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
-  const { client, target } = outer;
-  const { volume, full = false, schedule = null } = request;
-  // A mistyped volume name must not leave a new target behind.
-  await client.request('volumeUri', { name: volume });
-  await initializeTarget(target);
-  const targetKey = await targetKeyOf(target);
-  const session = await client.open('beginBackup', { body: { volume, targetKey } }).catch(refuseOlderNode);
+  const { client } = outer;
+  const { volume, full, chunkSize, run, part, schedule = null } = request;
+  const targetKey = request.targetKey ?? (await prepareTarget(volume, outer));
+  const session = await client.open('beginBackup', { body: { volume, targetKey, part } }).catch(refuseOlderNode);
   return inSession(session, outer, async (context) => {
-    const { id, snapshot, bases } = session.value;
-    const warnings: string[] = [];
-    const plan = await planBackup({ ...session.value, bases: full ? [] : bases }, context, warnings);
+    const { id, snapshot } = session.value;
+    const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];
+    const plan = await planBackup({ ...session.value, full, chunkSize }, context, warnings);
     const identity = { snapshotId: snapshot.id, snapshotRoot: snapshot.root, snapshotAt: snapshot.createdAt };
     const source: BackupSource = {
       ...plan,
-      header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule },
+      header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule, run, part },
       read: (offset, length) => context.disk.read(offset, length),
       async confirm() {
         // If the snapshot still exists, garbage collection has deleted none of the blocks that were read.
@@ -49,4 +54,12 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
     });
     return { ...viewOf(header), ...counts, base: plan.base, warnings };
   });
+}
+
+/** Returns the key of the target. */
+async function prepareTarget(volume: string, context: ClusterContext): Promise<string> {
+  // A mistyped volume name must not leave a new target behind.
+  await context.client.request('volumeUri', { name: volume });
+  await prepareForBackup(context, [volume]);
+  return targetKeyOf(context.target);
 }

@@ -26,7 +26,10 @@ export async function planBackup(session: Session, context: ClusterContext, warn
   let wanted = session.chunkSize && fittingChunkSize(session, session.chunkSize);
   if (wanted !== session.chunkSize)
     warnings.push(`the chunk size was raised to ${wanted} bytes, because a backup has at most ${MAX_CHUNKS} chunks`);
-  for (const { backup, snapshot } of session.bases) {
+  const defaultSize = () => fittingChunkSize(session, Math.min(session.blockSize, DEFAULT_CHUNK_BYTES));
+  for (const [place, { backup, snapshot }] of [...session.bases, ...(session.relatives ?? [])].entries()) {
+    // The chunk size of a relative was chosen for another volume.
+    if (place >= session.bases.length) wanted ??= defaultSize();
     try {
       const base = await readManifest(context.target, backup);
       if (base === null) continue;
@@ -47,8 +50,7 @@ export async function planBackup(session: Session, context: ClusterContext, warn
       warnings.push(`backup ${backup} was not used as the base: ${error.message}`);
     }
   }
-  wanted ??= fittingChunkSize(session, Math.min(session.blockSize, DEFAULT_CHUNK_BYTES));
-  return planChanges(session, null, wanted, context);
+  return planChanges(session, null, wanted ?? defaultSize(), context);
 }
 
 /** Returns true if a manifest can list all mapped blocks in chunks of this size. */

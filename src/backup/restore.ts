@@ -1,91 +1,114 @@
-/** Restores a backup as a new volume. The node hides the volume until it is complete, and removes it on any failure. */
+/**
+ * Restores a backup, or those of a group snapshot, as new volumes. The node hides them until all are complete, and
+ * removes them on any failure.
+ */
 import type { VolumeView } from '../api/admin.ts';
-import { ArchipelagoError, forEachBounded } from '../base/index.ts';
-import { ChunkIndex, missingChunk, readChunk, wrongLength } from './chunks.ts';
-import { type ClusterContext, parallelChunks, type TargetContext } from './context.ts';
-import { chunkLength, type Manifest, readHeader, readManifest } from './manifest.ts';
+import type { LostRange, RestoredVolume } from '../api/restore-views.ts';
+import { ArchipelagoError } from '../base/index.ts';
+import type { ClusterContext } from './context.ts';
+import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
-import { inSession, refuseOlderNode } from './session.ts';
-import { noSuchBackup } from './target/errors.ts';
-import { readTargetId } from './target/format.ts';
-import type { Target } from './target/target.ts';
+import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
+import { requireManifest } from './volumes/reading.ts';
+import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
+import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsRequest } from './volumes/settings.ts';
 
-const CLEANUP_MS = 5000;
+interface RestoreOptions extends SettingsRequest {
+  /** Restores damaged and missing chunks as zeros. */
+  readonly acceptLoss?: boolean | undefined;
+}
 
-export interface RestoreRequest {
+export interface RestoreRequest extends RestoreOptions {
+  /** A backup id, or `latest:VOLUME`. */
   readonly id: string;
   readonly name: string;
-  readonly account?: string | undefined;
 }
 
-export async function restoreBackup(request: RestoreRequest, context: ClusterContext): Promise<VolumeView> {
-  const { target } = context;
-  await readTargetId(target);
-  // A mistyped id or target must not cause a write.
-  if ((await readHeader(target, request.id)) === null) throw noSuchBackup(target, request.id);
-  return withRestoreLease(request.id, context, () => importBackup(request, context));
+export interface GroupRestoreRequest extends RestoreOptions {
+  readonly group: string;
+  /** Is appended to the name of each volume. */
+  readonly suffix?: string | undefined;
 }
 
-async function importBackup({ id, name, account }: RestoreRequest, outer: ClusterContext): Promise<VolumeView> {
-  const { client, target } = outer;
-  const manifest = await readManifest(target, id);
-  if (manifest === null) throw noSuchBackup(target, id);
-  const { size, blockSize } = manifest.header;
-  const session = await client
-    .open('beginRestore', { body: { name, size, blockSize, account } })
-    .catch(refuseOlderNode);
-  return inSession(session, outer, async (context) => {
-    const { disk, job, signal } = context;
-    await readBackup(manifest, context, (offset, data) => disk.write(offset, data));
-    await disk.flush();
-    await disk.close();
-    await job.report(false);
-    // After a cancellation, the name may belong to another import.
-    signal.throwIfAborted();
-    return client.request('finishImport', { name });
-  }).catch(async (error: unknown) => {
-    // The job ends when the node has removed the volume. Until then, another attempt would find the name taken.
-    const wait = { id: session.jobId!, query: { waitMs: CLEANUP_MS } };
-    await Promise.allSettled([client.request('jobInfo', wait, { timeoutMs: CLEANUP_MS })]);
-    throw error;
-  });
+interface Member extends ChosenSettings {
+  readonly header: Header;
+  lostRanges: LostRange[];
 }
 
-/** Passes each chunk to `write` after verifying it, in any order. */
-export async function readBackup(
-  { header, table }: Manifest,
-  { target, signal, onProgress }: TargetContext,
-  write: (offsetBytes: number, data: Uint8Array) => Promise<void>,
-): Promise<void> {
-  const stored = new ChunkIndex(target);
-  let doneBytes = 0;
-  await forEachBounded(table, parallelChunks(header.chunkSize), async ([index, hash]) => {
-    signal.throwIfAborted();
-    const offset = index * header.chunkSize;
-    const data = await readAnyCopy(target, stored, hash, chunkLength(header, index));
-    if (typeof data === 'string') throw await explain(target, header.id, `${data} (offset ${offset})`);
-    await write(offset, data);
-    doneBytes += data.length;
-    onProgress?.({ doneBytes, totalBytes: header.dataBytes });
-  });
+type OpenMember = Member & { readonly hidden: HiddenVolume };
+
+export async function restoreBackup(request: RestoreRequest, context: ClusterContext): Promise<RestoredVolume> {
+  await context.target.identity.read();
+  const selection = await selectBackup(request.id, request, context);
+  return (await restoreSelection(request.id, selection, () => request.name, request, context))[0]!;
 }
 
-/** Returns the data, or the problem if no copy is intact. */
-async function readAnyCopy(target: Target, stored: ChunkIndex, hash: string, length: number): Promise<Buffer | string> {
-  let problem = missingChunk(hash);
-  for (const name of await stored.copiesOf(hash)) {
-    const read = await readChunk(target, name, length);
-    if (read === null) continue;
-    if ('data' in read) return read.data.length === length ? read.data : wrongLength(hash);
-    problem = read.problem;
+export async function restoreGroup(request: GroupRestoreRequest, context: ClusterContext): Promise<RestoredVolume[]> {
+  const { group, suffix = '' } = request;
+  const selection = await selectGroup(group, request, context);
+  return restoreSelection(group, selection, ({ volume }) => volume + suffix, request, context);
+}
+
+async function restoreSelection(
+  selector: string,
+  { headers, warnings }: Selection,
+  nameOf: (header: Header) => string,
+  options: RestoreOptions,
+  context: ClusterContext,
+): Promise<RestoredVolume[]> {
+  const members: Member[] = [];
+  for (const header of headers) {
+    const chosen = await chooseSettings(header, nameOf(header), options, context);
+    // Volume and account names are reused, so the two together do not prove that the data is that tenant's.
+    if (selector.startsWith(LATEST) && header.clusterId === (await context.client.request('identity')).clusterId)
+      chosen.settings.accountId = header.settings?.accountId ?? null;
+    members.push({ ...chosen, header, lostRanges: [] });
   }
-  return problem;
+  members[0]!.warnings.unshift(...warnings);
+  // All names are reserved before any data is read.
+  const open = (opened: readonly OpenMember[]): Promise<RestoredVolume[]> => {
+    const member = members[opened.length];
+    if (member === undefined) return fillAndPublish(opened, options, context);
+    const { id, size, blockSize } = member.header;
+    const body = { name: member.settings.name, size, blockSize, account: options.account };
+    const onProgress = ({ doneBytes }: { doneBytes: number }) =>
+      context.onProgress?.({ doneBytes: dataBytesOf(opened) + doneBytes, totalBytes: dataBytesOf(members) });
+    return withRestoreLease(id, context, () =>
+      withHiddenVolume(body, { ...context, onProgress }, (hidden) => open([...opened, { ...member, hidden }])),
+    );
+  };
+  return open([]);
 }
 
-async function explain(target: Target, id: string, problem: string): Promise<ArchipelagoError> {
-  if ((await readHeader(target, id)) === null)
-    return new ArchipelagoError('not-found', `backup ${id} was removed from ${target.name} during the restore`);
-  return new ArchipelagoError('corrupt', `cannot restore backup ${id} from ${target.name}: ${problem}`, {
-    hint: '`archipelago backup verify` shows which backups are intact',
+const dataBytesOf = (members: readonly Member[]) => members.reduce((sum, { header }) => sum + header.dataBytes, 0);
+
+async function fillAndPublish(members: readonly OpenMember[], options: RestoreOptions, context: ClusterContext) {
+  const canPublish = members.every(({ hidden }) => hidden.id !== undefined);
+  if (!canPublish && (options.withSettings || options.withAccess))
+    throw new ArchipelagoError('conflict', 'restoring settings or grants needs feature level 5', {
+      hint: 'restore without them, or run `archipelago cluster upgrade --finish` when all nodes have the new version',
+    });
+  for (const member of members) {
+    const manifest = await requireManifest(context.target, member.header.id);
+    member.lostRanges = (await member.hidden.fill(manifest, options.acceptLoss === true)).lostRanges;
+  }
+  for (const { hidden } of members) await hidden.complete();
+  const views = await (canPublish ? publish : finishImports)(members, context);
+  const results = members.map(async ({ header, lostRanges, omitted, warnings }, place): Promise<RestoredVolume> => {
+    const view = views[place]!;
+    warnings.push(...(await checkCoverage(view, context)));
+    return Object.assign(view, { backup: header.id, lostRanges, omitted, warnings });
   });
+  return Promise.all(results);
+}
+
+function publish(open: readonly OpenMember[], { client }: ClusterContext): Promise<VolumeView[]> {
+  const members = open.map((each) => ({ ...each.settings, id: each.hidden.id!, hasLoss: each.lostRanges.length > 0 }));
+  return client.request('publishRestore', { body: { members } });
+}
+
+function finishImports(members: readonly OpenMember[], { client }: ClusterContext): Promise<VolumeView[]> {
+  for (const { lostRanges, warnings } of members)
+    if (lostRanges.length > 0) warnings.push('below feature level 5, the volume has no record of the loss');
+  return Promise.all(members.map(({ settings: { name } }) => client.request('finishImport', { name })));
 }

@@ -1,20 +1,21 @@
 /** Connects a backup or a restore to its job on the node, and to its NBD export. */
-import { type AdminStream, olderNode } from '../api/client.ts';
+import { type AdminClient, type AdminStream, olderNode } from '../api/client.ts';
 import { TransferJob, type TransferProgress } from '../api/transfer-job.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { ClusterContext } from './context.ts';
 import { hasCode } from './target/errors.ts';
 
-export interface SessionContext extends ClusterContext {
-  readonly disk: NbdClient;
+const CLEANUP_MS = 5000;
+
+export interface JobContext extends ClusterContext {
   readonly job: TransferJob;
 }
 
 /** Closes the session afterwards. The signal of `work` also aborts when the job is cancelled or the node stops. */
-export async function inSession<Result>(
-  session: AdminStream<{ uri: string }>,
+export async function inJob<Result>(
+  session: AdminStream<unknown>,
   context: ClusterContext,
-  work: (context: SessionContext) => Promise<Result>,
+  work: (context: JobContext) => Promise<Result>,
 ): Promise<Result> {
   const signal = AbortSignal.any([context.signal, session.lost]);
   const job = new TransferJob(context.client, context.clock, session);
@@ -23,8 +24,7 @@ export async function inSession<Result>(
     context.onProgress?.(progress);
   };
   try {
-    const disk = await NbdClient.connect(session.value.uri, { signal });
-    return await work({ ...context, signal, onProgress, disk, job }).finally(() => disk.close());
+    return await work({ ...context, signal, onProgress, job });
   } catch (error) {
     signal.throwIfAborted();
     // A cancellation closes the NBD connection before it ends the session. The report then throws the real cause.
@@ -34,6 +34,24 @@ export async function inSession<Result>(
     job.stop();
     session.close();
   }
+}
+
+/** Like `inJob`, with a connection to the session's export. */
+export function inSession<Result>(
+  session: AdminStream<{ uri: string }>,
+  outer: ClusterContext,
+  work: (context: JobContext & { readonly disk: NbdClient }) => Promise<Result>,
+): Promise<Result> {
+  return inJob(session, outer, async (context) => {
+    const disk = await NbdClient.connect(session.value.uri, { signal: context.signal });
+    return work({ ...context, disk }).finally(() => disk.close());
+  });
+}
+
+/** Waits briefly for the job of a closed session, which ends when the node has cleaned up. Never rejects. */
+export async function awaitCleanup(client: AdminClient, { jobId }: AdminStream<unknown>): Promise<void> {
+  const wait = { id: jobId!, query: { waitMs: CLEANUP_MS } };
+  await Promise.allSettled([client.request('jobInfo', wait, { timeoutMs: CLEANUP_MS })]);
 }
 
 /** Explains the failure to open a session on a node that lacks the route. */

@@ -9,7 +9,7 @@ import { refusal, update, volumeOf } from './lookup.ts';
 import { isHidden, quote } from './names.ts';
 import { accessGrant, volumeId, volumeRecord } from './records.ts';
 
-const MAX_GRANTS = 64;
+export const MAX_GRANTS = 64;
 
 export const accessCommands = {
   /** Replaces any earlier grant of the same client. */

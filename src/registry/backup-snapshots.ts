@@ -9,6 +9,8 @@ import type { VolumeRecord } from './records.ts';
 export const BACKUP_SESSION_LABEL = 'archipelago/backup-session';
 /** Followed by the key of a target, this label marks a base. The value is the id of its backup. */
 export const BACKUP_BASE_LABEL = 'archipelago/backup-base.';
+/** Likewise marks a snapshot that site backups store. It does not count as a backup of its volume. */
+export const BACKUP_PART_LABEL = 'archipelago/backup-part.';
 
 const NAME = /@archipelago-backup-[0-9a-f]{16}$/;
 

@@ -25,6 +25,7 @@ import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
 import { removalCommands } from './removals.ts';
 import { hasScheduleOptions } from './schedule-records.ts';
+import { restoreCommands } from './restores.ts';
 import { scheduleCommands } from './schedules.ts';
 import { scrubCommands } from './scrub.ts';
 import { siteRestoreCommands } from './site-restore.ts';
@@ -45,6 +46,7 @@ export const COMMANDS = {
   ...clientNodeCommands,
   ...groupSnapshotCommands,
   ...exportSnapshotCommands,
+  ...restoreCommands,
   ...ioLimitCommands,
   ...accessCommands,
   ...recoveryCommands,

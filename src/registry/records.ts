@@ -179,6 +179,10 @@ export const volumeRecord = z.strictObject({
   sealBelow: epoch.optional(),
   /** The nodes that lost the volume with their lease since its last release or handover. */
   expiredOwners: z.array(node).optional(),
+  /** Set for an import that may have snapshots; see `restores.ts`. */
+  staged: z.literal(true).optional(),
+  /** The volume or snapshot that this one replaces, and the manifest that it was restored from. */
+  restoredFrom: z.strictObject({ clusterId: z.string(), id: z.string(), backup: z.string() }).optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -571,10 +571,7 @@ export class State {
       return 'its generation was never allocated';
     if (zeroFromBytes !== null && zeroFromBytes !== record.sizeBytes)
       return 'it grew before its truncated blocks were dropped';
-    if (
-      kind === 'snapshot' &&
-      (owner !== null || epoch !== 0 || importer !== null || zeroFromBytes !== null || record.hold !== null)
-    )
+    if (kind === 'snapshot' && (owner !== null || epoch !== 0 || zeroFromBytes !== null || record.hold !== null))
       return 'it is a snapshot and was owned or opened';
     return trashProblem(record) ?? generationProblem(record, this.counters.nextGeneration);
   }

@@ -77,7 +77,7 @@ export const volumeCommands = {
         originId: null,
         root: null,
         importer: importer?.node ?? null,
-        labels: sorted(labels),
+        labels: sortedLabels(labels),
         createdAt,
         ...scopeOfNewVolume(state),
       });
@@ -169,7 +169,7 @@ export const volumeCommands = {
         blockSizeBytes,
         originId: id,
         root,
-        importer: null,
+        importer: record.importer,
         labels: inheritedLabels(state, record),
         createdAt,
         ...inheritedLineage(state, record),
@@ -298,7 +298,7 @@ export const volumeCommands = {
       }
       const merged = Object.fromEntries(labels);
       checkLabels(merged);
-      return update(state, volume, { labels: sorted(merged) });
+      return update(state, volume, { labels: sortedLabels(merged) });
     },
   ),
 
@@ -341,7 +341,7 @@ export function checkSnapshot(
   const volume = ownedVolume(state, command.id, command.epoch);
   const { record } = volume;
   refuseObjectIndex(record);
-  if (record.importer !== null)
+  if (record.importer !== null && !record.staged)
     throw refusal('in-use', `volume ${quote(record.name)} is still being imported`, 'wait until the import has ended');
   if (record.zeroFromBytes !== null) throw shrinkPendingError(record);
   if (pendingReservation(record) !== generation) {
@@ -378,7 +378,7 @@ function inheritedLineage(state: State, { image, originId, ancestorIds = [] }: V
 }
 
 /** Sorts labels by key, so that equal label sets have equal bytes. */
-function sorted(labels: Readonly<Record<string, string>>): Record<string, string> {
+export function sortedLabels(labels: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 

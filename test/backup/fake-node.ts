@@ -46,6 +46,8 @@ export async function startNode() {
     volumeUri(_: { name: string }) {},
     reportProgress(_: { body: { complete: boolean } }) {},
     jobInfo() {},
+    listVolumes: () => [],
+    volumeInfo: () => ({ kind: 'volume' }),
     beginBackup() {
       const image = snapshots.at(-1)!;
       exportDisk(image.length).bytes.set(image);

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { TargetContext } from '../../src/backup/context.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
-import { readBackup } from '../../src/backup/restore.ts';
 import { initializeTarget, randomId } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
+import { readBackup } from '../../src/backup/volumes/reading.ts';
 import { type BackupSource, BackupWriter } from '../../src/backup/writer.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 

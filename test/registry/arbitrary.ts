@@ -192,6 +192,19 @@ export const anyCommand = fc.oneof(
     createdAt: text,
     exporter: text,
   }),
+  shape({
+    type: fc.constant('stageVolume'),
+    name: text,
+    source: fc.oneof(shape({ snapshotId: volume }), shape({ sizeBytes: counter, blockSizeBytes: counter })),
+    hasOrigin: fc.boolean(),
+    image: fc.option(text),
+    importer: shape({ node: text, livenessEpoch: counter.map(life) }),
+    createdAt: text,
+  }),
+  shape({
+    type: fc.constant('publishVolumes'),
+    members: fc.array(shape({ id: volume, name: text, lostAt: fc.option(text) }).map(publication), { maxLength: 2 }),
+  }),
   shape({ type: fc.constant('forgetLog'), ...held }),
   shape({ type: fc.constant('open'), id: volume, node: text, livenessEpoch: counter.map(life), shared: fc.boolean() }),
   shape({
@@ -401,6 +414,8 @@ const TYPES: [Command['type'], number][] = [
   ['recordHost', 2],
   ['acquireForGc', 4],
   ['exportSnapshot', 6],
+  ['stageVolume', 4],
+  ['publishVolumes', 4],
   ['cloneFile', 8],
   ['cloneImage', 8],
   ['cloneForAccount', 4],
@@ -654,6 +669,14 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, run: RUN, finishedAt: NOON, outcome: { succeeded: 1, failed: 0, pruned: 0, failures: [] } };
     case 'scheduledSnapshot':
       return { ...commandFor({ ...intent, type: 'snapshot' }, registry), type, run: RUN } as Command;
+    case 'stageVolume': {
+      const source = target?.kind === 'snapshot' ? { snapshotId: volume } : { sizeBytes, blockSizeBytes: MIB };
+      return { type, name, source, hasOrigin: flag, image: null, importer: { node, livenessEpoch }, createdAt: NOON };
+    }
+    case 'publishVolumes': {
+      const hidden = records.find(({ importer }) => importer !== null);
+      return { type, members: [publication({ id: hidden?.id ?? volume, name, lostAt: flag ? NOON : null })] };
+    }
     case 'exportSnapshot':
       return { ...commandFor({ ...intent, type: 'snapshot' }, registry), type, exporter: node } as Command;
     case 'pruneSnapshot':
@@ -811,6 +834,11 @@ const adoptable: VolumeRecord = {
   labels: { a: '1' },
   createdAt: NOON,
 };
+
+export function publication<Fields>(fields: Fields) {
+  const unset = { accountId: null, limits: null, restoredFrom: null, lostAt: null };
+  return { ...unset, labels: {}, protected: false, access: [], createdAt: NOON, ...fields };
+}
 
 function isFor(type: Command['type'], { hold, revoked, kind, owner }: VolumeRecord): boolean {
   if (type === 'revoke' || type === 'unlock') return hold?.mode === 'locked';

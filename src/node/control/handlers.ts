@@ -8,6 +8,7 @@ import { guardAccounts } from '../../services/accounts/guard.ts';
 import { type AccountOptions, accountHandlers } from '../../services/accounts/handlers.ts';
 import { indexHandlers } from '../../services/accounts/index-maintenance.ts';
 import { backupHandlers } from '../../services/backups/handlers.ts';
+import { restoreSessionHandlers } from '../../services/backups/restore-sessions.ts';
 import { backupSessionHandlers } from '../../services/backups/sessions.ts';
 import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
 import { type GcHandlerOptions, gcHandlers } from '../../services/gc/handlers.ts';
@@ -53,7 +54,8 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     beginImport: ({ body }) => imports.begin(body),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
-    ...backupSessionHandlers(cluster, options.config, imports),
+    ...backupSessionHandlers(cluster, options.config),
+    ...restoreSessionHandlers(cluster, options, imports),
     ...trashHandlers(cluster),
     ...usageHandlers(cluster, options.config, options.runJob),
     ...gcHandlers(cluster, options),

@@ -57,6 +57,7 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
     image,
     ancestorIds,
     limits,
+    restoredFrom,
     gcScope: _,
     access: _access,
     sealBelow: _seal,
@@ -71,5 +72,6 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
     ...(supports(level, 'logEnds') && logEnd !== undefined && { logEnd }),
     ...(supports(level, 'lineage') && image !== undefined && { image }),
     ...(supports(level, 'lineage') && ancestorIds !== undefined && { ancestorIds }),
+    ...(supports(level, 'siteBackups') && restoredFrom !== undefined && { restoredFrom }),
   };
 }

@@ -5,8 +5,8 @@ import { visitInSlices } from '../../cluster/slices.ts';
 import { ACCOUNT_LABEL, isBackupSnapshot, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { candidatesOf } from '../volumes/filters.ts';
 
-export function isSnapshotOf({ name, kind, labels }: VolumeRecord, account: string | null): boolean {
-  if (isBackupSnapshot({ name, kind })) return false;
+export function isSnapshotOf({ name, kind, labels, importer }: VolumeRecord, account: string | null): boolean {
+  if (importer !== null || isBackupSnapshot({ name, kind })) return false;
   return kind === 'snapshot' && !isHidden(name) && (account === null || labels[ACCOUNT_LABEL] === account);
 }
 

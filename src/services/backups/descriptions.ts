@@ -1,19 +1,19 @@
 /** Converts registry records to what backups record of them. */
 import type { VolumeDescription, VolumeSettings } from '../../api/volume-descriptions.ts';
-import type { Registry, VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { isInternal, isListed } from '../volumes/filters.ts';
 
-export function settingsOf(_registry: Registry, record: VolumeRecord): VolumeSettings {
+export function settingsOf(registry: Registry, record: VolumeRecord): VolumeSettings {
   const { createdAt, originId, ancestorIds = [], limits = null, access = [], image = null } = record;
   return {
     createdAt,
-    accountId: null,
+    accountId: registry.account(record.labels[ACCOUNT_LABEL] ?? '')?.accountId ?? null,
     limits,
     protected: record.protected === true,
     access: [...access],
     ancestorIds: originId === null ? [] : [originId, ...ancestorIds].map(String),
     image,
-    restoredFrom: null,
+    restoredFrom: record.restoredFrom ?? null,
   };
 }
 

@@ -28,6 +28,10 @@ export function backupHandlers(backups: BackupProcesses) {
       const request = { ...body, target: targetOf(body) };
       return startJob('backup-restore', body.name, (job) => backups.run('restore', request, job));
     },
+    restoreGroup({ body }) {
+      const request = { ...body, target: targetOf(body) };
+      return startJob('backup-restore-group', body.group, (job) => backups.run('restoreGroup', request, job));
+    },
   } satisfies Partial<AdminHandlers>;
 }
 

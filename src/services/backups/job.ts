@@ -9,7 +9,7 @@ import { createBackup } from '../../backup/create.ts';
 import { listBackups } from '../../backup/list.ts';
 import { trackProgress } from '../../backup/progress.ts';
 import { removeBackups } from '../../backup/remove.ts';
-import { restoreBackup } from '../../backup/restore.ts';
+import { restoreBackup, restoreGroup } from '../../backup/restore.ts';
 import { INCOMPLETE, initializeTarget, randomId } from '../../backup/target/format.ts';
 import { withTarget } from '../../backup/target/target.ts';
 import { verifyBackups } from '../../backup/verify.ts';
@@ -34,6 +34,7 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   remove: (call, context) =>
     removeBackups(call.ids, context, call.skipsInUse ? call : { onRemoved: (ids) => releaseBases(ids, context) }),
   restore: restoreBackup,
+  restoreGroup,
 };
 
 export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job) => {

@@ -1,11 +1,12 @@
 /** The job that runs one operation on a backup target, and the method that the control process serves for it. */
-import type { VolumeView } from '../../api/admin.ts';
+
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import type { TargetAccess } from '../../api/backups.ts';
+import type { RestoredVolume } from '../../api/restore-views.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
 import type { RemovalOptions } from '../../backup/remove.ts';
-import type { RestoreRequest } from '../../backup/restore.ts';
+import type { GroupRestoreRequest, RestoreRequest } from '../../backup/restore.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 
 export interface TargetReference {
@@ -34,7 +35,8 @@ export interface BackupOperations {
   create: { call: TargetCall & BackupRequest; result: CreatedBackup };
   verify: { call: TargetCall & { ids: readonly string[] }; result: BackupVerification };
   remove: { call: TargetCall & RemovalOptions & { ids: readonly string[] }; result: BackupRemoval };
-  restore: { call: TargetCall & RestoreRequest; result: VolumeView };
+  restore: { call: TargetCall & RestoreRequest; result: RestoredVolume };
+  restoreGroup: { call: TargetCall & GroupRestoreRequest; result: RestoredVolume[] };
 }
 
 export type BackupOperation = keyof BackupOperations;

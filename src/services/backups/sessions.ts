@@ -5,19 +5,18 @@
 import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
 import type { SnapshotIdentity } from '../../api/backup-sessions.ts';
-import { BACKUP_ID } from '../../api/backup-views.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/job.ts';
-import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
+import { BACKUP_PART_LABEL } from '../../registry/backup-snapshots.ts';
 import {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
-  doubtOf,
   GROUP_LABEL,
   isBackupSnapshot,
   refuseDoubtful,
@@ -26,36 +25,28 @@ import {
 import { retryCleanup } from '../volumes/cleanup.ts';
 import { disconnectClients } from '../volumes/clients.ts';
 import { takeSnapshot } from '../volumes/handlers.ts';
-import type { Imports } from '../volumes/imports.ts';
+import { type Base, findBases, findRelatives, siblingsOf } from './bases.ts';
 import { settingsOf } from './descriptions.ts';
 import { removeIfUnused } from './sweeper.ts';
 
-const MAX_BASES = 4;
 /** How long the job waits for the removal of its snapshot. */
 const RELEASE = { timeoutMs: 10 * 60_000, intervalMs: 200 };
 
 interface Session {
   readonly snapshot: VolumeRecord;
   readonly baseLabel: string;
-  readonly bases: readonly VolumeRecord[];
+  readonly bases: readonly Base[];
+  readonly relatives: readonly Base[];
+  readonly isPart: boolean;
   isFinished: boolean;
 }
 
-export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig, imports: Imports) {
+export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig) {
   const sessions = new BackupSessions(cluster, config);
   return {
     beginBackup: ({ body }, { signal }) => sessions.begin(body, signal),
     backupExtents: (input) => sessions.extents(input),
     finishBackup: ({ id }) => sessions.finish(id),
-    async beginRestore({ body: { account, ...volume } }) {
-      const labels = account === undefined ? {} : { [ACCOUNT_LABEL]: account };
-      const { value, job } = await imports.begin({ ...volume, labels }, 'restore');
-      // By id, so that a rename cannot redirect the data. Below level 3, a node may not accept an id.
-      const uri = supports(cluster.registry.level, 'volumeIds')
-        ? unixNbdUri(config.nbd.socket, `id:${value.id}`)
-        : value.uri;
-      return { value: { uri }, job };
-    },
   } satisfies Partial<AdminHandlers>;
 }
 
@@ -74,13 +65,17 @@ class BackupSessions {
     const source = await cluster.find(body.volume);
     requireFeature(cluster.registry.level, 'backups', 'a backup');
     refuseDoubtful(source);
+    if (source.importer !== null) throw new ArchipelagoError('in-use', `'${source.name}' is still being imported`);
+    if (body.part !== undefined && source.kind !== 'snapshot')
+      throw new ArchipelagoError('invalid-argument', `'${source.name}' is not a snapshot`);
     const id = randomBytes(8).toString('hex');
     const snapshot = source.kind === 'snapshot' ? source : await this.takeSnapshot(source, id);
-    const baseLabel = BACKUP_BASE_LABEL + body.targetKey;
-    const bases = this.basesOf(snapshot, baseLabel)
-      .filter((base) => doubtOf(base) === null && BACKUP_ID.test(base.labels[baseLabel]!))
-      .slice(0, MAX_BASES);
-    const session = { snapshot, baseLabel, bases, isFinished: false };
+    const { registry } = cluster;
+    const isPart = body.part !== undefined;
+    const baseLabel = (isPart ? BACKUP_PART_LABEL : BACKUP_BASE_LABEL) + body.targetKey;
+    const bases = isPart ? [] : findBases(registry, snapshot, body.targetKey);
+    const relatives = bases.length > 0 ? [] : await findRelatives(registry, snapshot, body.targetKey);
+    const session = { snapshot, baseLabel, bases, relatives, isPart, isFinished: false };
     this.open.set(id, session);
     const job = startJob('backup', source.name, async ({ signal }) => {
       await new Promise<void>((resolve) => {
@@ -96,8 +91,9 @@ class BackupSessions {
   }
 
   async extents({ id, query }: Input<'backupExtents'>): Promise<Output<'backupExtents'>> {
-    const { snapshot, bases } = this.find(id);
-    const from = query.base === undefined ? null : bases.find((base) => String(base.id) === query.base)?.root;
+    const { snapshot, bases, relatives } = this.find(id);
+    const base = [...bases, ...relatives].find(({ record }) => String(record.id) === query.base);
+    const from = query.base === undefined ? null : base?.record.root;
     if (from === undefined) throw new ArchipelagoError('not-found', `backup ${id} has no base '${query.base}'`);
     const { root: to, sizeBytes, blockSizeBytes } = snapshot;
     return this.cluster.atNode(this.cluster.node, 'diff', { from, to, sizeBytes, blockSizeBytes, start: query.start });
@@ -111,9 +107,10 @@ class BackupSessions {
     const labels = { [baseLabel]: id, [BACKUP_SESSION_LABEL]: null };
     await cluster.propose({ type: 'label', id: snapshot.id, labels });
     await cluster.barrier();
+    if (session.isPart) return { id };
     // The newest base stays, in whichever order concurrent backups finish. A user's snapshot can disappear at any
     // time, so it does not replace one that a backup has taken.
-    const bases = this.basesOf(snapshot, baseLabel);
+    const bases = siblingsOf(cluster.registry, snapshot).filter((each) => baseLabel in each.labels);
     const kept = [bases[0], bases.find(isBackupSnapshot)];
     for (const base of bases.filter((each) => !kept.includes(each))) {
       await cluster
@@ -141,20 +138,12 @@ class BackupSessions {
     });
   }
 
-  /** Returns the labelled snapshots of the same volume, the newest first. */
-  private basesOf({ id, originId }: VolumeRecord, baseLabel: string): VolumeRecord[] {
-    const { registry } = this.cluster;
-    return registry
-      .byIds(originId === null ? [id] : registry.indexes.byOrigin.ids(originId))
-      .filter(({ kind, labels }) => kind === 'snapshot' && baseLabel in labels)
-      .sort((a, b) => b.id - a.id);
-  }
-
-  private describe(id: string, { snapshot, bases, baseLabel }: Session): Output<'beginBackup'> {
+  private describe(id: string, { snapshot, bases, relatives, isPart }: Session): Output<'beginBackup'> {
     const { cluster, config } = this;
     const volumeId = snapshot.originId ?? snapshot.id;
     const { registry } = cluster;
     const volume = registry.byId(volumeId) ?? snapshot;
+    const subject = isPart ? snapshot : volume;
     const group = snapshot.labels[GROUP_LABEL];
     return {
       id,
@@ -162,16 +151,17 @@ class BackupSessions {
       createdAt: cluster.now(),
       volume: volume.name,
       volumeId: String(volumeId),
-      labels: { ...volume.labels },
+      labels: { ...subject.labels },
       snapshotName: isBackupSnapshot(snapshot) ? null : snapshot.name,
       group: group ? { id: group, members: registry.indexes.byLabel(GROUP_LABEL).count(group) || 1 } : null,
-      settings: settingsOf(registry, volume),
+      settings: settingsOf(registry, subject),
       size: snapshot.sizeBytes,
       blockSize: snapshot.blockSizeBytes,
       blocks: snapshot.root?.blocks ?? 0,
       uri: unixNbdUri(config.nbd.socket, `id:${snapshot.id}`),
       snapshot: identityOf(snapshot),
-      bases: bases.map((base) => ({ backup: base.labels[baseLabel]!, snapshot: identityOf(base) })),
+      bases: bases.map(describeBase),
+      relatives: relatives.map(describeBase),
     };
   }
 
@@ -192,6 +182,8 @@ class BackupSessions {
     }).catch(() => undefined); // The attempts continue in the background.
   }
 }
+
+const describeBase = ({ backup, record }: Base) => ({ backup, snapshot: identityOf(record) });
 
 function identityOf({ id, root, createdAt }: VolumeRecord): SnapshotIdentity {
   return { id: String(id), root: root && `${root.generation}/${root.sequence}/${root.checksum}`, createdAt };

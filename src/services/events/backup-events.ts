@@ -1,9 +1,10 @@
 /** The event of a finished backup, which the registry records as a label of its snapshot. */
+import { BACKUP_PART_LABEL } from '../../registry/backup-snapshots.ts';
 import { BACKUP_BASE_LABEL, isBackupSnapshot, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import type { Description } from './description.ts';
 
 export function isBackupLabel(snapshot: VolumeRecord, key: string): boolean {
-  return isBackupSnapshot(snapshot) || key.startsWith(BACKUP_BASE_LABEL);
+  return isBackupSnapshot(snapshot) || key.startsWith(BACKUP_BASE_LABEL) || key.startsWith(BACKUP_PART_LABEL);
 }
 
 /** Returns null for the other label changes of a backup, which are bookkeeping. */

@@ -137,6 +137,13 @@ const opened = onVolume<'open' | 'openFirmly'>(({ volume: { name, hold, fenced }
 export const VOLUME_EVENTS = {
   create: created('created'),
   finishImport: created('imported'),
+  stageVolume: null,
+  publishVolumes: ({ value: volumes }) => {
+    const { kind, name, sizeBytes: size } = volumes.at(-1)!;
+    const others = volumes.length > 1 ? `, together with ${plural(volumes.length - 1, 'other')}` : '';
+    const message = `${kind === 'snapshot' ? 'Snapshot' : 'Volume'} ${name} was restored from a backup${others}`;
+    return { type: 'volume.created', message, volumes: volumes.toReversed(), details: { size } };
+  },
   clone: cloned,
   cloneForAccount: cloned,
   cloneFile: clonedFromObject,

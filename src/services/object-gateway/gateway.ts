@@ -50,7 +50,11 @@ export class ObjectGateway {
 
   /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
   update(): void {
-    if (this.starting !== null || this.options.registry.tokenSecret === null) return;
+    if (this.options.registry.tokenSecret !== null) this.start();
+  }
+
+  private start(): void {
+    if (this.starting !== null) return;
     const started = Promise.all(this.children.map((child) => child.start()));
     // A gateway that waits for its store must not delay commands for longer.
     this.starting = withTimeout(started, START_WAIT_MS, this.options.clock).catch(() => undefined);
@@ -63,6 +67,9 @@ export class ObjectGateway {
 
   /** Lays out the disk in a stored object. One process gets all requests, so that concurrent ones share the work. */
   async layOut(request: LayoutRequest, job: JobControl): Promise<ObjectDisk | null> {
+    // A restored cluster has objects before it has users.
+    this.start();
+    await this.starting;
     const child = this.children.find(({ channel }) => channel !== null) ?? this.children[0];
     if (child !== undefined)
       return runTask(job, {

@@ -90,7 +90,7 @@ async function cloneObject(
       hint: 'choose another name; volumes and snapshots share one name space',
     });
   const disk = await mapOf(options, { ...key, reading: format }, size ?? null, job);
-  const minBytes = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
+  const minBytes = volumeBytesOf(disk);
   if (size !== undefined && size < minBytes)
     throw new ArchipelagoError(
       'invalid-argument',
@@ -136,7 +136,9 @@ async function assignAccount(
   return cluster.propose({ type: 'label', id: record.id, labels: { [ACCOUNT_LABEL]: account } });
 }
 
-async function mapOf(
+export const volumeBytesOf = ({ size }: ObjectDisk) => Math.ceil(size / SECTOR_BYTES) * SECTOR_BYTES;
+
+export async function mapOf(
   { files, layOut }: CloneOptions,
   query: DiskQuery,
   maxBytes: number | null,
@@ -157,7 +159,7 @@ async function mapOf(
   }
 }
 
-function parseObjectPath(file: string): ObjectKey {
+export function parseObjectPath(file: string): ObjectKey {
   const [, account, container, name] = /^\/([^/]+)\/([^/]+)\/(.+)$/s.exec(file) ?? [];
   if (account !== undefined && container !== undefined && name !== undefined) return { account, container, name };
   throw new ArchipelagoError('invalid-argument', `'${file}' is not an object path`, {

@@ -43,7 +43,7 @@ async function attempt(cluster: ClusterAccess, change: VolumeChange, options: Re
   refuseProtected(record, 'removed');
   // An owner counts only the clients that have reached it since it became the owner.
   const stats = await refuseInUse(cluster, record, 'remove');
-  if (record.owner !== null || record.importer !== null) {
+  if (record.owner !== null || (record.importer !== null && record.kind === 'volume')) {
     const { blocks } = await change.send('remove', options);
     return volumeView(cluster.registry, record, new Map([[id, { clients: 0, blocks }]]));
   }

@@ -3,16 +3,17 @@
 import type { BackupView } from '../../../api/backup-views.ts';
 import { table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
+import { visible } from '../../../terminal/text.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import type { LeafCommand } from '../leaf.ts';
-import { type FromOptions, targetOptions } from './options.ts';
+import { asOfOption, type FromOptions, targetOptions } from './options.ts';
 import { runOnTarget, warn } from './runner.ts';
 
 export const listCommand = (): LeafCommand<FromOptions> => ({
   usage: 'ls [volume]',
   summary: 'List the backups in a target, oldest first',
   details: 'A warning names each manifest that is damaged or has a newer format. Needs no cluster.',
-  options: [...targetOptions('--from')],
+  options: [...targetOptions('--from'), asOfOption()],
   examples: ['backup ls --from /mnt/backups', 'backup ls disk1 --from s3://backups/cluster1 --json'],
   async run(call) {
     const [name] = call.args;
@@ -22,6 +23,11 @@ export const listCommand = (): LeafCommand<FromOptions> => ({
       remote: (query) => call.api('listBackups', { query }),
       local: async (context) => (await import('../../../backup/list.ts')).listBackups(context),
     });
+    if (list.noTarget) {
+      const text = `There is no backup target at ${visible(call.options.from)}.`;
+      if (call.asJson) warn([text]);
+      return { json: [], text };
+    }
     warn(list.unreadable.map(({ problem }) => problem));
     const backups = list.backups.filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name));
     return { json: backups, text: backups.length === 0 ? 'No backups.' : backupTable(backups) };
@@ -29,16 +35,18 @@ export const listCommand = (): LeafCommand<FromOptions> => ({
 });
 
 function backupTable(backups: readonly BackupView[]): string {
-  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule }) => [
+  const hasSources = backups.some(({ snapshotName, group }) => snapshotName || group);
+  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule, snapshotName, group }) => [
     id,
     volume,
     formatTime(snapshotAt),
     formatSize(size),
     formatSize(dataBytes),
     schedule?.name ?? '-',
+    ...(hasSources ? [snapshotName ?? '-', group?.id ?? '-'] : []),
   ]);
   return table(
-    ['ID', 'VOLUME', 'TIME', 'SIZE', 'DATA', 'SCHEDULE'],
+    ['ID', 'VOLUME', 'TIME', 'SIZE', 'DATA', 'SCHEDULE', ...(hasSources ? ['SNAPSHOT', 'GROUP'] : [])],
     rows,
     ['SIZE', 'DATA'],
     ['SIZE', 'DATA', 'SCHEDULE'],

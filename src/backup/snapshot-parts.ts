@@ -1,0 +1,84 @@
+/** Stores named snapshots as parts of a site backup. A snapshot never changes, so later runs reuse its part. */
+import type { TransferProgress } from '../api/transfer-job.ts';
+import { ArchipelagoError, forEachBounded } from '../base/index.ts';
+import { targetKeyOf } from './bases.ts';
+import { type BatchResult, PARALLEL_VOLUMES } from './batch.ts';
+import { ChunkIndex } from './chunk-index.ts';
+import { findMissingChunks } from './completeness.ts';
+import type { ClusterContext } from './context.ts';
+import { createBackup } from './create.ts';
+import { type Header, readManifest } from './manifest.ts';
+import { hasCode, isUnreadable } from './target/errors.ts';
+
+export interface SnapshotPartsRequest extends Pick<Header, 'run' | 'schedule'> {
+  readonly ids: readonly string[];
+  /** The parts that may serve again, oldest first. */
+  readonly reusable: readonly Header[];
+  /** Reads all data again. */
+  readonly full?: boolean | undefined;
+}
+
+export interface SnapshotParts extends Pick<BatchResult, 'failures'> {
+  /** The manifest of each snapshot by its id. One that was removed meanwhile has neither a part nor a failure. */
+  readonly parts: Map<string, string>;
+  readBytes: number;
+  transferredBytes: number;
+}
+
+/** The target must be initialized. */
+export async function backUpSnapshots(request: SnapshotPartsRequest, outer: ClusterContext): Promise<SnapshotParts> {
+  const { client, target, signal } = outer;
+  const { run, schedule, full } = request;
+  const { clusterId } = await client.request('identity');
+  const own = request.reusable.filter((header) => header.part === 'snapshot' && header.clusterId === clusterId);
+  const stored = new Map(own.map((header) => [header.snapshotId, header]));
+  const count = [...stored.values()].reduce((sum, { dataBytes, chunkSize }) => sum + dataBytes / chunkSize, 0);
+  const chunks = outer.chunks ?? new ChunkIndex(target, count);
+  const targetKey = await targetKeyOf(target);
+  const result: SnapshotParts = { parts: new Map(), failures: [], readBytes: 0, transferredBytes: 0 };
+  const report = () => {
+    signal.throwIfAborted();
+    outer.onProgress?.({ doneBytes: result.readBytes, totalBytes: null });
+  };
+  const find = async (ids: string) => (await client.request('listVolumes', { query: { ids, fields: 'createdAt' } }))[0];
+
+  async function store(id: string): Promise<string> {
+    const part = full ? undefined : stored.get(id);
+    // A cluster whose disks were rolled back uses the same ids again, but at another time.
+    const isSame = part !== undefined && part.snapshotAt === (await find(id))?.createdAt;
+    if (isSame && (await isIntact(part.id, { ...outer, chunks }, report))) return part.id;
+    let ownBytes = 0;
+    const onProgress = ({ doneBytes }: TransferProgress) => {
+      result.readBytes += doneBytes - ownBytes;
+      ownBytes = doneBytes;
+      report();
+    };
+    const options = { volume: `id:${id}`, part: 'snapshot', run, schedule, full, targetKey } as const;
+    const backup = await createBackup(options, { ...outer, chunks, onProgress });
+    result.transferredBytes += backup.transferredBytes;
+    return backup.id;
+  }
+
+  // Older snapshots are the bases of newer ones.
+  const ids = request.ids.toSorted((a, b) => Number(a) - Number(b));
+  await forEachBounded(ids, PARALLEL_VOLUMES, async (id) => {
+    try {
+      result.parts.set(id, await store(id));
+    } catch (error) {
+      signal.throwIfAborted();
+      if ((await find(id)) === undefined) return;
+      result.failures.push({ volume: `id:${id}`, error: ArchipelagoError.from(error, `backing up id:${id}`).toBody() });
+    }
+  });
+  return result;
+}
+
+/** A new part of the same snapshot sends the missing chunks again, which also repairs this one. */
+async function isIntact(id: string, { target, chunks }: ClusterContext & { chunks: ChunkIndex }, report: () => void) {
+  const manifest = await readManifest(target, id).catch((error: unknown) => {
+    if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
+    return null;
+  });
+  if (manifest === null) return false;
+  return (await findMissingChunks(target, manifest.table, { index: chunks, bases: [manifest], report })).length === 0;
+}

@@ -1,0 +1,224 @@
+/**
+ * The volume that a restore writes. It may start as a clone of anything: each of its chunks is either known by its
+ * hash or compared with the backup. A poorly chosen source therefore costs space, but never causes wrong data.
+ */
+import type { Output } from '../../api/admin.ts';
+import type { Input } from '../../api/handlers.ts';
+import type { LostRange } from '../../api/restore-views.ts';
+import { forEachBounded, isZero } from '../../base/index.ts';
+import { NbdClient } from '../../nbd/client.ts';
+import { ChunkReader } from '../chunk-reader.ts';
+import { type ClusterContext, parallelChunks } from '../context.ts';
+import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../manifest.ts';
+import { awaitCleanup, inJob, type JobContext, refuseOlderNode } from '../session.ts';
+import { randomId } from '../target/format.ts';
+import { commonPages, differingRuns } from './pages.ts';
+import { countWindows, readBackup, readWindow, type StoredDisk, type Window, windowKey } from './reading.ts';
+
+/** In the place of a hash: the chunk may have any data. */
+const UNKNOWN = '';
+
+/** The chunk tables of one content, by chunk size. The clones of a snapshot share them, so only one reads it. */
+export type KnownContent = Map<number, Promise<ChunkHashes>>;
+
+export interface Loss {
+  readonly lostRanges: LostRange[];
+  /** That of one lost chunk. Null if nothing was lost. */
+  readonly problem: string | null;
+}
+
+/** Whatever `work` has not published is removed afterwards, also if this process dies. */
+export async function withHiddenVolume<Result>(
+  body: Input<'beginRestore'>['body'],
+  outer: ClusterContext,
+  work: (volume: HiddenVolume) => Promise<Result>,
+  known: KnownContent = new Map(),
+): Promise<Result> {
+  const { client } = outer;
+  outer.signal.throwIfAborted();
+  const session = await client.open('beginRestore', { body }).catch(refuseOlderNode);
+  const { id } = session.value;
+  return inJob(session, outer, async (context) => {
+    const volume = new HiddenVolume(session.value, body.staging?.source ? known : null, context);
+    const result = await work(volume).finally(() => volume.disconnect());
+    // The node also cleans up when the session closes, but the caller could not wait for that.
+    if (id !== undefined) await Promise.allSettled([client.request('endRestore', { id }, { signal: outer.signal })]);
+    return result;
+  }).catch(async (error: unknown) => {
+    // Until the node has removed the volume, another attempt would find the name taken.
+    await awaitCleanup(client, session);
+    throw error;
+  });
+}
+
+export class HiddenVolume {
+  /** Undefined below feature level 5. */
+  readonly id: string | undefined;
+  private readonly uri: string;
+  private readonly context: JobContext;
+  private disk: NbdClient | null = null;
+  /** Null while the volume is empty. */
+  private known: KnownContent | null;
+  private doneBytes = 0;
+  private totalBytes = 0;
+
+  constructor({ id, uri }: Output<'beginRestore'>, known: KnownContent | null, context: JobContext) {
+    this.id = id;
+    this.uri = uri;
+    this.known = known;
+    this.context = context;
+  }
+
+  /** Makes the volume equal to a backup. With `toleratesLoss`, lost chunks become zeros. */
+  async fill({ header, table }: StoredDisk, toleratesLoss: boolean): Promise<Loss> {
+    const { disk, hashes } = await this.prepare(header);
+    const changed = new Map([...table].filter(([index, hash]) => hashes.get(index) !== hash));
+    const dataBytes = totalLength(header, table.keys());
+    this.totalBytes += dataBytes;
+    this.advance(dataBytes - totalLength(header, changed.keys()));
+    const lost = new Map<number, string>();
+    const write = async (offset: number, data: Uint8Array) => {
+      const index = offset / header.chunkSize;
+      await patch(disk, offset, hashes.has(index) ? await disk.read(offset, data.length) : null, data);
+      hashes.set(index, table.get(index)!);
+      this.advance(data.length);
+    };
+    const onLoss = (index: number, problem: string) => {
+      lost.set(index, problem);
+      this.advance(chunkLength(header, index));
+    };
+    await readBackup({ header, table: changed }, this.context, write, toleratesLoss ? onLoss : undefined);
+    const holes = [...hashes.keys()].filter((index) => !table.has(index) || lost.has(index));
+    for (const { offset, length } of rangesOf(header, holes)) await disk.zero(offset, length);
+    for (const index of holes) hashes.delete(index);
+    await disk.flush();
+    return { lostRanges: rangesOf(header, lost.keys()), problem: lost.values().next().value ?? null };
+  }
+
+  /** Writes the pages that several of these backups have in common, in the place of their origin. */
+  async fillCommon(relatives: readonly StoredDisk[]): Promise<void> {
+    if (relatives.length < 2) return;
+    const { context } = this;
+    const chunkSize = Math.max(...relatives.map(({ header }) => header.chunkSize));
+    const sharedSize = relatives.map(({ header }) => header.size).sort((a, b) => b - a)[1]!;
+    const geometry = { chunkSize, size: Math.max(sharedSize, (await this.connect()).sizeBytes) };
+    const { disk, hashes } = await this.prepare(geometry);
+    const shared = [...countWindows(relatives, chunkSize)].filter(([, count]) => count > 1);
+    const reader = new ChunkReader(context, shared.length);
+    await forEachBounded(shared, Math.ceil(parallelChunks(chunkSize) / 4), async ([index]) => {
+      this.advance(0);
+      if (hashes.has(index) && relatives.some(({ table }) => table.get(index) === hashes.get(index))) return;
+      const window = { offset: index * chunkSize, length: chunkSize };
+      const variants = await readVariants(relatives, window, reader);
+      const current = await disk.read(window.offset, chunkLength(geometry, index));
+      const common = commonPages(current, variants);
+      await patch(disk, window.offset, current, common);
+      if (!isZero(common)) hashes.set(index, await context.target.hash(common));
+    });
+    await disk.flush();
+  }
+
+  async read({ offset, length }: Window): Promise<Buffer> {
+    const disk = await this.connect();
+    const data = Buffer.alloc(length);
+    if (offset < disk.sizeBytes) await disk.read(offset, Math.min(length, disk.sizeBytes - offset), data);
+    return data;
+  }
+
+  /** Takes a hidden snapshot. */
+  async snapshot(): Promise<{ snapshotId: string; known: KnownContent }> {
+    const { client, signal } = this.context;
+    const body = { name: `archipelago-restore-${randomId()}` };
+    const { id } = await client.request('snapshotVolume', { name: `id:${this.id}`, body }, { signal });
+    return { snapshotId: id, known: this.known ?? new Map() };
+  }
+
+  /** Must precede the publication. Throws if the job was cancelled. */
+  async complete(): Promise<void> {
+    await this.disconnect();
+    await this.context.job.report(false);
+    this.context.signal.throwIfAborted();
+  }
+
+  async disconnect(): Promise<void> {
+    await this.disk?.close();
+    this.disk = null;
+  }
+
+  private async connect(): Promise<NbdClient> {
+    this.disk ??= await NbdClient.connect(this.uri, { signal: this.context.signal });
+    return this.disk;
+  }
+
+  /** Resizes the volume, and returns the hashes of its chunks, which the caller must keep up to date. */
+  private async prepare({ size, chunkSize }: Geometry): Promise<{ disk: NbdClient; hashes: ChunkHashes }> {
+    const { client, signal } = this.context;
+    const { sizeBytes } = await this.connect();
+    if (this.known?.has(chunkSize) === false) this.known.set(chunkSize, this.scan(chunkSize));
+    const hashes = new Map(await this.known?.get(chunkSize));
+    this.known = new Map([[chunkSize, Promise.resolve(hashes)]]);
+    if (size !== sizeBytes) {
+      await this.disconnect();
+      await client.request('resizeVolume', { name: `id:${this.id}`, body: { size, shrink: true } }, { signal });
+      for (const index of hashes.keys()) if (index * chunkSize >= size) hashes.delete(index);
+      const cut = Math.floor(Math.min(size, sizeBytes) / chunkSize);
+      if (hashes.has(cut)) hashes.set(cut, UNKNOWN);
+    }
+    return { disk: await this.connect(), hashes };
+  }
+
+  private async scan(chunkSize: number): Promise<ChunkHashes> {
+    const disk = await this.connect();
+    const size = disk.sizeBytes;
+    const allocated = new Set<number>();
+    for (let offset = 0; offset < size; this.advance(0)) {
+      for (const extent of await disk.extents(offset, size - offset)) {
+        const first = Math.floor(offset / chunkSize);
+        offset += extent.lengthBytes;
+        if (extent.allocated) for (let index = first; index * chunkSize < offset; index++) allocated.add(index);
+      }
+    }
+    const hashes: ChunkHashes = new Map();
+    await forEachBounded(allocated, parallelChunks(chunkSize), async (index) => {
+      const data = await disk.read(index * chunkSize, chunkLength({ size, chunkSize }, index));
+      if (!isZero(data)) hashes.set(index, await this.context.target.hash(data));
+      this.advance(0);
+    });
+    return hashes;
+  }
+
+  private advance(bytes: number): void {
+    this.context.signal.throwIfAborted();
+    this.doneBytes += bytes;
+    this.context.onProgress?.({ doneBytes: this.doneBytes, totalBytes: this.totalBytes || null });
+  }
+}
+
+function patch(disk: NbdClient, offset: number, current: Uint8Array | null, wanted: Uint8Array): Promise<void> {
+  const runs = differingRuns(current, wanted);
+  return forEachBounded(runs, Math.min(runs.length, 16), ({ start, end, isZero }) =>
+    isZero ? disk.zero(offset + start, end - start) : disk.write(offset + start, wanted.subarray(start, end)),
+  );
+}
+
+/** Returns the data of each relative in the window. If most of them are equal, the others are not read. */
+async function readVariants(relatives: readonly StoredDisk[], window: Window, reader: ChunkReader): Promise<Buffer[]> {
+  const byKey = Map.groupBy(relatives, (relative) => windowKey(relative, window));
+  byKey.delete('');
+  const majority = [...byKey.values()].find(({ length }) => 2 * length > relatives.length);
+  const reads = (majority ? [majority] : [...byKey.values()]).map(async (equals) =>
+    Array<Buffer>(equals.length).fill(await readWindow(equals[0]!, window, reader)),
+  );
+  return (await Promise.all(reads)).flat();
+}
+
+/** Joins adjacent chunks. */
+function rangesOf(geometry: Geometry, indexes: Iterable<number>): LostRange[] {
+  const ranges: LostRange[] = [];
+  for (const index of Float64Array.from(indexes).sort()) {
+    const [offset, length, last] = [index * geometry.chunkSize, chunkLength(geometry, index), ranges.at(-1)];
+    if (last !== undefined && last.offset + last.length === offset) last.length += length;
+    else ranges.push({ offset, length });
+  }
+  return ranges;
+}

@@ -1,0 +1,112 @@
+/**
+ * Arranges the items of a restore as the tree of volumes and snapshots that they once formed. The tree includes the
+ * ancestors that were removed or are not restored, because their descendants shared blocks through them.
+ */
+import { isPending, type PlannedItem } from './plan.ts';
+
+/** The work on one volume: it passes through the contents of its snapshots, and ends with its own. */
+export interface Branch {
+  /** Oldest first. */
+  readonly steps: readonly Step[];
+  /** Null if the volume is only temporary. */
+  readonly volume: PlannedItem | null;
+  /** The item whose content is nearest to the start of the branch. */
+  readonly first: PlannedItem;
+  /** False if the volume was not cloned from a snapshot. */
+  readonly hasOrigin: boolean;
+}
+
+export interface Step {
+  /** Null for a temporary snapshot, whose content is derived from its descendants. */
+  readonly snapshot: PlannedItem | null;
+  readonly clones: readonly Branch[];
+}
+
+/** A branch that waits for no other. It starts as a clone of `seed`, a relative that exists in the cluster. */
+export interface Root extends Branch {
+  readonly seed: PlannedItem | null;
+}
+
+interface Member {
+  readonly id: number;
+  readonly isVolume: boolean;
+  item: PlannedItem | null;
+  parent: Member | null;
+  readonly children: Member[];
+  /** The member itself or its nearest descendant that exists in the cluster. */
+  present: PlannedItem | null;
+  /** Set for a volume that must be cloned from its parent. */
+  branch: Branch | null;
+}
+
+export function arrangeBranches(items: readonly PlannedItem[]): Root[] {
+  const roots: Root[] = [];
+  // Children have higher ids than their parents.
+  for (const member of linkMembers(items).sort((a, b) => b.id - a.id)) {
+    const { item, parent, children } = member;
+    children.sort((a, b) => a.id - b.id);
+    member.present = item?.localId ? item : (children.find(({ present }) => present)?.present ?? null);
+    const branch = member.isVolume ? branchOf(member) : null;
+    if (branch === null) continue;
+    const origin = parent?.item ?? null;
+    const originSeed = origin?.localId ? origin : null;
+    const keepsOrigin = branch.volume !== null && (originSeed !== null || isPending(origin));
+    // After an interruption, a finished clone has most blocks of the temporary snapshot that it was cloned from.
+    const sibling = children.find((child) => child.present && clonesOf(child).length > 0)?.present;
+    const relative = keepsOrigin ? null : (sibling ?? member.present);
+    if (relative !== null) roots.push({ ...branch, seed: relative, hasOrigin: branch.volume === null });
+    else if (parent === null || originSeed !== null) roots.push({ ...branch, seed: originSeed });
+    else member.branch = branch;
+  }
+  return roots.reverse();
+}
+
+const clonesOf = ({ children }: Member) => children.flatMap(({ branch }) => branch ?? []);
+
+/** Returns null if there is nothing to do. */
+function branchOf({ item, parent, children }: Member): Branch | null {
+  const steps = children
+    .map((child) => ({ snapshot: isPending(child.item) ? child.item : null, clones: clonesOf(child) }))
+    .filter(({ snapshot, clones }) => snapshot !== null || clones.length > 0);
+  const volume = isPending(item) ? item : null;
+  const first = steps[0] ? firstOf(steps[0]) : volume;
+  return first && { steps, volume, first, hasOrigin: parent !== null };
+}
+
+export const firstOf = ({ snapshot, clones }: Step): PlannedItem => snapshot ?? clones[0]!.first;
+
+/** Yields the items that the branch and its clones restore. */
+export function* itemsOf({ steps, volume }: Branch): Iterable<PlannedItem> {
+  if (volume !== null) yield volume;
+  for (const { snapshot, clones } of steps) {
+    if (snapshot !== null) yield snapshot;
+    for (const clone of clones) yield* itemsOf(clone);
+  }
+}
+
+/** The ancestry comes from the target, so whatever contradicts the order of ids or of kinds is ignored. */
+function linkMembers(items: readonly PlannedItem[]): Member[] {
+  const all: Member[] = [];
+  const byId = new Map<number, Member>();
+  const add = (id: number, isVolume: boolean, item: PlannedItem | null) => {
+    const member: Member = { id, isVolume, item, parent: null, children: [], present: null, branch: null };
+    all.push(member);
+    byId.set(id, member);
+    return member;
+  };
+  const link = (child: Member, parent: Member) => {
+    child.parent = parent;
+    parent.children.push(child);
+  };
+  for (let child of items.map((item) => add(Number(item.description.id), item.description.kind === 'volume', item))) {
+    for (const id of child.item!.description.ancestorIds.map(Number)) {
+      const parent = byId.get(id) ?? add(id, !child.isVolume, null);
+      if (!(id < child.id) || parent.isVolume === child.isVolume) break;
+      if (child.parent === null) link(child, parent);
+      child = parent;
+    }
+  }
+  // Each snapshot needs a volume to be taken from.
+  for (const member of all) if (!member.isVolume && !member.parent) link(member, add(member.id - 0.5, true, null));
+  return all;
+}

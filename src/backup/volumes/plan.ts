@@ -1,0 +1,153 @@
+/** Compares the items of a restore with the volumes that the cluster has. */
+import type { RestoredItem } from '../../api/restore-views.ts';
+import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import { forEachBounded } from '../../base/index.ts';
+import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
+import { type Header, readHeader } from '../manifest.ts';
+import { refuseOlderNode } from '../session.ts';
+import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
+import type { RestoreItem } from './items.ts';
+import {
+  CLAIM_LABEL,
+  DOUBT_LABEL,
+  filterLabels,
+  GANETI_LABEL,
+  handleOf,
+  isBinding,
+  restorableLabels,
+} from './labels.ts';
+
+export interface PlannedItem {
+  /** With the labels that it will get. */
+  readonly description: VolumeDescription;
+  readonly header: Header;
+  readonly isSelected: boolean;
+  /** The restore updates it. */
+  readonly result: RestoredItem;
+  /** The id of its counterpart in this cluster, once there is one that can be cloned. */
+  localId: string | null;
+}
+
+export const isPending = (item: PlannedItem | null): item is PlannedItem & { isSelected: true } =>
+  item?.isSelected === true && item.result.state === 'planned';
+
+export interface RestorePlan {
+  readonly localCluster: string;
+  /** Those with a readable header, in the order of the request. */
+  readonly items: readonly PlannedItem[];
+  /** One for each selected item. */
+  readonly results: RestoredItem[];
+}
+
+/** Changes nothing. */
+export async function planRestore(
+  clusterId: string,
+  items: readonly RestoreItem[],
+  context: ClusterContext,
+): Promise<RestorePlan> {
+  const { clusterId: localCluster } = await context.client.request('identity');
+  const inventory = new Inventory(clusterId, localCluster, await describeCluster(context));
+  const compared = items.map((item) => inventory.compare(item));
+  const headers = new Map<string, Header>();
+  await forEachBounded(compared, PARALLEL_REQUESTS, async ({ result }) => {
+    context.signal.throwIfAborted();
+    try {
+      const header = await readHeader(context.target, result.backup);
+      if (header === null) throw noSuchBackup(context.target, result.backup);
+      headers.set(header.id, header);
+      result.dataBytes = header.dataBytes;
+    } catch (error) {
+      if (!isUnreadable(error) && !hasCode(error, 'not-found', 'io-error')) throw error;
+      if (result.state === 'planned') markFailed(result, error.message);
+    }
+  });
+  return {
+    localCluster,
+    items: compared.flatMap((item) => {
+      const header = headers.get(item.result.backup);
+      return header === undefined ? [] : { ...item, header };
+    }),
+    results: compared.flatMap(({ isSelected, result }) => (isSelected ? result : [])),
+  };
+}
+
+export function markFailed(result: RestoredItem, problem: string): void {
+  result.state = 'failed';
+  result.problem = problem;
+}
+
+async function describeCluster({ client, signal }: ClusterContext): Promise<VolumeDescription[]> {
+  const all: VolumeDescription[] = [];
+  for (;;) {
+    const query = { after: all.at(-1)?.name };
+    const page = await client.request('describeVolumes', { query }, { signal }).catch(refuseOlderNode);
+    if (page.length === 0) return all;
+    all.push(...page);
+  }
+}
+
+/** Recognizes volumes by their identity, which no request can change, and never by a name or a label. */
+class Inventory {
+  private readonly clusterId: string;
+  private readonly localCluster: string;
+  private readonly originals = new Map<string, VolumeDescription>();
+  private readonly restored = new Map<string, VolumeDescription>();
+  private readonly names = new Set<string>();
+  private readonly ganetiDisks = new Map<string | undefined, string>();
+
+  constructor(clusterId: string, localCluster: string, volumes: readonly VolumeDescription[]) {
+    this.clusterId = clusterId;
+    this.localCluster = localCluster;
+    for (const volume of volumes) {
+      const { id, name, labels, restoredFrom } = volume;
+      this.names.add(name);
+      if (clusterId === localCluster) this.originals.set(id, volume);
+      if (restoredFrom?.clusterId === clusterId) this.restored.set(restoredFrom.id, volume);
+      if (GANETI_LABEL in labels) this.ganetiDisks.set(labels[GANETI_LABEL], name);
+    }
+  }
+
+  /** Reserves the name of an item that will be restored. */
+  compare({ backup, description, isSelected = true }: RestoreItem): Omit<PlannedItem, 'header'> {
+    const { clusterId, localCluster } = this;
+    const { id, name, kind } = description;
+    const present = this.counterpartOf(description);
+    const state = present ? 'present' : this.names.has(name) ? 'conflict' : 'planned';
+    if (isSelected && state === 'planned') this.names.add(name);
+    const warnings: string[] = [];
+    if (present && present.name !== name) warnings.push(`it exists under the name '${present.name}'`);
+    if (present && kind === 'volume' && present === this.restored.get(id) && present.restoredFrom!.backup !== backup)
+      warnings.push(`it was restored from another backup, ${present.restoredFrom!.backup}`);
+    let labels = restorableLabels(description.labels, clusterId === localCluster ? null : clusterId);
+    const holder = this.ganetiDisks.get(labels[GANETI_LABEL]);
+    if (state === 'planned' && holder !== undefined) {
+      labels = filterLabels(labels, (key) => !isBinding(key));
+      warnings.push(`its Ganeti labels were left out, because '${holder}' is that disk now`);
+    }
+    const result: RestoredItem = {
+      name,
+      kind,
+      backup,
+      state,
+      problem:
+        state === 'conflict' ? 'another volume or snapshot has this name; rename it, and repeat the restore' : null,
+      dataBytes: 0,
+      oldId: id,
+      id: present?.id ?? null,
+      oldHandle: handleOf(clusterId, id),
+      newHandle: present ? handleOf(localCluster, present.id) : null,
+      claim: labels[CLAIM_LABEL] ?? null,
+      lostRanges: [],
+      warnings,
+    };
+    const localId = present && !(DOUBT_LABEL in present.labels) ? present.id : null;
+    return { description: { ...description, labels }, isSelected, result, localId };
+  }
+
+  private counterpartOf({ id, kind, createdAt }: VolumeDescription): VolumeDescription | undefined {
+    const original = this.originals.get(id);
+    // A cluster whose disks were rolled back uses the same ids again, but later.
+    const found = original !== undefined && original.createdAt <= createdAt ? original : this.restored.get(id);
+    return found?.kind === kind ? found : undefined;
+  }
+}

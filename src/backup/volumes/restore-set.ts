@@ -1,0 +1,65 @@
+/**
+ * Restores volumes and snapshots of one cluster with their settings and relations, so that they share blocks again.
+ * The cluster holds the only state: a repetition skips what exists, and overwrites nothing.
+ */
+import type { RestoredItem } from '../../api/restore-views.ts';
+import { ChunkIndex } from '../chunk-index.ts';
+import type { ClusterContext } from '../context.ts';
+import type { DiskObject } from '../objects/requests.ts';
+import { type BranchOptions, BranchRestorer } from './branch-restorer.ts';
+import { type DiskCopies, findRelatives, restoreDiskCopies } from './disk-objects.ts';
+import { restoreImageClones } from './image-clones.ts';
+import type { RestoreItem } from './items.ts';
+import { arrangeBranches, type Root } from './lineage.ts';
+import { isPending, type PlannedItem, planRestore } from './plan.ts';
+
+export interface VolumeSetRequest extends BranchOptions {
+  readonly items: readonly RestoreItem[];
+  readonly disks?: readonly DiskObject[] | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+/** Returns a result for each selected item. Damage and conflicts fail only the items that they concern. */
+export async function restoreVolumes(request: VolumeSetRequest, context: ClusterContext): Promise<RestoredItem[]> {
+  const plan = await planRestore(request.clusterId, request.items, context);
+  if (request.dryRun) return plan.results;
+  const { items } = plan;
+  const count = items.filter(isPending).reduce((sum, { header }) => sum + header.dataBytes / header.chunkSize, 0);
+  const chunks = context.chunks ?? new ChunkIndex(context.target, count);
+  const restorer = new BranchRestorer(request, plan, { ...context, chunks });
+  const families = Map.groupBy(arrangeBranches(items), ({ first }) => first.description.image);
+  const disks = new Set(await findRelatives(request.disks ?? [], items, restorer));
+  // An object can be the origin of volumes, and the copy of another object's clone. Each waits for its source.
+  async function restoreFamily(image: string | null): Promise<void> {
+    const roots = families.get(image) ?? [];
+    families.delete(image);
+    for (const copies of disks) if (copies.disks.some(({ path }) => path === image)) await restoreDisks(copies);
+    await restoreRoots(image, roots, items, restorer);
+  }
+  async function restoreDisks(copies: DiskCopies): Promise<void> {
+    disks.delete(copies);
+    if (isPending(copies.relative)) await restoreFamily(copies.relative.description.image);
+    await restoreDiskCopies(copies, restorer);
+  }
+  for (const image of families.keys()) await restoreFamily(image);
+  for (const copies of disks) await restoreDisks(copies);
+  return plan.results;
+}
+
+async function restoreRoots(
+  image: string | null,
+  roots: readonly Root[],
+  items: readonly PlannedItem[],
+  restorer: BranchRestorer,
+): Promise<void> {
+  for (const [seed, branches] of Map.groupBy(roots, (root) => root.seed)) {
+    if (seed !== null || image === null) {
+      await restorer.restoreFromSeed(branches, seed);
+      continue;
+    }
+    for (const [blockSize, clones] of Map.groupBy(branches, ({ first }) => first.header.blockSize)) {
+      const family = items.filter((item) => item.description.image === image && item.header.blockSize === blockSize);
+      await restoreImageClones(image, clones, family, restorer);
+    }
+  }
+}

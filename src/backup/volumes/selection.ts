@@ -1,0 +1,143 @@
+/** Finds the backups that `latest:VOLUME` or a group stands for. Several clusters and tenants may share a target. */
+import { BACKUP_ID } from '../../api/backup-views.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterContext } from '../context.ts';
+import { listHeaders } from '../list.ts';
+import { type Header, readHeader } from '../manifest.ts';
+import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
+import { MANIFESTS } from '../target/format.ts';
+import { ACCOUNT_LABEL, handleOf } from './labels.ts';
+
+export const LATEST = 'latest:';
+const MAX_NAMED = 5;
+
+interface Criteria {
+  /** Chooses among the tenants that have used a volume name. */
+  readonly account?: string | undefined;
+  readonly acceptLoss?: boolean | undefined;
+}
+
+export interface Selection {
+  readonly headers: Header[];
+  readonly warnings: string[];
+}
+
+type Listing = Awaited<ReturnType<typeof listHeaders>>;
+
+export async function selectBackup(id: string, criteria: Criteria, context: ClusterContext): Promise<Selection> {
+  if (id.startsWith(LATEST))
+    return selectLatest(id.slice(LATEST.length), await listBackups(context), criteria, context);
+  const header = await readHeader(context.target, id);
+  if (header === null || (header.part ?? 'snapshot') !== 'snapshot') throw noSuchBackup(context.target, id);
+  return { headers: [header], warnings: [] };
+}
+
+/** `group` is the id of a group, the suffix of its snapshots, the backup id of a member, or `latest:VOLUME`. */
+export async function selectGroup(group: string, criteria: Criteria, context: ClusterContext): Promise<Selection> {
+  const listing = await listBackups(context);
+  const grouped = listing.headers.filter((header) => header.group);
+  const isNamed = (header: Header) =>
+    header.id === group || header.group!.id === group || header.snapshotName?.endsWith(`@${group}`);
+  const { headers: named, warnings } = group.startsWith(LATEST)
+    ? await selectLatest(group.slice(LATEST.length), { ...listing, headers: grouped }, criteria, context)
+    : { headers: grouped.filter(isNamed), warnings: [] as string[] };
+  // A request can copy the group label, but only the snapshots of a group have the same time.
+  const keyOf = (header: Header) => `${header.clusterId} ${header.group!.id} ${header.snapshotAt}`;
+  const groups = newestBy(named, keyOf);
+  if (groups.length === 0) {
+    const subject = BACKUP_ID.test(group) ? `with the backup ${group}` : `'${group}'`;
+    throw new ArchipelagoError('not-found', `there is no group ${subject} in ${context.target.name}`, {
+      hint: 'list the groups with `archipelago backup ls`',
+    });
+  }
+  if (groups.length > 1) throw ambiguous(`several groups match '${group}'`, groups);
+  const members = grouped.filter((header) => keyOf(header) === keyOf(groups[0]!));
+  const headers = newestBy(members, ({ snapshotId }) => snapshotId);
+  const expected = Math.max(...members.map((header) => header.group!.members));
+  if (headers.length < expected) {
+    const message = `only ${headers.length} of the ${expected} volumes of group '${group}' have a readable backup`;
+    const hint = 'choose another group, or restore these volumes with --i-accept-loss';
+    if (!criteria.acceptLoss) throw new ArchipelagoError('not-found', message, { hint });
+    warnings.push(message);
+  }
+  return { headers, warnings };
+}
+
+/** Orders the backups by the time of their data, because an old snapshot can have a recent backup. */
+async function listBackups(context: ClusterContext): Promise<Listing> {
+  const listing = await listHeaders(context);
+  const headers = listing.headers.filter(({ part }) => part === undefined);
+  return { ...listing, headers: headers.sort((a, b) => Date.parse(a.snapshotAt) - Date.parse(b.snapshotAt)) };
+}
+
+async function selectLatest(name: string, listing: Listing, criteria: Criteria, context: ClusterContext) {
+  const { clusterId } = await context.client.request('identity');
+  const named = listing.headers.filter(({ volume }) => volume === name);
+  const identityOf = (header: Header) => handleOf(header.clusterId, header.volumeId);
+  const predecessors = named.flatMap(({ settings }) => settings?.restoredFrom ?? []);
+  const replaced = new Set(predecessors.map((former) => handleOf(former.clusterId, former.id)));
+  let volumes = newestBy(named, identityOf);
+  const prefer = (test: (header: Header) => boolean) => {
+    if (volumes.some(test)) volumes = volumes.filter(test);
+  };
+  if (criteria.account !== undefined) prefer(({ labels }) => labels[ACCOUNT_LABEL] === criteria.account);
+  prefer((header) => header.clusterId === clusterId);
+  prefer((header) => !replaced.has(identityOf(header)) || header === volumes.at(-1));
+  const owners = newestBy(volumes, (each) =>
+    [each.clusterId, each.labels[ACCOUNT_LABEL], each.settings?.accountId].join(),
+  );
+  if (owners.length > 1) throw ambiguous(`several clusters or tenants have backups of a volume '${name}'`, owners);
+  const [latest] = owners;
+  const warnings = await checkUnreadable(name, latest, listing, criteria, context);
+  if (latest === undefined)
+    throw new ArchipelagoError('not-found', `there is no matching backup of '${name}' in ${context.target.name}`, {
+      hint: 'list them with `archipelago backup ls`',
+    });
+  const account = latest.labels[ACCOUNT_LABEL];
+  if (account && criteria.account !== undefined && account !== criteria.account)
+    throw ambiguous(`the volume '${name}' did not belong to account '${criteria.account}'`, owners);
+  if (latest !== named.at(-1))
+    warnings.push(`the newer backup ${named.at(-1)!.id} of a volume '${name}' is from another cluster or tenant`);
+  return { headers: [latest], warnings };
+}
+
+/** Throws if a damaged manifest may be the one that was meant. Returns warnings. */
+async function checkUnreadable(
+  name: string,
+  latest: Header | undefined,
+  { unreadable }: Listing,
+  { acceptLoss }: Criteria,
+  { target }: ClusterContext,
+): Promise<string[]> {
+  const warnings: string[] = [];
+  for (const { id, problem } of unreadable) {
+    const header = await readHeader(target, id).catch((error: unknown) => {
+      if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
+      return null;
+    });
+    if (header !== null && header.volume !== name) continue;
+    const file = await target.stat(`${MANIFESTS}/${id}`);
+    // S3 truncates times to seconds.
+    if (file && latest && file.modifiedAtMs + 1000 < Date.parse(latest.snapshotAt)) continue;
+    const message = `backup ${id} may be the latest of '${name}', but ${problem}`;
+    const hint = latest ? `the latest readable one is ${latest.id}; restore it by this id` : 'repair the manifest';
+    // A readable header is that of an unfinished backup.
+    if (header === null && !(acceptLoss && latest)) throw new ArchipelagoError('corrupt', message, { hint });
+    warnings.push(message);
+  }
+  return warnings;
+}
+
+/** Keeps the last header of each key, and their order. */
+function newestBy(headers: readonly Header[], keyOf: (header: Header) => string): Header[] {
+  const newest = new Map(headers.map((header) => [keyOf(header), header]));
+  return headers.filter((header) => newest.get(keyOf(header)) === header);
+}
+
+function ambiguous(message: string, candidates: readonly Header[]): ArchipelagoError {
+  const choices = candidates.slice(-MAX_NAMED).map(({ id, clusterId, labels, snapshotAt }) => {
+    const account = labels[ACCOUNT_LABEL] ? `, account ${labels[ACCOUNT_LABEL]}` : '';
+    return `${id} (${snapshotAt}, cluster ${clusterId}${account})`;
+  });
+  return new ArchipelagoError('conflict', message, { hint: `use a backup id: ${choices.join(', ')}` });
+}

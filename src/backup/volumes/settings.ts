@@ -1,0 +1,77 @@
+/** The settings of a volume that is restored by itself. It gets only those that the request asks for. */
+import type { Publication } from '../../api/restore-sessions.ts';
+import type { RestoredVolume } from '../../api/restore-views.ts';
+import type { VolumeRow } from '../../api/volumes.ts';
+import type { ClusterContext } from '../context.ts';
+import type { Header } from '../manifest.ts';
+import { describeBackup } from './items.ts';
+import { ACCOUNT_LABEL, filterLabels, GANETI_LABEL, isBinding, restorableLabels } from './labels.ts';
+
+export interface SettingsRequest {
+  readonly account?: string | undefined;
+  /** Applies the labels, I/O limits and protection. */
+  readonly withSettings?: boolean | undefined;
+  /** Applies the access grants. */
+  readonly withAccess?: boolean | undefined;
+}
+
+export interface ChosenSettings extends Pick<RestoredVolume, 'omitted' | 'warnings'> {
+  readonly settings: Omit<Publication, 'id' | 'hasLoss'>;
+}
+
+export async function chooseSettings(
+  header: Header,
+  name: string,
+  { account, withSettings = false, withAccess = false }: SettingsRequest,
+  { client, clock }: ClusterContext,
+): Promise<ChosenSettings> {
+  const old = describeBackup(header);
+  const recorded = filterLabels(
+    restorableLabels(old.labels, header.clusterId),
+    (key) => !key.startsWith('archipelago/'),
+  );
+  // Under another name it is a copy, which must not take the place of the original.
+  const isReplacement = name === old.name && old.kind === 'volume';
+  let keepsBindings = withSettings && isReplacement;
+  if (keepsBindings && GANETI_LABEL in recorded) {
+    const query = { label: `${GANETI_LABEL}=${recorded[GANETI_LABEL]}`, fields: 'id' };
+    keepsBindings = (await client.request('listVolumes', { query })).length === 0;
+  }
+  const labels = filterLabels(recorded, (key) => (isBinding(key) ? keepsBindings : withSettings));
+  const lacking = Object.keys(recorded).filter((key) => !Object.hasOwn(labels, key));
+  const oldAccount = old.labels[ACCOUNT_LABEL];
+  const labelHint = withSettings ? 'they belong to the original' : '--with-settings';
+  const omissions = Object.entries({
+    account: account === undefined && oldAccount && `its account ${oldAccount} (--account)`,
+    labels: lacking.length > 0 && `its labels ${lacking.join(', ')} (${labelHint})`,
+    limits: !withSettings && old.limits && 'its I/O limits (--with-settings)',
+    protection: !withSettings && old.protected && 'its protection (--with-settings)',
+    grants: !withAccess && old.access.length > 0 && 'its access grants (--with-access)',
+  }).filter(([, text]) => text);
+  const warnings: string[] = [];
+  if (omissions.length > 0)
+    warnings.push(`'${name}' was restored without ${omissions.map(([, text]) => text).join(', ')}`);
+  if (header.settings === undefined)
+    warnings.push(`backup ${header.id} is from version 0.4.0, which recorded no I/O limits, protection or grants`);
+  const settings = {
+    name,
+    labels: { ...labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) },
+    accountId: null,
+    limits: withSettings ? old.limits : null,
+    protected: withSettings && old.protected,
+    access: withAccess ? old.access : [],
+    createdAt: new Date(clock.wallMs()).toISOString(),
+    restoredFrom: isReplacement ? { clusterId: header.clusterId, id: old.id, backup: header.id } : null,
+  };
+  return { settings, omitted: omissions.map(([key]) => key) as RestoredVolume['omitted'], warnings };
+}
+
+/** Returns a warning unless a schedule backs up the volume. */
+export async function checkCoverage({ id, name }: { id: string; name: string }, { client }: ClusterContext) {
+  // The restore has succeeded, also if the node is too old for this query.
+  const rows = await client.request('listVolumes', { query: { ids: id, fields: 'coverage' } }).catch(() => []);
+  const coverage = (rows as VolumeRow[])[0]?.coverage;
+  if (!coverage) return [`check that a backup schedule covers '${name}'`];
+  const isCovered = coverage.schedules.some(({ kind, state }) => kind === 'backup' && state !== 'paused');
+  return isCovered ? [] : [`no active backup schedule covers '${name}'`];
+}

@@ -1,0 +1,50 @@
+/** Finds the snapshots against which a backup can be incremental. Labels name their manifests. */
+import { BACKUP_ID } from '../../api/backup-views.ts';
+import { visitInSlices } from '../../cluster/slices.ts';
+import { BACKUP_PART_LABEL } from '../../registry/backup-snapshots.ts';
+import { BACKUP_BASE_LABEL, doubtOf, type Registry, type VolumeRecord } from '../../registry/index.ts';
+
+const MAX_BASES = 4;
+
+export interface Base {
+  readonly backup: string;
+  readonly record: VolumeRecord;
+}
+
+/** Returns the snapshots of the same volume, the newest first. */
+export function siblingsOf(registry: Registry, { id, originId }: VolumeRecord): VolumeRecord[] {
+  return registry.byIds(originId === null ? [id] : registry.indexes.byOrigin.ids(originId)).sort((a, b) => b.id - a.id);
+}
+
+export const findBases = (registry: Registry, snapshot: VolumeRecord, targetKey: string): Base[] =>
+  labelled(siblingsOf(registry, snapshot), [BACKUP_BASE_LABEL + targetKey]);
+
+/** Returns the backed-up snapshots that share blocks with this one: of its volume, its ancestors, or other clones. */
+export async function findRelatives(registry: Registry, snapshot: VolumeRecord, targetKey: string): Promise<Base[]> {
+  const keys = [BACKUP_PART_LABEL + targetKey, BACKUP_BASE_LABEL + targetKey];
+  const { id, image, blockSizeBytes, ancestorIds = [] } = snapshot;
+  const siblings = siblingsOf(registry, snapshot).sort((a, b) => Math.abs(a.id - id) - Math.abs(b.id - id));
+  const near = labelled([...siblings, ...registry.byIds(ancestorIds)], keys);
+  if (near.length > 0 || (image === undefined && ancestorIds.length === 0)) return near;
+  const distant: { record: VolumeRecord; distance: number }[] = [];
+  await visitInSlices(registry.sortedRecords(), (record) => {
+    if (record.blockSizeBytes !== blockSizeBytes || record.image !== image) return;
+    if (!keys.some((key) => key in record.labels)) return;
+    const common = ancestorIds.findIndex((each) => each === record.originId || record.ancestorIds?.includes(each));
+    if (common >= 0 || image !== undefined)
+      distant.push({ record, distance: common >= 0 ? common : ancestorIds.length });
+  });
+  distant.sort((a, b) => a.distance - b.distance || (b.record.originId ?? 0) - (a.record.originId ?? 0));
+  return labelled(
+    distant.map(({ record }) => record),
+    keys,
+  );
+}
+
+function labelled(records: readonly VolumeRecord[], keys: readonly string[]): Base[] {
+  return records
+    .filter((record) => record.kind === 'snapshot' && doubtOf(record) === null)
+    .flatMap((record) => keys.map((key) => ({ record, backup: record.labels[key] ?? '' })))
+    .filter(({ backup }) => BACKUP_ID.test(backup))
+    .slice(0, MAX_BASES);
+}

@@ -1,0 +1,120 @@
+/** The handlers for the hidden volumes of restores. */
+import { randomBytes } from 'node:crypto';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { onAbort, startJob } from '../../api/job.ts';
+import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { unixNbdUri } from '../../nbd/uri.ts';
+import { MAX_COMMAND_BYTES } from '../../registry/codec.ts';
+import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import type { StagingSource } from '../../registry/restores.ts';
+import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
+import { isListed } from '../volumes/filters.ts';
+import type { Imports } from '../volumes/imports.ts';
+import { viewVolume } from '../volumes/lists.ts';
+import { describeVolume } from './descriptions.ts';
+
+const PAGE_RECORDS = 1000;
+const MAX_MEMBERS_BYTES = MAX_COMMAND_BYTES - 1024;
+
+type Options = CloneOptions & { readonly config: NodeConfig };
+type Request = Input<'beginRestore'>['body'];
+
+export function restoreSessionHandlers(cluster: ClusterAccess, options: Options, imports: Imports) {
+  const { registry } = cluster;
+  async function begin(request: Request, signal: AbortSignal) {
+    const { account, staging, ...volume } = request;
+    if (staging === undefined)
+      return imports.begin({ ...volume, labels: account === undefined ? {} : { [ACCOUNT_LABEL]: account } }, 'restore');
+    const source = await resolveSource(cluster, options, request, signal);
+    // Under its own name, a Ganeti provider or an NBD client of this node would find the incomplete volume.
+    const name = `archipelago-restore-${randomBytes(8).toString('hex')}`;
+    const stream = await imports.beginWith(name, 'restore', (importer) =>
+      cluster.propose({ type: 'stageVolume', ...staging, source, name, importer, createdAt: cluster.now() }),
+    );
+    stream.job.target = volume.name;
+    return stream;
+  }
+  return {
+    async describeVolumes({ query }) {
+      await cluster.barrier();
+      requireFeature(registry.level, 'siteBackups', 'restoring volumes with their settings');
+      const page: VolumeRecord[] = [];
+      for (const record of registry.sortedRecords(query.after))
+        if (isListed(record) && page.push(record) === PAGE_RECORDS) break;
+      return page.map((record) => describeVolume(registry, record));
+    },
+    async beginRestore({ body }, { signal }) {
+      const { value, job } = await begin(body, signal);
+      const { id } = value;
+      // By id, so that a rename cannot redirect the data. Below level 3, a node may not accept an id.
+      const uri = supports(registry.level, 'volumeIds') ? unixNbdUri(options.config.nbd.socket, `id:${id}`) : value.uri;
+      return { value: { uri, ...(supports(registry.level, 'siteBackups') && { id }) }, job };
+    },
+    publishRestore: ({ body }) => publish(cluster, imports, body),
+    async endRestore({ id }) {
+      await imports.end(Number(id) as VolumeId);
+      return { id };
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function resolveSource(
+  cluster: ClusterAccess,
+  options: CloneOptions,
+  { name, size, blockSize, staging }: Request,
+  signal: AbortSignal,
+): Promise<StagingSource> {
+  const source = staging?.source ?? null;
+  if (source === null) return { sizeBytes: size, blockSizeBytes: blockSize };
+  const otherBlockSize = () => new ArchipelagoError('conflict', `the source of '${name}' has another block size`);
+  if ('snapshotId' in source) {
+    const snapshot = await cluster.find(`id:${source.snapshotId}`);
+    refuseDoubtful(snapshot);
+    if (snapshot.blockSizeBytes !== blockSize) throw otherBlockSize();
+    return { snapshotId: snapshot.id };
+  }
+  // A request would create the object index.
+  if (cluster.registry.table() === null) throw new ArchipelagoError('not-found', `there is no object ${source.file}`);
+  const query = { ...parseObjectPath(source.file), reading: 'auto' } as const;
+  const layout = startJob('clone', name, (job) => mapOf(options, query, null, job));
+  onAbort(signal, () => layout.cancel());
+  const disk = await layout.result;
+  if (disk.blockBytes !== blockSize) throw otherBlockSize();
+  return { generation: disk.generation, root: disk.root, sizeBytes: volumeBytesOf(disk), blockSizeBytes: blockSize };
+}
+
+async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'publishRestore'>['body']) {
+  await cluster.barrier();
+  const all = body.members.map(({ id, hasLoss, ...member }) => ({
+    ...member,
+    id: Number(id) as VolumeId,
+    lostAt: hasLoss ? cluster.now() : null,
+  }));
+  const sessions = all.map(({ id }) => {
+    const record = cluster.registry.byId(id);
+    return (record?.kind === 'snapshot' && record.originId) || id;
+  });
+  const records: VolumeRecord[] = [];
+  await imports.whileOpen(new Set(sessions), async () => {
+    for (const members of splitBySize(all))
+      records.push(...(await cluster.propose({ type: 'publishVolumes', members })));
+  });
+  return Promise.all(records.map((record) => viewVolume(cluster, record)));
+}
+
+/** Yields the members in as few commands as possible. */
+function* splitBySize<Member>(members: readonly Member[]): Iterable<Member[]> {
+  let [batch, batchBytes] = [[] as Member[], 0];
+  for (const member of members) {
+    const bytes = Buffer.byteLength(JSON.stringify(member)) + 1;
+    if (batch.length > 0 && batchBytes + bytes > MAX_MEMBERS_BYTES) {
+      yield batch;
+      [batch, batchBytes] = [[], 0];
+    }
+    batch.push(member);
+    batchBytes += bytes;
+  }
+  yield batch;
+}
