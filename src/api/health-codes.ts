@@ -31,6 +31,7 @@ export const HEALTH_CODES = {
   'certificate-expired': code('Certificate expired', 'critical'),
   'certificate-unusable': code('Certificate unusable', 'warning', 'critical'),
   'certificate-expiring': code('Certificate expiring', 'warning'),
+  'restore-unconfirmed': code('A site restore is not confirmed', 'warning'),
   'recovery-unfinished': code('The recovery is not finished', 'warning'),
   'volumes-doubtful': code('Doubtful volumes', 'warning'),
   'schedule-failing': code('Schedule failing', 'warning'),

@@ -59,12 +59,17 @@ function checkLostWrites({ summary, volumes, nowMs }: HealthFacts): HealthProble
   };
 }
 
-function checkRecovery({ summary, volumes }: HealthFacts): RuleResults {
+function checkRecovery({ summary, volumes, isRestoreUnconfirmed = false }: HealthFacts): RuleResults {
   if (typeof summary === 'string') return [];
   const { doubtful: count, gcSuspended } = summary;
   const doubtful = volumes?.doubtful ?? [];
   const names = doubtful.length === 0 ? '' : `: ${listOf(doubtful, ({ name }) => name, count)}`;
   return [
+    isRestoreUnconfirmed && {
+      code: 'restore-unconfirmed',
+      message: 'Restored schedules, lifecycle rules and expiry are paused, because the site restore is not confirmed.',
+      hint: 'Finish the restore and check its result, then run `archipelago backup confirm`.',
+    },
     gcSuspended && {
       code: 'recovery-unfinished',
       message:

@@ -16,6 +16,7 @@ export interface HealthFacts {
   /** The nodes whose leases the leader has not expired. One late heartbeat of theirs is no finding. */
   readonly liveNodes?: ReadonlySet<string>;
   readonly isIndexDoubtful?: boolean;
+  readonly isRestoreUnconfirmed?: boolean;
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {

@@ -124,6 +124,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['warning certificate-expiring', '2026-02-13', certificate(day(13))],
   ['warning certificate-unusable', 'no key', certificate(day(99), { error: 'no key' })],
   ['critical certificate-unusable', 'no key', certificate(null, { error: 'no key' })],
+  ['warning restore-unconfirmed', 'paused', { isRestoreUnconfirmed: true }],
   [
     'warning recovery-unfinished',
     'suspended',

@@ -16,6 +16,7 @@ export function registryFacts(registry: Registry, nowMs: number): RegistryFacts 
     nowMs,
     ...volumeFacts(registry),
     isIndexDoubtful: index !== null && doubtOf(index) !== null,
+    isRestoreUnconfirmed: registry.siteRestore?.isConfirmed === false,
     liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
     scrub: scrubResults(registry),
     schedules: scheduleViews(registry, nowMs),

@@ -75,6 +75,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'certificate-expired': CERTIFICATE,
   'certificate-unusable': CERTIFICATE,
   'certificate-expiring': CERTIFICATE,
+  'restore-unconfirmed': { check: 'schedules' },
   'recovery-unfinished': { check: 'gc' },
   'volumes-doubtful': { check: 'data' },
   'schedule-failing': SCHEDULE,
