@@ -1,6 +1,7 @@
 /** The cluster's side of a backup. The client moves the data, and only the client accesses the target. */
 import { backupId, sourceDetails } from './backup-views.ts';
 import { timestamp, volumeName } from './fields.ts';
+import { MAX_GROUP_VOLUMES } from './group-snapshots.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 /** Identifies the content of a snapshot. No request can change any of these fields. */
@@ -50,6 +51,14 @@ export const backupSessionOperations = {
         ),
         relatives: baseList(z).optional().describe('further candidates, such as the origin of a clone; since 0.5.0'),
       }),
+  },
+  beginBackupGroup: {
+    route: 'POST /v1/backup-groups',
+    summary: 'Take a group snapshot to back up; when the connection closes, the members without a backup are removed',
+    kind: 'stream',
+    status: 201,
+    body: (z) => z.strictObject({ volumes: z.array(volumeName(z)).min(1).max(MAX_GROUP_VOLUMES) }),
+    response: (z) => z.object({ snapshotIds: z.array(z.string()).describe('in the order of `volumes`') }),
   },
   backupExtents: {
     route: 'GET /v1/backup-sessions/:id/extents',

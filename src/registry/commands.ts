@@ -24,8 +24,8 @@ import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
 import { removalCommands } from './removals.ts';
-import { hasScheduleOptions } from './schedule-records.ts';
 import { restoreCommands } from './restores.ts';
+import { hasScheduleOptions } from './schedule-records.ts';
 import { scheduleCommands } from './schedules.ts';
 import { scrubCommands } from './scrub.ts';
 import { siteRestoreCommands } from './site-restore.ts';
@@ -85,6 +85,7 @@ export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly
 export function levelOf(command: Command): number {
   if (hasBasis(command)) return FEATURES.basis;
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return FEATURES.scheduleOptions;
-  if (command.type === 'finishRun' && 'verification' in command.outcome) return FEATURES.scheduleOptions;
+  if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))
+    return FEATURES.scheduleOptions;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

@@ -13,7 +13,6 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { BACKUP_PART_LABEL } from '../../registry/backup-snapshots.ts';
 import {
-  ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
@@ -22,15 +21,12 @@ import {
   refuseDoubtful,
   type VolumeRecord,
 } from '../../registry/index.ts';
-import { retryCleanup } from '../volumes/cleanup.ts';
-import { disconnectClients } from '../volumes/clients.ts';
 import { takeSnapshot } from '../volumes/handlers.ts';
 import { type Base, findBases, findRelatives, siblingsOf } from './bases.ts';
 import { settingsOf } from './descriptions.ts';
+import { beginBackupGroup } from './groups.ts';
+import { holdSnapshot, releaseSnapshot } from './snapshots.ts';
 import { removeIfUnused } from './sweeper.ts';
-
-/** How long the job waits for the removal of its snapshot. */
-const RELEASE = { timeoutMs: 10 * 60_000, intervalMs: 200 };
 
 interface Session {
   readonly snapshot: VolumeRecord;
@@ -45,6 +41,7 @@ export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig
   const sessions = new BackupSessions(cluster, config);
   return {
     beginBackup: ({ body }, { signal }) => sessions.begin(body, signal),
+    beginBackupGroup: ({ body }, { signal }) => beginBackupGroup(cluster, body.volumes, signal),
     backupExtents: (input) => sessions.extents(input),
     finishBackup: ({ id }) => sessions.finish(id),
   } satisfies Partial<AdminHandlers>;
@@ -82,7 +79,7 @@ class BackupSessions {
         for (const each of [signal, connection]) onAbort(each, resolve);
       });
       this.open.delete(id);
-      if (snapshot !== source) await this.release(snapshot, signal.reason?.code === 'cancelled');
+      if (snapshot !== source) await releaseSnapshot(cluster, snapshot, signal.reason?.code === 'cancelled');
       if (session.isFinished) return;
       signal.throwIfAborted();
       throw new ArchipelagoError('unavailable', 'the client disconnected before the backup had finished');
@@ -129,11 +126,10 @@ class BackupSessions {
 
   private async takeSnapshot(volume: VolumeRecord, backupId: string): Promise<VolumeRecord> {
     const { cluster } = this;
-    const labels = { [BACKUP_SESSION_LABEL]: `${cluster.node}/${cluster.livenessEpoch()}`, [ACCOUNT_LABEL]: null };
     const snapshot = await takeSnapshot(cluster, `id:${volume.id}`, backupSnapshotName(volume.name, backupId));
-    return cluster.propose({ type: 'label', id: snapshot.id, labels }).catch((error: unknown) => {
+    return holdSnapshot(cluster, snapshot).catch((error: unknown) => {
       // The label may have been set although the proposal timed out.
-      void this.release(snapshot, false);
+      void releaseSnapshot(cluster, snapshot, false);
       throw error;
     });
   }
@@ -163,23 +159,6 @@ class BackupSessions {
       bases: bases.map(describeBase),
       relatives: relatives.map(describeBase),
     };
-  }
-
-  /** Removes the snapshot of an ended session, unless it is a base. Never rejects. */
-  private async release({ id }: VolumeRecord, isCancelled: boolean): Promise<void> {
-    const { cluster } = this;
-    await retryCleanup(cluster, RELEASE, async () => {
-      await cluster.barrier();
-      const record = cluster.registry.byId(id);
-      if (record === null) return;
-      if (BACKUP_SESSION_LABEL in record.labels)
-        await cluster.propose({ type: 'label', id, labels: { [BACKUP_SESSION_LABEL]: null } });
-      await removeIfUnused(cluster, id).catch(async (error: unknown) => {
-        // The client may be suspended, or blocked on its target.
-        if (isCancelled) await disconnectClients(cluster, record, null);
-        throw error;
-      });
-    }).catch(() => undefined); // The attempts continue in the background.
   }
 }
 

@@ -1,0 +1,39 @@
+/** The group snapshot of a running backup. Each member gets an ordinary session, which may make it a base. */
+import { randomBytes } from 'node:crypto';
+import type { Output } from '../../api/admin.ts';
+import type { Stream } from '../../api/handlers.ts';
+import { onAbort, startJob } from '../../api/job.ts';
+import { settleAll } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { backupSnapshotName } from '../../registry/index.ts';
+import { findSources, GROUP_RETRY, takeGroup } from '../volumes/group-snapshots.ts';
+import { holdSnapshot, releaseSnapshot } from './snapshots.ts';
+
+export async function beginBackupGroup(
+  cluster: ClusterAccess,
+  volumes: readonly string[],
+  connection: AbortSignal,
+): Promise<Stream<Output<'beginBackupGroup'>>> {
+  // Each name has its own id, because long volume names are truncated.
+  const nameOf = (volume: string) => backupSnapshotName(volume, randomBytes(8).toString('hex'));
+  const snapshots = await cluster.followOwner(
+    () => findSources(cluster, volumes, nameOf),
+    (sources) => takeGroup(cluster, sources, connection),
+    GROUP_RETRY,
+  );
+  const release = (isCancelled: boolean) =>
+    Promise.all(snapshots.map((each) => releaseSnapshot(cluster, each, isCancelled)));
+  await settleAll(snapshots.map((snapshot) => holdSnapshot(cluster, snapshot))).catch((error: unknown) => {
+    void release(false);
+    throw error;
+  });
+  const names = snapshots.map(({ originId }) => cluster.registry.byId(originId!)?.name);
+  const job = startJob('backup-group', names.join(', '), async ({ signal }) => {
+    await new Promise<void>((resolve) => {
+      for (const each of [signal, connection]) onAbort(each, resolve);
+    });
+    await release(signal.reason?.code === 'cancelled');
+    signal.throwIfAborted();
+  });
+  return { value: { snapshotIds: snapshots.map(({ id }) => String(id)) }, job };
+}

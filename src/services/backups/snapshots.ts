@@ -1,0 +1,35 @@
+/** The lifetime of the snapshots that backups take. */
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { ACCOUNT_LABEL, BACKUP_SESSION_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { retryCleanup } from '../volumes/cleanup.ts';
+import { disconnectClients } from '../volumes/clients.ts';
+import { removeIfUnused } from './sweeper.ts';
+
+/** How long the job waits for the removal of its snapshot. */
+const RELEASE = { timeoutMs: 10 * 60_000, intervalMs: 200 };
+
+/** Protects a new snapshot from the sweeper while this node keeps its lease, and takes it out of its account. */
+export async function holdSnapshot(cluster: ClusterAccess, { id }: VolumeRecord): Promise<VolumeRecord> {
+  const labels = { [BACKUP_SESSION_LABEL]: `${cluster.node}/${cluster.livenessEpoch()}`, [ACCOUNT_LABEL]: null };
+  return cluster.propose({ type: 'label', id, labels });
+}
+
+/** Removes the snapshot of an ended session, unless it is a base. Never rejects. */
+export async function releaseSnapshot(
+  cluster: ClusterAccess,
+  { id }: VolumeRecord,
+  isCancelled: boolean,
+): Promise<void> {
+  await retryCleanup(cluster, RELEASE, async () => {
+    await cluster.barrier();
+    const record = cluster.registry.byId(id);
+    if (record === null) return;
+    if (BACKUP_SESSION_LABEL in record.labels)
+      await cluster.propose({ type: 'label', id, labels: { [BACKUP_SESSION_LABEL]: null } });
+    await removeIfUnused(cluster, id).catch(async (error: unknown) => {
+      // The client may be suspended, or blocked on its target.
+      if (isCancelled) await disconnectClients(cluster, record, null);
+      throw error;
+    });
+  }).catch(() => undefined); // The attempts continue in the background.
+}
