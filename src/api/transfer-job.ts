@@ -37,6 +37,11 @@ export class TransferJob {
     });
   }
 
+  /** Reports why the transfer waits, or that it no longer does. */
+  setWaiting(waiting: string | undefined): void {
+    if (waiting !== undefined || this.latest.waiting !== undefined) this.update({ ...this.latest, waiting });
+  }
+
   /** Sends the latest progress. After `isComplete`, the job cannot be cancelled. Throws if it was cancelled before. */
   async report(isComplete: boolean): Promise<void> {
     const { jobId: id } = this.session;

@@ -1,6 +1,7 @@
 /** Heartbeats: empty files that an operation rewrites for as long as it runs. */
 import { EMPTY, pause } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
+import { settleUnlessOutage } from './outages.ts';
 
 const HEARTBEAT_MS = 60_000;
 
@@ -10,10 +11,11 @@ const HEARTBEAT_MS = 60_000;
  */
 export async function withHeartbeat<Result>(
   key: string,
-  { target, clock }: TargetContext,
+  context: TargetContext,
   work: () => Promise<Result>,
   markerOf: (error: unknown) => string | null = () => null,
 ): Promise<Result> {
+  const { target, clock } = context;
   const ended = new AbortController();
   const wait = () => pause(clock, HEARTBEAT_MS, ended.signal);
   const renewals = (async () => {
@@ -27,8 +29,8 @@ export async function withHeartbeat<Result>(
     throw error;
   } finally {
     ended.abort();
-    await renewals;
-    const replaced = marker === null ? Promise.resolve() : target.write(marker, EMPTY);
-    await Promise.allSettled([replaced.then(() => target.remove(key))]);
+    const replaced = renewals.then(() => (marker === null ? undefined : target.write(marker, EMPTY)));
+    const removed = replaced.then(() => target.remove(key));
+    await settleUnlessOutage(removed, context);
   }
 }

@@ -3,6 +3,7 @@ import { type AdminClient, type AdminStream, olderNode } from '../api/client.ts'
 import { TransferJob, type TransferProgress } from '../api/transfer-job.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { ClusterContext } from './context.ts';
+import { reportOutages } from './outages.ts';
 import { hasCode } from './target/errors.ts';
 
 const CLEANUP_MS = 5000;
@@ -24,7 +25,8 @@ export async function inJob<Result>(
     context.onProgress?.(progress);
   };
   try {
-    return await work({ ...context, signal, onProgress, job });
+    const inner = { ...context, signal, onProgress, job };
+    return await reportOutages(work(inner), job, inner);
   } catch (error) {
     signal.throwIfAborted();
     // A cancellation closes the NBD connection before it ends the session. The report then throws the real cause.
