@@ -6,6 +6,7 @@
 import { accessOperations } from './access.ts';
 import { accountOperations } from './accounts.ts';
 import { backupSessionOperations } from './backup-sessions.ts';
+import { backupTargetOperations } from './backup-targets.ts';
 import { backupOperations } from './backups.ts';
 import { bucketOperations } from './buckets.ts';
 import { clusterOperations } from './cluster.ts';
@@ -56,6 +57,7 @@ export const OPERATIONS = {
   ...gcOperations,
   ...objectIndexOperations,
   ...backupOperations,
+  ...backupTargetOperations,
   ...scheduleOperations,
   ...scrubOperations,
   ...clusterOperations,

@@ -18,6 +18,7 @@ export const SCHEDULE_FLAGS = {
   keepMonthly: '--keep-monthly',
   keepRemovedDays: '--keep-removed',
   target: '--to',
+  key: '--key-file',
   allowPlain: '--allow-plain',
   parallel: '--parallel',
   bytesPerSecond: '--bandwidth',

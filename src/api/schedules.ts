@@ -17,6 +17,12 @@ const scheduleName = (z: Zod) =>
       'a schedule name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit',
     );
 const nameOnly = (z: Zod) => z.strictObject({ name: scheduleName(z) });
+const targetKey = (z: Zod) =>
+  z
+    .base64()
+    .max(32 * 1024)
+    .optional()
+    .describe("the content of the target's key file, in base64");
 const cron = (z: Zod) =>
   z
     .string()
@@ -55,6 +61,7 @@ const scheduleUpdate = (z: Zod) =>
     labels: labels(z).optional(),
     cron: cron(z).optional(),
     target: backupTarget(z).nullish(),
+    key: targetKey(z),
     allowPlain: z.boolean().optional().describe('`target` may be plain, although the previous one is encrypted'),
     ...settings(z),
   });
@@ -119,6 +126,7 @@ const changedSchedule = (z: Zod) =>
   scheduleDetails(z).extend({
     volumes: z.number().describe('the volumes that the schedule covers now'),
     uncheckedNodes: z.array(z.string()).describe('voters that did not respond to the check of the target'),
+    warnings: z.array(z.string()).optional().describe('about the target; since 0.5.0'),
   });
 
 export const scheduleOperations = {
@@ -140,6 +148,7 @@ export const scheduleOperations = {
         labels: labels(z).optional(),
         cron: cron(z),
         target: backupTarget(z).nullable().default(null),
+        key: targetKey(z),
         ...settings(z),
         paused: z.boolean().optional(),
       }),

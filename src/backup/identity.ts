@@ -49,6 +49,7 @@ async function snapshotsOf({ client, signal }: ClusterContext, volumes: VolumeSe
   const list = (filter: { origin?: string }) =>
     client.request('listVolumes', { query: { ...filter, kind: 'snapshot', fields: FIELDS } }, { signal });
   if (volumes === 'all') return list({});
+  if (volumes.length === 0) return [];
   if (volumes.length === 1) {
     const own = await list({ origin: volumes[0]! });
     if (own.length > 0) return own;

@@ -393,11 +393,13 @@ export const NODE_METHODS = {
     replyBytes: 4 << 20,
   }),
   /** Returns why the node cannot write to the backup target with this id, or null. */
-  checkBackupTarget: method<{ location: string; id: string }, ErrorBody | null>({
+  checkBackupTarget: method<{ location: string; id: string; encrypted?: true }, ErrorBody | null>({
     ...SMALL_QUERY,
     timeoutMs: 30_000,
     level: FEATURES.schedules,
   }),
+  /** Returns the node's copy of the master key of a backup target, or null. */
+  backupKey: method<{ targetId: string }, string | null>({ ...SMALL_QUERY, level: FEATURES.scheduleOptions }),
   collectNow: method<None>(QUERY),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
   releaseGenerations: method<None>({ ...SMALL_QUERY, level: FEATURES.gcRelease }),

@@ -7,15 +7,17 @@ import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 const MAX_KEY_FILE_BYTES = 16 * 1024;
 const hint = 'a key file holds a passphrase or random bytes, such as the output of `openssl rand -base64 32`';
 
-/** Returns the key in a file, which may be a pipe. */
-export async function readKeyFile(path: string): Promise<Buffer> {
+export const readKeyFile = async (path: string) => (await loadKeyFile(path)).key;
+
+/** The file may be a pipe. */
+export async function loadKeyFile(path: string): Promise<{ content: Buffer; key: Buffer }> {
   const what = `the key file '${path}'`;
   const content = await buffer(createReadStream(path, { end: MAX_KEY_FILE_BYTES })).catch((cause: unknown) => {
     if (!isSystemError(cause, 'ENOENT', 'EISDIR', 'EACCES')) throw ArchipelagoError.from(cause, `reading ${what}`);
     const problem = isSystemError(cause, 'ENOENT') ? 'does not exist' : 'is not a file that this user can read';
     throw new ArchipelagoError('invalid-argument', `${what} ${problem}`, { cause });
   });
-  return parseKey(content, what);
+  return { content, key: parseKey(content, what) };
 }
 
 /** These rules are part of the backup format: a change would lock users out of their targets. */

@@ -122,7 +122,10 @@ export class TargetIdentity {
     const { transport, isEncrypted } = this;
     const { key } = this.#keys;
     const isNewKey = isEncrypted && this.state.master === null;
-    if (isNewKey && key === undefined) throw notATarget(transport);
+    if (isNewKey && key === undefined)
+      throw new ArchipelagoError('invalid-argument', `a new encrypted target at ${transport.name} needs a key`, {
+        hint: 'pass one with --key-file',
+      });
     const master = isNewKey ? new MasterKey() : this.state.master;
     // The slot comes first, so that any process can finish this initialization.
     const slot = isNewKey ? await addSlot(transport, master!, key!) : null;

@@ -128,6 +128,7 @@ function notEncrypted({ name }: Transport, [slot]: readonly KeySlot[]): Archipel
     hint: slot
       ? `it has a key slot, so its ${TARGET_FILE} may have been replaced; the original content is ` +
         encodeTargetFile({ id: slot.targetId, isEncrypted: true })
-      : 'check whether the target was replaced; a plain target takes no key, and encryption needs a new location',
+      : 'check whether it was replaced; a plain target cannot be converted, and takes no --key-file; ' +
+        '`schedule update` needs --allow-plain for it',
   });
 }

@@ -1,5 +1,7 @@
 /** The syntax of a backup target: a directory, or `s3://BUCKET/PREFIX`. */
+
 import { resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { ArchipelagoError, refuseProblem, textProblem } from '../../base/index.ts';
 
 /** Leaves space for our own keys within the 1,024 bytes of an S3 key. */
@@ -42,3 +44,6 @@ export function parseLocation(text: string): Location {
     throw new ArchipelagoError('invalid-argument', "the prefix of an S3 target must not contain '.' or '..'", { hint });
   return { kind: 's3', bucket, prefix: path.map((part) => part && `${part}/`).join('') };
 }
+
+/** Follows no symbolic link. */
+export const isSameLocation = (a: string, b: string) => isDeepStrictEqual(parseLocation(a), parseLocation(b));

@@ -1,4 +1,5 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
+
 import { type Command, Option } from 'commander';
 import type { AdminClient, AdminRequest } from '../../api/client.ts';
 import { KEEP_RULES, newerOptionOf, nounOf } from '../../api/schedule-text.ts';
@@ -6,6 +7,8 @@ import type { ScheduleUpdate, ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
+import { keyFileOption } from './backup/options.ts';
+import { warn } from './backup/runner.ts';
 import { listFiltered } from './filtered-lists.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from './leaf.ts';
 import { removeEach } from './removals.ts';
@@ -92,14 +95,18 @@ function createCommand(): LeafCommand<SettingOptions & { cron: string; paused?: 
       'this schedule that no --keep option keeps, except protected and attached snapshots. The nodes access the ' +
       'target, with the S3 credentials in their own AWS_* environment or in the file aws-credentials in their ' +
       'directories. --label, --cron, --keep and --to require feature level 4, and the other options level 5.',
-    options: [...settingOptions('create'), new Option('--paused', 'do not run until `schedule resume`')],
+    options: [
+      ...settingOptions('create'),
+      keyFileOption(),
+      new Option('--paused', 'do not run until `schedule resume`'),
+    ],
     examples: [
       'schedule create hourly --label tier=gold --group-by vm --cron @hourly --keep 24',
       "schedule create nightly --label tier=gold --cron '30 2 * * *' --keep 14 --to s3://backups/site1",
       'schedule create site --all --cron @daily --keep-daily 7 --keep-monthly 6 --to /mnt/backups',
     ],
     async run({ args, options, client, asJson }) {
-      const settings = parseSettings(options);
+      const settings = { ...parseSettings(options), ...(await keyOf(options)) };
       if (!settings.labels && !settings.all) throw usageError('a schedule needs --label or --all', 'give one of them');
       if (!KEEP_RULES.some((name) => settings[name]))
         throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
@@ -108,6 +115,7 @@ function createCommand(): LeafCommand<SettingOptions & { cron: string; paused?: 
       await requireOptions(node.request, newerOptionOf(body, 'create'));
       const view = await node.request('createSchedule', { body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
+      warn(view.warnings ?? []);
       const created = `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now.`;
       return { json: view, text: `${created} ${forecastText(view, 'first')}` };
     },
@@ -125,6 +133,7 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
       'option has been given.',
     options: [
       ...settingOptions('update'),
+      keyFileOption(),
       new Option('--allow-plain', 'let --to replace an encrypted target with a plain one'),
     ],
     examples: [
@@ -134,13 +143,14 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
       'schedule update nightly --to s3://backups/site2',
     ],
     async run({ args, options, client, asJson }) {
-      const settings = parseSettings(options);
+      const settings = { ...parseSettings(options), ...(await keyOf(options)) };
       if (Object.keys(settings).length === 0)
         throw usageError('there is nothing to change', 'give --cron, --keep or another option');
       const { node, body } = await locate(client, { ...settings, allowPlain: options.allowPlain });
       await requireOptions(node.request, newerOptionOf(body, 'update'));
       const view = await node.request('updateSchedule', { name: args[0]!, body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
+      warn(view.warnings ?? []);
       const extent = body.labels || body.all ? `, which covers ${plural(view.volumes!, 'volume')} now` : '';
       const updated = `Updated schedule '${view.name}'${extent}. ${forecastText(view, 'next')}`;
       return { json: view, text: [updated, ...(view.notes ?? [])].join('\n\n') };
@@ -191,4 +201,11 @@ async function waitForRun({ api, clock }: CommandContext<object>, started: Sched
     if (view.id !== id) throw new ArchipelagoError('not-found', `the schedule '${name}' was removed`);
     if (view.runningSince !== runningSince) return view;
   }
+}
+
+/** The command reads the file, because the nodes may run on other hosts, and as another user. */
+async function keyOf({ keyFile }: SettingOptions): Promise<{ key?: string }> {
+  if (typeof keyFile !== 'string') return {};
+  const { loadKeyFile } = await import('../../backup/crypto/key-file.ts');
+  return { key: (await loadKeyFile(keyFile)).content.toString('base64') };
 }

@@ -18,6 +18,7 @@ import type { RaftNode } from '../../raft/index.ts';
 import { backupStoreOf, RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
 import { drainEndedError, type Registry } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
+import { KeySharing } from '../../services/backups/key-sharing.ts';
 import { BackupProcesses } from '../../services/backups/processes.ts';
 import { BackupSweeper } from '../../services/backups/sweeper.ts';
 import { ScopedGcWorker } from '../../services/gc/scoped-worker.ts';
@@ -67,7 +68,8 @@ export function createServices(options: ServicesOptions) {
     links: { call: (...call) => links().call(...call), memberNames: () => links().memberNames() },
   });
   const jobs = new JobTable(options);
-  const backupProcesses = new BackupProcesses(config, clock, options.runJob);
+  const backupKeys = new KeySharing(cluster, config.dataDirectory);
+  const backupProcesses = new BackupProcesses(config, clock, options.runJob, backupKeys);
   const exports = new ExportSnapshots(cluster);
   const { methods: drainMethods, ...drain } = createDrain(options, cluster);
 
@@ -91,6 +93,7 @@ export function createServices(options: ServicesOptions) {
     ...jobMethods(jobs),
     ...drainMethods,
     saveBackup: () => registryBackup.save(),
+    backupKey: ({ targetId }) => backupKeys.share(targetId),
     checkBackupTarget: (target) => backupProcesses.problemOf(target),
     collectNow: () => gc.collectNow(),
   } satisfies Partial<Handlers<NodeMethods>>;

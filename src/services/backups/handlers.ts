@@ -8,6 +8,9 @@ import type { BackupProcesses } from './processes.ts';
 
 export function backupHandlers(backups: BackupProcesses) {
   return {
+    initBackupTarget: ({ body }, { signal }) => backups.run('init', { target: targetOf(body) }, { signal }),
+    changeBackupKey: ({ body }, { signal }) =>
+      backups.run('changeKey', { target: targetOf(body), newKeyFile: body.newKeyFile }, { signal }),
     createBackup({ body }) {
       const request = { ...body, target: targetOf(body) };
       return startJob('backup-create', body.volume, (job) => backups.run('create', request, job));

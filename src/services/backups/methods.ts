@@ -1,10 +1,12 @@
 /** The job that runs one operation on a backup target, and the method that the control process serves for it. */
 
+import type { InitializedTarget, KeyChange } from '../../api/backup-targets.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import type { TargetAccess } from '../../api/backups.ts';
 import type { RestoredVolume } from '../../api/restore-views.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
+import type { VolumeSelection } from '../../backup/identity.ts';
 import type { RemovalOptions } from '../../backup/remove.ts';
 import type { GroupRestoreRequest, RestoreRequest } from '../../backup/restore.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
@@ -13,6 +15,10 @@ export interface TargetReference {
   readonly location: string;
   /** If set, the location must hold the target with this id. */
   readonly id?: string;
+  /** True requires an encrypted target. False accepts a plain one even where a schedule has an encrypted one. */
+  readonly encrypted?: boolean | undefined;
+  /** The content of a key file, in base64. It must be neither stored nor logged. */
+  readonly key?: string | undefined;
   readonly access?: TargetAccess;
 }
 
@@ -21,6 +27,7 @@ export interface BackupNode {
   readonly name: string;
   readonly adminSocket: string;
   readonly credentialsFile: string;
+  readonly keysDirectory: string;
 }
 
 export interface TargetCall {
@@ -28,9 +35,23 @@ export interface TargetCall {
   readonly target: TargetReference;
 }
 
+export interface Preparation {
+  /** The volumes whose earlier backups to the location rule out an empty or a plain one. */
+  readonly volumes?: VolumeSelection;
+  readonly mustExist?: boolean;
+}
+
+export interface PreparedTarget {
+  readonly id: string;
+  readonly isEncrypted: boolean;
+  readonly warnings: string[];
+}
+
 export interface BackupOperations {
-  /** Checks that the target is writable, and returns its id. Creates the target unless the call has an id. */
-  prepare: { call: TargetCall; result: string };
+  init: { call: TargetCall; result: InitializedTarget };
+  changeKey: { call: TargetCall & { newKeyFile: string }; result: KeyChange };
+  /** Checks that the target is writable, and stores its key. Creates the target unless the call has an id. */
+  prepare: { call: TargetCall & Preparation; result: PreparedTarget };
   list: { call: TargetCall; result: BackupList };
   create: { call: TargetCall & BackupRequest; result: CreatedBackup };
   verify: { call: TargetCall & { ids: readonly string[] }; result: BackupVerification };
@@ -41,7 +62,9 @@ export interface BackupOperations {
 
 export type BackupOperation = keyof BackupOperations;
 
-export const classOf = (name: BackupOperation) => (name === 'list' || name === 'prepare' ? 'query' : 'transfer');
+const QUERIES: readonly BackupOperation[] = ['init', 'changeKey', 'list', 'prepare'];
+
+export const classOf = (name: BackupOperation) => (QUERIES.includes(name) ? 'query' : 'transfer');
 
 const BACKUP_PARENT = { progressed: jobMethod<TransferProgress>() };
 

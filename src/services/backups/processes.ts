@@ -1,4 +1,5 @@
 /** Runs each operation on a backup target in a job process of its own. */
+
 import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JobControl } from '../../api/job.ts';
@@ -6,6 +7,7 @@ import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../
 import type { NodeConfig } from '../../daemon/config.ts';
 import { nodeJobOptions } from '../../daemon/job/fork.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
+import type { KeySharing } from './key-sharing.ts';
 import {
   BACKUP_JOB,
   type BackupNode,
@@ -33,11 +35,18 @@ export class BackupProcesses {
   private readonly node: BackupNode;
   private readonly clock: Clock;
   private readonly runJob: RunJob;
+  private readonly keys: KeySharing;
   /** The running operations, then the waiting ones. The limits on jobs, requests and schedules bound them. */
   private readonly queues = { query: [] as symbol[], transfer: [] as symbol[] };
 
-  constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock, runJob: RunJob) {
-    this.node = { name, adminSocket: http.socket, credentialsFile: join(dataDirectory, CREDENTIALS_FILE) };
+  constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock, runJob: RunJob, keys: KeySharing) {
+    this.node = {
+      name,
+      adminSocket: http.socket,
+      credentialsFile: join(dataDirectory, CREDENTIALS_FILE),
+      keysDirectory: keys.keyring.directory,
+    };
+    this.keys = keys;
     this.clock = clock;
     this.runJob = runJob;
   }
@@ -51,7 +60,8 @@ export class BackupProcesses {
     try {
       const waiting = { clock: this.clock, timeoutMs: Number.POSITIVE_INFINITY, intervalMs: POLL_MS, signal };
       await retryUntil(waiting, () => queue.indexOf(turn) < MAX_PROCESSES);
-      return await this.callProcess(name, request, control);
+      const target = await this.keys.resolve(request.target);
+      return await this.callProcess(name, { ...request, target }, control);
     } finally {
       queue.splice(queue.indexOf(turn), 1);
     }

@@ -1,6 +1,5 @@
 /** Ensures that a node accesses the target that the admin meant. A path can mean another directory in each process. */
-import { hasCode } from '../../backup/target/errors.ts';
-import { readTargetId } from '../../backup/target/format.ts';
+import { hasCode, KeyError } from '../../backup/target/errors.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import type { Target } from '../../backup/target/target.ts';
 import { ArchipelagoError, hasSystemd, isSystemError } from '../../base/index.ts';
@@ -13,25 +12,26 @@ import type { TargetCall, TargetReference } from './methods.ts';
 const SANDBOX_ROOT = /\/systemd-private-|\/systemd\/inaccessible\//;
 
 export async function checkTarget(target: Target, reference: TargetReference): Promise<void> {
-  const location = parseLocation(reference.location);
-  if (location.kind === 'directory') await checkDirectory(resolvedPath(location.path));
   if (reference.id === undefined) return;
-  const id = await readTargetId(target).catch((error: unknown) => {
+  const id = await target.identity.read().catch((error: unknown) => {
     if (hasCode(error, 'not-found')) return null;
     throw error;
   });
   if (id === reference.id) return;
   const remedy =
-    location.kind === 'directory'
+    parseLocation(reference.location).kind === 'directory'
       ? 'any voter can become the leader, so mount the same directory at this path on all hosts, or use S3'
       : 'give all nodes the same S3 endpoint';
   const problem = id === null ? 'is missing or empty' : 'is not the one with which the schedule was created';
   throw new ArchipelagoError(id === null ? 'not-found' : 'conflict', `the target ${target.name} ${problem}`, {
-    hint: `${remedy}; if the target was replaced, create the schedule again`,
+    hint: `${remedy}; if the target was replaced, run \`archipelago schedule update\` with --to`,
   });
 }
 
-async function checkDirectory(path: string): Promise<void> {
+export async function checkLocation(text: string): Promise<void> {
+  const location = parseLocation(text);
+  if (location.kind !== 'directory') return;
+  const path = resolvedPath(location.path);
   const mount = (await mounts()).findLast((each) => `${path}/`.startsWith(`${each.path}/`));
   // systemd deletes a private /tmp, with any backups in it, when the service stops.
   if (mount !== undefined && SANDBOX_ROOT.test(mount.root))
@@ -46,15 +46,22 @@ async function checkDirectory(path: string): Promise<void> {
 }
 
 /** Names the node in an error. The usual hints about access assume the shell of a user, so it replaces them. */
-export function explainFailure(cause: unknown, { node, target }: TargetCall): ArchipelagoError {
+export function explainFailure(cause: unknown, call: TargetCall): ArchipelagoError {
   const error = ArchipelagoError.from(cause, 'accessing the target');
   const isRefused = error.code === 'forbidden' || isSystemError(error.cause, 'EROFS');
-  const message = `node ${node.name}: ${error.message}`;
+  const message = `node ${call.node.name}: ${error.message}`;
   if (!isRefused) return ArchipelagoError.fromBody({ ...error.toBody(), message });
-  const hint =
-    parseLocation(target.location).kind === 's3'
-      ? `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, or from its own AWS_* environment`
-      : `the directory must belong to uid ${process.getuid?.()}; a confined node cannot write to /usr, /boot or /etc`;
   // In the admin API, `forbidden` is about the caller's token.
-  return new ArchipelagoError('io-error', message, { hint });
+  return new ArchipelagoError('io-error', message, { hint: accessHint(error, call) });
+}
+
+function accessHint(error: ArchipelagoError, { node, target }: TargetCall): string {
+  if (error instanceof KeyError) {
+    if ((target.key ?? target.access?.keyFile) !== undefined) return error.hint!;
+    const command = target.id === undefined ? 'pass' : 'run `archipelago schedule update` with';
+    return `${command} --key-file, or put the key file into ${node.keysDirectory}, readable for the node`;
+  }
+  return parseLocation(target.location).kind === 's3'
+    ? `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, or from its own AWS_* environment`
+    : `the directory must belong to uid ${process.getuid?.()}; a confined node cannot write to /usr, /boot or /etc`;
 }

@@ -1,19 +1,24 @@
 /** Creates schedules, and changes their settings. */
+
 import { randomBytes } from 'node:crypto';
 import type { Input } from '../../api/handlers.ts';
 import { newerOptionOf } from '../../api/schedule-text.ts';
-import { requireFeature, supports } from '../../base/index.ts';
+import { isSameLocation } from '../../backup/target/location.ts';
+import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type Schedule } from '../../registry/index.ts';
 import { type OptionalSetting, type ScheduleSettings, type ScheduleTarget } from '../../registry/schedule-records.ts';
 import { checkSettings, withSettings } from '../../registry/schedule-settings.ts';
 import { targetAt } from '../backups/handlers.ts';
 import { checkCron } from './cron.ts';
+import { volumesOf } from './selection.ts';
 import { prepareTarget, type ScheduleOptions } from './targets.ts';
 import { checkTimeZone } from './time-zones.ts';
 
 type Creation = Input<'createSchedule'>['body'];
 type Update = Input<'updateSchedule'>['body'];
+
+const NO_TARGET = { target: null, uncheckedNodes: [] };
 
 export async function createSchedule(
   cluster: ClusterAccess,
@@ -21,11 +26,11 @@ export async function createSchedule(
   body: Creation,
   signal: AbortSignal,
 ) {
-  const { name, labels = {}, cron, paused, target: location, ...settings } = body;
+  const { name, labels = {}, cron, paused, key, target: location, ...settings } = body;
   await cluster.barrier();
   requireFeature(cluster.registry.level, 'schedules', 'a schedule');
   checkRequest(cluster, body, 'create');
-  const reference = referenceOf(location);
+  const reference = referenceOf(location, key);
   const definition = {
     ...splitSettings(settings).set,
     ...(paused && { paused }),
@@ -38,11 +43,10 @@ export async function createSchedule(
   };
   // An invalid request must not initialize a target.
   checkSettings(definition);
-  const { target = null, uncheckedNodes = [] } =
-    reference === null ? {} : await prepareTarget(cluster, options, reference, signal);
-  if (target?.encrypted) requireFeature(cluster.registry.level, 'scheduleOptions', 'an encrypted target');
+  const request = reference && { target: { ...reference, key }, volumes: volumeIdsOf(cluster, definition) };
+  const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;
   const schedule = await cluster.propose({ type: 'createSchedule', schedule: { ...definition, target } });
-  return { schedule, uncheckedNodes };
+  return { schedule, ...report };
 }
 
 export async function updateSchedule(
@@ -50,23 +54,33 @@ export async function updateSchedule(
   options: ScheduleOptions,
   { current, body }: { current: Schedule; body: Update },
   signal: AbortSignal,
-): Promise<{ schedule: Schedule; uncheckedNodes: string[]; notes?: string[] }> {
+): Promise<{ schedule: Schedule; uncheckedNodes: string[]; warnings?: string[]; notes?: string[] }> {
   const { scheduleId } = current;
   checkRequest(cluster, body, 'update');
   if (!supports(cluster.registry.level, 'scheduleOptions')) {
     const { cron = null, keep = null } = body;
     return { schedule: await cluster.propose({ type: 'updateSchedule', scheduleId, cron, keep }), uncheckedNodes: [] };
   }
-  const { target: location, allowPlain, ...settings } = body;
+  const { target: location, key, allowPlain, ...settings } = body;
   const { set, clear } = splitSettings(settings);
   const change = (set: ScheduleSettings) => cluster.propose({ type: 'changeSchedule', scheduleId, set, clear });
-  if (location === undefined) return { schedule: await change(set), uncheckedNodes: [] };
-  const reference = referenceOf(location, current.target?.encrypted && !allowPlain);
+  const previous = current.target;
+  if (location === undefined) {
+    if (key === undefined) return { schedule: await change(set), uncheckedNodes: [] };
+    if (previous === null) throw keyWithoutTarget();
+    const { target: _, ...report } = await prepareTarget(cluster, options, { target: { ...previous, key } }, signal);
+    return { schedule: Object.keys(settings).length === 0 ? current : await change(set), ...report };
+  }
+  const reference = referenceOf(location, key);
   // An invalid request must not initialize a target.
-  withSettings(current, { ...set, target: reference && { ...reference, id: '' } }, clear);
-  const { target = null, uncheckedNodes = [] } =
-    reference === null ? {} : await prepareTarget(cluster, options, reference, signal);
-  return { schedule: await change({ ...set, target }), uncheckedNodes, notes: describeChange(current.target, target) };
+  const next = withSettings(current, { ...set, target: reference && { ...reference, id: '' } }, clear);
+  const request = reference && {
+    target: { ...reference, key, encrypted: allowPlain ? false : previous?.encrypted },
+    volumes: allowPlain ? [] : volumeIdsOf(cluster, next),
+    mustExist: previous !== null && isSameLocation(previous.location, reference.location),
+  };
+  const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;
+  return { schedule: await change({ ...set, target }), ...report, notes: describeChange(previous, target) };
 }
 
 function checkRequest({ registry, clock }: ClusterAccess, body: Update, command: 'create' | 'update'): void {
@@ -86,8 +100,16 @@ function splitSettings(settings: Omit<Update, 'target' | 'allowPlain'>) {
   };
 }
 
-function referenceOf(location: string | null, encrypted = false) {
-  return location === null ? null : { location: targetAt(location).location, ...(encrypted && { encrypted }) };
+function volumeIdsOf({ registry }: ClusterAccess, selection: Parameters<typeof volumesOf>[1]): string[] {
+  return volumesOf(registry, selection).map(({ id }) => `id:${id}`);
+}
+
+const keyWithoutTarget = () =>
+  new ArchipelagoError('invalid-argument', '--key-file needs a backup target', { hint: 'give --to' });
+
+function referenceOf(location: string | null, key: string | undefined) {
+  if (location === null && key !== undefined) throw keyWithoutTarget();
+  return location === null ? null : { location: targetAt(location).location };
 }
 
 /** Explains what becomes of the snapshots or backups from before a change of the target. */

@@ -106,6 +106,8 @@ const EXPECTED = {
     'POST /v1/backup-sessions/:id/finish',
     'GET /v1/backups',
     'POST /v1/backups',
+    'POST /v1/backups/change-key',
+    'POST /v1/backups/init',
     'POST /v1/backups/remove',
     'POST /v1/backups/restore',
     'POST /v1/backups/restore-group',

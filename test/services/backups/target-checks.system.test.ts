@@ -7,10 +7,9 @@ import { temporaryDirectory } from '../../e2e/support/clients.ts';
 import { requireTools } from '../../support/tools.ts';
 
 const CHECK = `
-  import { DirectoryTarget } from './src/backup/target/directory-target.ts';
-  import { checkTarget } from './src/services/backups/target-checks.ts';
+  import { checkLocation } from './src/services/backups/target-checks.ts';
   for (const location of process.argv.slice(1))
-    console.log(await checkTarget(new DirectoryTarget(location), { location }).then(() => 'ok', ({ code }) => code));`;
+    console.log(await checkLocation(location).then(() => 'ok', ({ code }) => code));`;
 
 requireTools(['unshare'])('a directory target', () => {
   it.each(['systemd-private-1-archipelago@n1.service-x/tmp', 'systemd/inaccessible/dir'])(

@@ -1,7 +1,9 @@
 /** `archipelago backup`. Each command imports the engine only when it runs. */
+
 import type { Command } from 'commander';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
 import { createCommand } from './create.ts';
+import { changeKeyCommand, initCommand } from './init.ts';
 import { listCommand } from './list.ts';
 import { pruneCommand, removeCommand } from './remove.ts';
 import { restoreCommand } from './restore.ts';
@@ -9,10 +11,12 @@ import { verifyCommand } from './verify.ts';
 
 export function addBackupCommands(program: Command, session: CliSession): void {
   const backup = addGroup(program, 'backup', 'Back up volumes to a directory or an S3 bucket, and restore them');
+  addLeaf(backup, session, initCommand());
   addLeaf(backup, session, createCommand());
   addLeaf(backup, session, listCommand());
   addLeaf(backup, session, restoreCommand());
   addLeaf(backup, session, verifyCommand());
   addLeaf(backup, session, removeCommand());
   addLeaf(backup, session, pruneCommand());
+  addLeaf(backup, session, changeKeyCommand());
 }

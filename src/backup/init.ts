@@ -1,0 +1,29 @@
+/** Creates or repairs a target, and changes its key. */
+
+import type { InitializedTarget, KeyChange } from '../api/backup-targets.ts';
+import type { AdminClient } from '../api/client.ts';
+import { plural } from '../base/index.ts';
+import type { TargetContext } from './context.ts';
+import { readKeyFile } from './crypto/key-file.ts';
+import { ownStoreWarnings } from './own-store.ts';
+
+/** Needs no cluster, but warns of a target in the store of `client`. */
+export async function initTarget({
+  target,
+  client,
+}: TargetContext & { client?: AdminClient | null }): Promise<InitializedTarget> {
+  const { identity } = target;
+  const created = identity.id === null;
+  const repaired = created ? [] : await identity.repair();
+  const id = await identity.initialize();
+  const warnings = client ? await ownStoreWarnings({ target, client }) : [];
+  return { id, encrypted: identity.isEncrypted, created, repaired, warnings };
+}
+
+export async function changeKey(newKeyFile: string, { target: { identity } }: TargetContext): Promise<KeyChange> {
+  const others = await identity.changeKey(await readKeyFile(newKeyFile));
+  const warning =
+    `the target still has ${plural(others, 'other key')}, from an interrupted or concurrent change; ` +
+    'repeat the command with each as the old key';
+  return { id: identity.id!, warnings: others === 0 ? [] : [warning] };
+}

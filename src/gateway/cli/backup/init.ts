@@ -1,0 +1,63 @@
+/** `archipelago backup init` and `backup change-key`. */
+import { Option } from 'commander';
+import type { InitializedTarget } from '../../../api/backup-targets.ts';
+import { visible } from '../../../terminal/text.ts';
+import type { LeafCommand } from '../leaf.ts';
+import { keyFileOption, type TargetFlags } from './options.ts';
+import { runOnTarget, warn } from './runner.ts';
+
+export const initCommand = (): LeafCommand<TargetFlags> => ({
+  usage: 'init <target>',
+  summary: 'Create a target in a directory or at s3://BUCKET/PREFIX',
+  details:
+    'With --key-file, the target is encrypted. The file holds a passphrase or random bytes, and no backup can be ' +
+    'restored without it. An existing target keeps its id, its key and its backups. Needs no cluster.',
+  options: [keyFileOption()],
+  examples: ['backup init /mnt/backups', 'backup init s3://backups/cluster1 --key-file /root/backup.key'],
+  async run(call) {
+    const location = call.args[0]!;
+    const result = await runOnTarget(call, location, {
+      title: 'Initializing',
+      noun: 'the initialization',
+      remote: ({ target, keyFile }) => call.api('initBackupTarget', { body: { target, keyFile } }),
+      async local(context) {
+        const { initTarget } = await import('../../../backup/init.ts');
+        const client = await call.client().catch(() => null); // The command needs no cluster.
+        return initTarget({ ...context, client });
+      },
+    });
+    warn(result.warnings);
+    return { json: result, text: initReport(visible(location), result) };
+  },
+});
+
+export const changeKeyCommand = (): LeafCommand<{ keyFile: string; newKeyFile: string }> => ({
+  usage: 'change-key <target>',
+  summary: 'Change the key of an encrypted target',
+  details:
+    'No data is rewritten, and schedules continue without a change. After an interruption, one or both of the keys ' +
+    'work; repeat the command if the old one does. Needs no cluster.',
+  options: [
+    keyFileOption().makeOptionMandatory(),
+    new Option('--new-key-file <file>', 'file with the new key').makeOptionMandatory(),
+  ],
+  examples: ['backup change-key /mnt/backups --key-file old.key --new-key-file new.key'],
+  async run(call) {
+    const location = call.args[0]!;
+    const { keyFile, newKeyFile } = call.options;
+    const result = await runOnTarget(call, location, {
+      title: 'Changing the key',
+      noun: 'the key change',
+      remote: ({ target }) => call.api('changeBackupKey', { body: { target, keyFile, newKeyFile } }),
+      local: async (context) => (await import('../../../backup/init.ts')).changeKey(newKeyFile, context),
+    });
+    warn(result.warnings);
+    return { json: result, text: `Changed the key of ${visible(location)}.` };
+  },
+});
+
+function initReport(location: string, { id, encrypted, created, repaired }: InitializedTarget): string {
+  const what = `the ${encrypted ? 'encrypted' : 'plain'} target ${id}`;
+  if (!created) return [`${location} already holds ${what}.`, ...repaired.map((key) => `Repaired ${key}.`)].join('\n');
+  return `Created ${what} at ${location}.${encrypted ? ' Keep a copy of the key file outside this site.' : ''}`;
+}

@@ -1,0 +1,56 @@
+/**
+ * A node fetches the master key of a scheduled target from the other members when it first needs it. That also covers
+ * nodes that were down at the creation of the schedule, or have joined since, and keeps the key out of the registry.
+ */
+
+import { join } from 'node:path';
+import { MasterKey } from '../../backup/crypto/master-key.ts';
+import { isSameLocation } from '../../backup/target/location.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { Keyring } from './keyring.ts';
+import type { TargetReference } from './methods.ts';
+
+const KEYS_DIRECTORY = 'backup-keys';
+
+export class KeySharing {
+  readonly keyring: Keyring;
+  private readonly cluster: ClusterAccess;
+
+  constructor(cluster: ClusterAccess, dataDirectory: string) {
+    this.cluster = cluster;
+    this.keyring = new Keyring(join(dataDirectory, KEYS_DIRECTORY));
+  }
+
+  /** Responds to another member. */
+  async share(targetId: string): Promise<string | null> {
+    return (await this.keyring.find(targetId))?.export().toString() ?? null;
+  }
+
+  /**
+   * Fetches the key for an operation. A request of the dashboard names only a location, so the result requires
+   * encryption wherever a schedule does.
+   */
+  async resolve(reference: TargetReference): Promise<TargetReference> {
+    const scheduled = reference.id === undefined ? this.encryptedTargetAt(reference.location) : reference;
+    if (!scheduled?.encrypted) return reference;
+    if ((await this.keyring.find(scheduled.id!)) === null) await this.fetch(scheduled.id!);
+    return { ...reference, encrypted: reference.encrypted ?? true };
+  }
+
+  private encryptedTargetAt(location: string) {
+    return Array.from(this.cluster.registry.schedules.values(), ({ target }) => target).find(
+      (target) => target?.encrypted && isSameLocation(target.location, location),
+    );
+  }
+
+  private async fetch(targetId: string): Promise<void> {
+    const { cluster } = this;
+    for (const { name, alive } of cluster.registry.nodes()) {
+      if (!alive || name === cluster.node) continue;
+      // If no node responds with the key, the operation reports that it is missing.
+      const key = await cluster.atNode(name, 'backupKey', { targetId }).catch(() => null);
+      const master = key === null ? null : MasterKey.parse(Buffer.from(key));
+      if (master?.id === targetId) return this.keyring.add(master);
+    }
+  }
+}

@@ -1,0 +1,62 @@
+/** Opens and prepares a target in a job process, with the keys of its node. */
+import { AdminClient } from '../../api/client.ts';
+import type { ClusterContext } from '../../backup/context.ts';
+import { parseKey } from '../../backup/crypto/key-file.ts';
+import { prepareForBackup } from '../../backup/identity.ts';
+import { ownStoreWarnings } from '../../backup/own-store.ts';
+import { INCOMPLETE, randomId } from '../../backup/target/format.ts';
+import { type Target, withTarget } from '../../backup/target/target.ts';
+import type { TransportOptions } from '../../backup/target/transport.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { Keyring } from './keyring.ts';
+import type { Preparation, PreparedTarget, TargetCall } from './methods.ts';
+import { checkLocation, checkTarget, explainFailure } from './target-checks.ts';
+
+export async function withNodeTarget<Result>(
+  call: TargetCall,
+  options: TransportOptions & { readonly signal: AbortSignal },
+  work: (context: ClusterContext) => Promise<Result>,
+): Promise<Result> {
+  const { clock, signal } = options;
+  const { location, access, encrypted, key } = call.target;
+  try {
+    const keys = {
+      key: key === undefined ? undefined : parseKey(Buffer.from(key, 'base64'), 'the key'),
+      keyring: () => new Keyring(call.node.keysDirectory).readAll(),
+      mustBeEncrypted: encrypted,
+    };
+    await checkLocation(location);
+    return await withTarget(location, { ...access, ...options, ...keys }, async (target) => {
+      await checkTarget(target, call.target);
+      return work({ target, clock, signal, client: new AdminClient(call.node.adminSocket, clock) });
+    });
+  } catch (error) {
+    throw explainFailure(error, call);
+  }
+}
+
+/** Makes a target usable for the schedules of this node. */
+export async function prepareNodeTarget(
+  call: TargetCall & Preparation,
+  context: ClusterContext,
+): Promise<PreparedTarget> {
+  const { target } = context;
+  if (call.mustExist && target.identity.isEmpty)
+    throw new ArchipelagoError('not-found', `there is no backup target at ${target.name}`, {
+      hint: 'check that its file system is mounted; to start a new target there, run `archipelago backup init`',
+    });
+  const id = await prepareForBackup(context, call.volumes ?? []);
+  await probeTarget(target);
+  const { master, defects } = target.identity;
+  if (master !== null) await new Keyring(call.node.keysDirectory).add(master);
+  const warnings = call.target.id === undefined ? await ownStoreWarnings(context) : [];
+  return { id, isEncrypted: target.isEncrypted, warnings: [...defects, ...warnings] };
+}
+
+/** Throws unless this process can write to the target. */
+export async function probeTarget(target: Target): Promise<void> {
+  const id = await target.identity.initialize();
+  const probe = `${INCOMPLETE}/${randomId()}`;
+  await target.write(probe, Buffer.from(id));
+  await target.remove(probe);
+}
