@@ -7,6 +7,7 @@ import type { Output } from '../../api/admin.ts';
 import type { SnapshotIdentity } from '../../api/backup-sessions.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/job.ts';
+import { counterpartOf } from '../../backup/bases.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -107,15 +108,21 @@ class BackupSessions {
     if (session.isPart) return { id };
     // The newest base stays, in whichever order concurrent backups finish. A user's snapshot can disappear at any
     // time, so it does not replace one that a backup has taken.
-    const bases = siblingsOf(cluster.registry, snapshot).filter((each) => baseLabel in each.labels);
+    const siblings = siblingsOf(cluster.registry, snapshot);
+    const bases = siblings.filter((each) => baseLabel in each.labels);
     const kept = [bases[0], bases.find(isBackupSnapshot)];
-    for (const base of bases.filter((each) => !kept.includes(each))) {
-      await cluster
-        .propose({ type: 'label', id: base.id, labels: { [baseLabel]: null } })
-        .then(() => removeIfUnused(cluster, base.id))
-        .catch(() => undefined); // The sweeper or the next backup tries again.
-    }
+    for (const base of bases) if (!kept.includes(base)) await this.releaseBase(base, baseLabel);
+    // An encrypted target has replaced a plain one at this location, or the reverse.
+    const replaced = counterpartOf(baseLabel);
+    for (const base of siblings) if (replaced in base.labels) await this.releaseBase(base, replaced);
     return { id };
+  }
+
+  private async releaseBase({ id }: VolumeRecord, label: string): Promise<void> {
+    await this.cluster
+      .propose({ type: 'label', id, labels: { [label]: null } })
+      .then(() => removeIfUnused(this.cluster, id))
+      .catch(() => undefined); // The sweeper or the next backup tries again.
   }
 
   private find(id: string): Session {
