@@ -20,7 +20,7 @@ const COMPONENTS = {
   nbd: ['base'],
   sockets: ['base', 'api'],
   images: ['base', 'terminal', 'nbd'],
-  backup: ['base', 'api', 'nbd'],
+  backup: ['base', 'api', 'nbd', 'rpc', 'objects'],
   integrations: ['base', 'terminal', 'api', 'nbd', 'sockets'],
   'object-client': ['base'],
   'gateway/nbd': ['base', 'volume', 'nbd', 'sockets'],
@@ -70,6 +70,13 @@ export default {
       severity: 'error',
       from: { path: '^src/(daemon|cluster|recovery)/' },
       to: { path: '^src/gateway/', dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'backup-types-only',
+      comment: 'The backup engine stores the rows of the object index, but a command must not load the storage layers.',
+      severity: 'error',
+      from: { path: '^src/backup/' },
+      to: { path: '^src/objects/', dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'known-layer',

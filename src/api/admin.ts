@@ -18,6 +18,7 @@ import { healthOperations } from './health.ts';
 import { ioLimitOperations } from './io-limits.ts';
 import { jobOperations } from './jobs.ts';
 import { loadOperations } from './load.ts';
+import { objectBackupOperations } from './object-backups.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
 import { restoreSessionOperations } from './restore-sessions.ts';
@@ -56,6 +57,7 @@ export const OPERATIONS = {
   ...usageOperations,
   ...gcOperations,
   ...objectIndexOperations,
+  ...objectBackupOperations,
   ...backupOperations,
   ...backupTargetOperations,
   ...scheduleOperations,

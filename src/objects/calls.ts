@@ -3,6 +3,7 @@
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
+import type { BackupCalls } from './backup/calls.ts';
 import { type BucketCalls, REPEATABLE_BUCKET_CALLS } from './buckets/calls.ts';
 import type { AttributeChange } from './core/attributes.ts';
 import type { Conditions } from './core/conditions.ts';
@@ -508,7 +509,7 @@ export interface DiskCalls extends PieceMapCalls {
   layOut(request: LayOut): Promise<Refused | null>;
 }
 
-export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls;
+export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls & BackupCalls;
 
 export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]>[0];
 type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;

@@ -60,6 +60,7 @@ const containers = recordCodec<ContainerRecord>(
     uploads: { id: 36, type: 'double' },
     hasClaim: { id: 40, type: 'bool' },
     configurations: headers(41),
+    deletionPauses: { id: 60, type: 'double' },
   },
   { messages: LOCK_MESSAGES },
 );
@@ -124,6 +125,7 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...(stored.uploads && { uploads: stored.uploads }),
     ...(stored.partBytes && { partBytes: stored.partBytes }),
     ...(stored.postedBytes && { postedBytes: stored.postedBytes }),
+    ...(stored.deletionPauses && { deletionPauses: stored.deletionPauses }),
     ...(stored.hasClaim && { hasClaim: true }),
     ...(Object.keys(stored.configurations!).length > 0 && { configurations: stored.configurations! }),
   };

@@ -1,9 +1,16 @@
-export { parseAccessKey, type Signer, s3KeysOf } from './auth/access-keys.ts';
+export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
+export { AccessFilter, type AccessOptions } from './backup/access.ts';
+export type { PieceSource } from './backup/contents.ts';
+export type { RestoreScope } from './backup/restore-context.ts';
+export { ObjectRestorer, type PendingDisk } from './backup/restorer.ts';
+export { resumeDeletion } from './backup/resume-deletion.ts';
+export type { BackupRow } from './backup/rows.ts';
+export { ObjectBackupSource, type ScannedRow } from './backup/source.ts';
 export { decodeRules, encodeRules, isCount, isText, listOf, shape } from './buckets/stored-rules.ts';
 export type {
   Committed,

@@ -67,6 +67,7 @@ const OBJECT_FIELDS = {
   partCount: { id: 45, type: 'uint32' },
   checksum: { id: 40, type: 'Checksum' },
   attributes: { id: 41, type: 'Attributes' },
+  pausedDeleteAt: { id: 60, type: 'double' },
 };
 const TOMBSTONE_FIELDS = {
   epoch: { id: 1, type: 'double' },
@@ -94,6 +95,7 @@ interface StoredObject
     VersionFields,
     Pick<ObjectRecord, 'upload' | 'size' | 'blockBytes' | 'contentType' | 'headers' | 'modifiedAtMs' | 'writer'> {
   readonly deleteAt?: number;
+  readonly pausedDeleteAt?: number;
   readonly snapshot?: StoredSnapshot;
   readonly content?: StoredContent;
   readonly merkle?: Uint8Array;
@@ -139,6 +141,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(merkle?.length && { merkle: encodeBytes(merkle) }),
     ...(writer && { writer }),
     ...versionFieldsOf(stored),
+    ...(stored.pausedDeleteAt && { pausedDeleteAt: stored.pausedDeleteAt }),
     ...(stored.partCount && { partCount: stored.partCount }),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
@@ -169,6 +172,7 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     // Clients would take the hash of a manifest for that of the large object.
     ...(merkle !== undefined && !isManifest(record) && { merkle: Buffer.from(merkle, 'hex') }),
     ...(writer !== undefined && { writer }),
+    ...(record.pausedDeleteAt !== undefined && { pausedDeleteAt: record.pausedDeleteAt }),
     ...(record.partCount !== undefined && { partCount: record.partCount }),
     ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
     ...(record.checksum !== undefined && { checksum: record.checksum }),
@@ -218,12 +222,14 @@ export function tombstoneEntry(key: Uint8Array, tombstone: Tombstone, blocks: Ta
 const versionWith = (newFields: object): number => (Object.keys(newFields).length === 0 ? 1 : 2);
 
 function storedTag({ etag, snapshot }: ObjectRecord | Tombstone): StoredTag {
-  if (snapshot !== null) return { md5: EMPTY };
+  // A restored copy of a snapshot keeps its original tag, which static manifests and clients have recorded.
+  const id = typeof snapshot === 'number' ? snapshot : snapshot?.id;
+  if (id !== undefined) return { md5: EMPTY, ...(etag !== snapshotTag(id) && { etag }) };
   return isMd5(etag) ? { md5: Buffer.from(etag, 'hex') } : { md5: EMPTY, ...(etag !== '' && { etag }) };
 }
 
 function etagOf({ md5, etag }: StoredTag, snapshot: VolumeId | undefined): string {
-  return snapshot ? snapshotTag(snapshot) : etag || encodeBytes(md5);
+  return etag || (snapshot ? snapshotTag(snapshot) : encodeBytes(md5));
 }
 
 function snapshotOf({ id, root }: StoredSnapshot): KeptSnapshot {

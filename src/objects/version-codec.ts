@@ -15,6 +15,8 @@ export interface VersionHistory {
   readonly marker: number;
   /** The number of the `null` version if it is among the old versions, or 0. */
   readonly nullVersion: number;
+  /** From feature level 5: how many versions restores have added. Only they add one below the newest. */
+  readonly insertions?: number;
 }
 
 export const NO_HISTORY: VersionHistory = { count: 0, marker: 0, nullVersion: 0 };
@@ -23,6 +25,7 @@ const histories = recordCodec<VersionHistory>('version history', {
   count: { id: 1, type: 'double' },
   marker: { id: 2, type: 'double' },
   nullVersion: { id: 3, type: 'double' },
+  insertions: { id: 4, type: 'double' },
 });
 
 /** The last part of a version's key. Newer versions sort first. */
@@ -40,8 +43,8 @@ export function oldVersionOf(entry: TableEntry | null): ObjectRecord | null {
 
 export function historyOf(entry: TableEntry | null): VersionHistory {
   if (entry === null) return NO_HISTORY;
-  const { count, marker, nullVersion } = histories.decode(entry.value);
-  return { count, marker, nullVersion };
+  const { count, marker, nullVersion, insertions } = histories.decode(entry.value);
+  return { count, marker, nullVersion, ...(insertions && { insertions }) };
 }
 
 export function historyEntry(key: Uint8Array, history: VersionHistory): TableEntry {

@@ -4,6 +4,8 @@ import type { ChunkHashes, Header } from '../manifest.ts';
 export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
   /** Parts whose data need not be read again, the newest run first. Missing and damaged ones are ignored. */
   readonly previous: readonly string[];
+  /** Smaller parts than those of `PART_WEIGHT`, for tests. */
+  readonly partWeight?: number | undefined;
 }
 
 export interface RestoredAccount {
@@ -14,7 +16,7 @@ export interface RestoredAccount {
 }
 
 export interface ObjectRestoreRequest {
-  /** The parts of one run, in any order. */
+  /** The parts of one run. If it was cut short, those of earlier runs may follow, for the keys that it lacks. */
   readonly parts: readonly string[];
   /** The accounts to restore, by their names in the backup. */
   readonly accounts: ReadonlyMap<string, RestoredAccount>;
@@ -43,6 +45,7 @@ export interface DiskObject extends Pick<Header, 'size' | 'blockSize' | 'chunkSi
   readonly path: string;
   /** Only the current version can be cloned by its path. */
   readonly isCurrent: boolean;
+  /** The last chunk is padded with zeros to `chunkSize`. */
   readTable(): Promise<ChunkHashes>;
   /** Creates the object from a snapshot with its content. The snapshot may be removed afterwards. */
   attach(snapshotId: string): Promise<void>;

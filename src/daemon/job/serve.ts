@@ -26,6 +26,8 @@ export interface JobHost {
   readonly clock: Clock;
   readonly openNode: (config: NodeConfig) => Promise<NodeAccess>;
   readonly lowerCpuPriority: () => void;
+  /** Replaces the Unix socket of a job in a simulation. */
+  readonly acceptClient?: (socket: string) => Promise<MessagePort>;
 }
 
 type Notify<Parent> = <Name extends keyof Parent & string>(name: Name, parameters: ParametersOf<Parent, Name>) => void;

@@ -8,9 +8,10 @@ import { timestamp } from './responses.ts';
 /** `parts` replaces the ranges of the request. */
 export function downloadResponse(object: StoredObject, request: HttpRequest['headers'], parts?: readonly ByteRange[]) {
   const { bytes, contentType, etag, hasMd5, modifiedAtMs, metadata, large } = object;
+  const deleteAt = metadata?.deleteAt ?? (large?.manifest ?? object).record?.pausedDeleteAt;
   const headers = {
     ...(metadata && { ...metadata.headers, 'x-timestamp': timestamp(modifiedAtMs) }),
-    ...(metadata?.deleteAt && { 'x-delete-at': String(metadata.deleteAt) }),
+    ...(deleteAt && { 'x-delete-at': String(deleteAt) }),
     'accept-ranges': 'bytes',
     'content-type': contentType,
     // Swift clients compare an MD5 without quotes, and expect quotes around any other ETag.

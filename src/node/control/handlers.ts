@@ -8,6 +8,7 @@ import { guardAccounts } from '../../services/accounts/guard.ts';
 import { type AccountOptions, accountHandlers } from '../../services/accounts/handlers.ts';
 import { indexHandlers } from '../../services/accounts/index-maintenance.ts';
 import { backupHandlers } from '../../services/backups/handlers.ts';
+import { objectTransferHandlers } from '../../services/backups/object-transfers.ts';
 import { restoreSessionHandlers } from '../../services/backups/restore-sessions.ts';
 import { backupSessionHandlers } from '../../services/backups/sessions.ts';
 import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
@@ -61,6 +62,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...gcHandlers(cluster, options),
     ...jobHandlers(cluster, options.jobs),
     ...indexHandlers(cluster),
+    ...objectTransferHandlers(cluster, options),
     ...eventHandlers(options.events),
     ...backupHandlers(options.backupProcesses),
     ...scheduleHandlers(cluster, options),

@@ -10,6 +10,7 @@ export const NODE_JOBS: JobLoaders = {
   'block-hash': async () => (await import('../../services/scrub/job.ts')).serveBlockHash,
   'space-scan': async () => (await import('../../services/usage/job.ts')).serveSpaceScan,
   backup: async () => (await import('../../services/backups/job.ts')).serveBackup,
+  'object-transfer': async () => (await import('../../services/backups/object-job.ts')).serveObjectTransfer,
   adoption: async () => (await import('../../recovery/adoption-job.ts')).serveAdoption,
 };
 

@@ -4,6 +4,7 @@ import type { Identity } from '../core/identity.ts';
 import type { Headers } from '../core/records.ts';
 import type { UserRecord } from './authentication.ts';
 
+export const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
 /** The metadata that only owners may read. */
 const SECRET = /^x-container-(read|write|canned-acl)$|-meta-temp-url-key(-2)?$/;
 

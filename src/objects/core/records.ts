@@ -57,6 +57,8 @@ export interface ContainerRecord extends Counts {
   readonly uploads?: number;
   /** The container holds the claim of its name as a bucket. */
   readonly hasClaim?: true;
+  /** From feature level 5: how often restores have paused the lifecycle rules and expiry since they last resumed. */
+  readonly deletionPauses?: number;
   /** The revision of each stored configuration. */
   readonly configurations?: Readonly<Partial<Record<ConfigurationKind, string>>>;
   readonly headers: Headers;
@@ -130,6 +132,8 @@ export interface ObjectRecord extends VersionFields, ObjectBlocks {
   readonly modifiedAtMs: number;
   /** The expiry time in Unix seconds, or null for none. */
   readonly deleteAt: number | null;
+  /** From feature level 5: the expiry time of a restored object, until an operator confirms the restore. */
+  readonly pausedDeleteAt?: number;
 }
 
 /** A moment in the life of the object index. Times are ordered by epoch first. */

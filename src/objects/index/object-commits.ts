@@ -97,7 +97,13 @@ export class ObjectCommits {
       const metadata = metadataOfCopy(request, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       step.grow();
-      const { writer: _writer, firstUpload: _firstUpload, attributes: _attributes, ...content } = source;
+      const {
+        writer: _writer,
+        firstUpload: _firstUpload,
+        attributes: _attributes,
+        pausedDeleteAt: _,
+        ...content
+      } = source;
       return { ...content, ...metadata };
     });
   }

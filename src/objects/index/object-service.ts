@@ -281,9 +281,16 @@ export class ObjectService implements ObjectCalls {
       if (hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType }))
         step.grow();
       // Otherwise a user could point a manifest at segments that only its previous writer may read.
-      const { writer: previous, ...kept } = object;
+      const { writer: previous, pausedDeleteAt, ...kept } = object;
       const current = changesSegments(object.headers, changed.headers) ? writer : previous;
-      const after = { ...kept, ...changed, ...(current && { writer: current }), modifiedAtMs: this.clock.wallMs() };
+      const paused = isMerge && deleteAt === null && pausedDeleteAt !== undefined && { pausedDeleteAt };
+      const after = {
+        ...kept,
+        ...changed,
+        ...paused,
+        ...(current && { writer: current }),
+        modifiedAtMs: this.clock.wallMs(),
+      };
       replaceObject(this, step, state, after);
       return committed(after);
     });

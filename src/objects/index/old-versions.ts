@@ -36,6 +36,13 @@ export class OldVersions {
     this.count(record, 1);
   }
 
+  /** Like `add`, for a restored version, which may be older than others. */
+  insert(record: ObjectRecord): void {
+    this.add(record);
+    const { history } = this;
+    this.setHistory({ ...history, insertions: (history.insertions ?? 0) + 1 });
+  }
+
   /** Replaces the record of a version by one with the same content. */
   update(record: ObjectRecord): void {
     this.step.put(objectEntry(versionKey(this.key, numberOf(record)), record));
@@ -57,7 +64,7 @@ export class OldVersions {
   }
 
   private setHistory(history: VersionHistory): void {
-    if (history.count > 0) this.step.put(historyEntry(historyKey(this.key), history));
+    if (history.count > 0) this.step.put(historyEntry(historyKey(this.key), { ...this.history, ...history }));
     else this.step.remove(historyKey(this.key));
   }
 

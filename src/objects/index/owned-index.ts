@@ -12,6 +12,7 @@ import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
 import { LifecycleWalk } from './lifecycle/walk.ts';
 import { ObjectService } from './object-service.ts';
 import { PieceMaps } from './piece-maps.ts';
+import { backupCalls } from './restore/backup-calls.ts';
 import { findDisk, storeDisk } from './stored-disks.ts';
 import { UploadGenerations } from './upload-generations.ts';
 
@@ -77,6 +78,7 @@ export class OwnedIndex {
     this.checkpointedAtMs = clock.nowMs();
     this.calls = {
       ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as IndexCaller),
+      ...backupCalls(service),
       accountUsage: (request) => accountUsage(table, request),
       stamp: async () => service.stamp(),
       once: (request) => service.once(request),

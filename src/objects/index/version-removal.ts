@@ -3,7 +3,8 @@
  *
  * A step cannot scan, so a scan between two runs of the step finds the predecessor. That is safe because versions are
  * only added at the newest end: once a version exists, those below it can only disappear. The scanned key is therefore
- * still the predecessor if the step finds it, and the step itself reads whether its target is still the newest.
+ * still the predecessor if the step finds it, and the step itself reads whether its target is still the newest. Only a
+ * restore adds older versions. It counts them in the name's history, and a new count needs a new scan.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Attempt, Refused, Removed, VersionRemoval } from '../calls.ts';
@@ -24,16 +25,19 @@ const MAX_SCANS = 100;
 /** The result of a scan: the number of the newest version below `below`, or null if there is none. */
 interface Predecessor {
   readonly below: number;
+  readonly insertions: number | undefined;
   readonly number: number | null;
 }
 
 /** Ends a run of the step without a result, and thus without a receipt. */
 class ScanNeeded extends Error {
   readonly below: number;
+  readonly insertions: number | undefined;
 
-  constructor(below: number) {
+  constructor(below: number, insertions: number | undefined) {
     super('the step needs the predecessor of a version');
     this.below = below;
+    this.insertions = insertions;
   }
 }
 
@@ -54,9 +58,9 @@ export async function removeVersion(
       );
     } catch (error) {
       if (!(error instanceof ScanNeeded)) throw error;
-      const { below } = error;
+      const { below, insertions } = error;
       const older = oldVersionOf(await firstEntry(service.options.table, historyKey(key), versionKey(key, below - 1)));
-      scanned = { below, number: older && numberOf(older) };
+      scanned = { below, insertions, number: older && numberOf(older) };
     }
   }
   throw new ArchipelagoError('unavailable', 'other requests kept deleting the versions of this object', {
@@ -97,9 +101,11 @@ function decide(
 }
 
 function predecessorOf(target: ObjectRecord, old: OldVersions, scanned: Predecessor | null): ObjectRecord | null {
-  if (scanned?.below !== numberOf(target)) throw new ScanNeeded(numberOf(target));
+  const { insertions } = old.history;
+  if (scanned?.below !== numberOf(target) || scanned.insertions !== insertions)
+    throw new ScanNeeded(numberOf(target), insertions);
   if (scanned.number === null) return null;
   const previous = old.get(scanned.number);
-  if (previous === null) throw new ScanNeeded(scanned.below);
+  if (previous === null) throw new ScanNeeded(scanned.below, insertions);
   return previous;
 }

@@ -127,6 +127,8 @@ const EXPECTED = {
     'DELETE /v1/nodes/:node',
     'POST /v1/objects/check',
     'POST /v1/objects/repair',
+    'POST /v1/objects/resume-deletion',
+    'POST /v1/object-transfers',
     'POST /v1/restore-sessions',
     'POST /v1/restore-sessions/:id/end',
     'POST /v1/restore-sessions/publish',

@@ -135,7 +135,7 @@ export class Expirations {
   }
 
   private hasRules(container: ContainerRecord | null): boolean {
-    return container?.configurations?.lifecycle === this.judgement.revision;
+    return container?.configurations?.lifecycle === this.judgement.revision && !container.deletionPauses;
   }
 
   private isObjectDue(name: string, object: ObjectRecord | null): boolean {

@@ -178,7 +178,7 @@ export class LifecycleWalk {
     const { place, cursor } = walk;
     const container = containerOf(await table.get(containerKey(place.account, place.container)));
     const configuration = configurationOf(await table.get(configurationKey('lifecycle', place)));
-    if (container === null || configuration === null) return false;
+    if (container === null || configuration === null || container.deletionPauses) return false;
     const rules = decodeLifecycle(configuration.text).filter(({ isEnabled }) => isEnabled);
     const [range, following] = rangesOf(place, container, rules).filter(
       (prefix) => cursor === null || Buffer.compare(cursor, prefixEnd(prefix)) < 0,

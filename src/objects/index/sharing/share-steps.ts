@@ -101,7 +101,13 @@ function findShare(step: Step, key: ObjectKey, paths: readonly string[]): Shared
 }
 
 /** Returns the number of the container's shared paths. A path without grants and link is removed. */
-function storePath(step: Step, clock: Clock, key: ObjectKey, before: SharedPath | null, path: SharedPath): number {
+export function storePath(
+  step: Step,
+  clock: Clock,
+  key: ObjectKey,
+  before: SharedPath | null,
+  path: SharedPath,
+): number {
   const after = path.grants.length === 0 && path.link === '' ? null : path;
   if (before === null && after === null) return 0;
   const modifiedAtMs = clock.wallMs();

@@ -1,0 +1,66 @@
+/** The messages between the engine and the node's transfer process, which accesses the store and the object index. */
+import type { ObjectBackup, ObjectRestore } from '../../api/object-backups.ts';
+import type {
+  AccessOptions,
+  BackupRow,
+  ObjectKey,
+  PendingDisk,
+  PieceSource,
+  RestoreScope,
+  ScannedRow,
+} from '../../objects/index.ts';
+import { method, type None } from '../../rpc/index.ts';
+
+/** Both ends run on one host, so neither supports any other version. */
+export const TRANSFER_PROTOCOL = 1;
+
+/** The most rows of one name that a backup reads again. */
+export const MAX_RESCANNED_ROWS = 50_000;
+
+export interface RestoreOptions extends AccessOptions {
+  readonly accounts: readonly { readonly from: string; readonly to: string; readonly accountId: string | null }[];
+  readonly dryRun: boolean;
+  readonly acceptLoss: boolean;
+}
+
+/** The node ends a process that stalls. */
+const call = <Parameters, Result = void>() => method<Parameters, Result>({ timeoutMs: Number.POSITIVE_INFINITY });
+
+export const BACKUP_METHODS = {
+  beginBackup: call<{ withSecrets: boolean }>(),
+  /** Returns the next rows, and none at the end. */
+  scan: call<None, ScannedRow[]>(),
+  /** Returns null beyond `MAX_RESCANNED_ROWS`. */
+  rescan: call<ObjectKey, ScannedRow[] | null>(),
+  read: call<{ sources: PieceSource[] }, Uint8Array>(),
+  finishBackup: call<None, ObjectBackup['omitted']>(),
+};
+
+/** See `ObjectRestorer`. */
+export const RESTORE_METHODS = {
+  beginRestore: call<RestoreOptions>(),
+  plan: call<{ rows: BackupRow[]; scope: RestoreScope }, number[]>(),
+  write: call<Uint8Array>(),
+  endBatches: call<None, PendingDisk[]>(),
+  attachDisk: call<{ position: number; snapshotId: string }>(),
+  finishRestore: call<{ problems: string[] }, ObjectRestore>(),
+};
+
+/** The data of a piece, or the reason why it cannot be read. */
+export type PieceData = Uint8Array | string;
+
+/** A line of JSON with each length or problem, followed by the data. */
+export function encodePieces(pieces: readonly PieceData[]): Buffer {
+  const line = JSON.stringify(pieces.map((piece) => (typeof piece === 'string' ? piece : piece.byteLength)));
+  return Buffer.concat([Buffer.from(`${line}\n`), ...pieces.filter((piece) => typeof piece !== 'string')]);
+}
+
+export function decodePieces(message: Uint8Array): PieceData[] {
+  let end = message.indexOf(0x0a) + 1;
+  const entries: (number | string)[] = JSON.parse(Buffer.from(message.subarray(0, end)).toString());
+  return entries.map((entry) => {
+    if (typeof entry === 'string') return entry;
+    end += entry;
+    return message.subarray(end - entry, end);
+  });
+}

@@ -1,0 +1,75 @@
+/** Decides which keys and grants a restore returns. It only ever removes access. */
+import { TEMPORARY_URL_KEY } from '../auth/acl.ts';
+import { mergeAttributes } from '../core/attributes.ts';
+import type { Headers } from '../core/records.ts';
+import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
+import { audienceOf, GROUP_HEADER, type Grant, NO_GRANT } from '../sharing/grants.ts';
+import type { VersionRow } from './rows.ts';
+
+export interface AccessOptions {
+  readonly withAccess: boolean;
+  /** The accounts whose names still mean the same tenant. */
+  readonly trusted: readonly string[];
+  /** Their users, as `ACCOUNT:USER`, whose names do not. */
+  readonly replacedUsers: readonly string[];
+}
+
+export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: number }): Headers {
+  const kept = Object.entries(headers).filter(([name]) => !TEMPORARY_URL_KEY.test(name));
+  omitted.temporaryUrlKeys += Object.keys(headers).length - kept.length;
+  return Object.fromEntries(kept);
+}
+
+export class AccessFilter {
+  readonly omitted = { temporaryUrlKeys: 0, publicLinks: 0, grants: 0 };
+  readonly withAccess: boolean;
+  private readonly trusted: ReadonlySet<string>;
+  private readonly replacedUsers: ReadonlySet<string>;
+
+  constructor({ withAccess, trusted, replacedUsers }: AccessOptions) {
+    this.withAccess = withAccess;
+    this.trusted = new Set(trusted);
+    this.replacedUsers = new Set(replacedUsers);
+  }
+
+  /** Whether a grant to `ACCOUNT`, `ACCOUNT:USER` or the public returns. It counts those that do not. */
+  readonly admits = (audience: string): boolean => {
+    const isAdmitted = this.withAccess && (/^[*.]/.test(audience) || this.isSameHolder(audience));
+    if (!isAdmitted) this.omitted.grants++;
+    return isAdmitted;
+  };
+
+  /** Filters the metadata of an account or a bucket. */
+  headers(headers: Headers): Headers {
+    const entries = Object.entries(this.withAccess ? headers : withoutUrlKeys(headers, this.omitted));
+    return Object.fromEntries(
+      entries.map(([name, value]) => [name, this.header(name, value)]).filter(([, value]) => value),
+    );
+  }
+
+  /** A group is named together with its account, so its grants do not survive a new account name. */
+  grants(grants: readonly Grant[], isRenamed: boolean): Grant[] {
+    return grants.filter(({ audience }) => {
+      if (audience === NO_GRANT.audience) return this.withAccess;
+      return this.admits(audience.startsWith('@') && !isRenamed ? '*' : audience);
+    });
+  }
+
+  version({ attributes, writer, ...settings }: VersionRow['settings']): VersionRow['settings'] {
+    const isClosed = attributes?.isPublic && !this.admits('*');
+    // A manifest acts with the rights of its writer. No account name starts with a dot, so this one counts as removed.
+    const author = writer && { writer: this.isSameHolder(writer) ? writer : writer.replace(/^\.?/, '.') };
+    return { ...settings, ...author, ...mergeAttributes(attributes, isClosed ? { isPublic: null } : undefined) };
+  }
+
+  private header(name: string, value: string): string {
+    const keep = (admits: (entry: string) => boolean) => value.split(',').filter(admits).join(',');
+    if (name.startsWith(GROUP_HEADER)) return keep((member) => this.admits(audienceOf(member)));
+    if (name === 'x-container-read' || name === 'x-container-write') return keep(this.admits);
+    return name === CANNED_ACL_HEADER && !this.admits('*') ? '' : value;
+  }
+
+  private isSameHolder(audience: string): boolean {
+    return this.trusted.has(audience.split(':')[0]!) && !this.replacedUsers.has(audience);
+  }
+}

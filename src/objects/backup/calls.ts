@@ -1,0 +1,60 @@
+/** The calls with which a backup reads the object index, and a restore fills it. */
+import type { Generation, VolumeId } from '../../base/index.ts';
+import type { BlockRun } from '../../mapper/index.ts';
+import type { NewContent } from '../calls.ts';
+import type { ObjectBlocks } from '../core/records.ts';
+import type { SharedPath } from '../sharing/paths.ts';
+import type { ContainerName } from '../sharing/records.ts';
+import type { AccountRow, BucketRow, VersionRow } from './rows.ts';
+
+/** Distinguishes a bucket from a later one with its name, also of another tenant. */
+export interface BucketIdentity extends ContainerName {
+  readonly createdAtMs: number;
+  readonly tenancy: number;
+}
+
+export type NamedVersion = Pick<VersionRow, 'name' | 'settings' | 'isLatest'>;
+
+export interface RestoredVersion extends NamedVersion {
+  /** A new id, because a tombstone may still have the original one. */
+  readonly upload: string;
+  readonly content: NewContent & { readonly generation: Generation };
+}
+
+export type Placement =
+  /** The index lacks the version, or lacked it before this request. */
+  | { readonly state: 'absent'; readonly isLatest: boolean }
+  | { readonly state: 'present'; readonly isLatest: boolean; readonly content: ObjectBlocks; readonly holder: string }
+  | { readonly state: 'conflict'; readonly problem: string };
+
+type InBucket<Request> = Request & { readonly bucket: BucketIdentity };
+
+/** Sent from feature level 5. All are idempotent, and none replaces a record or a setting that exists. */
+export interface BackupCalls {
+  /** Returns entries in their stored form. Keys and values are in base64. */
+  scanEntries(request: { readonly from: string; readonly to: string }): Promise<{
+    readonly entries: readonly (readonly [key: string, value: string, blocks: readonly BlockRun[]])[];
+    readonly next: string | null;
+  }>;
+  /** Returns false if the metadata does not fit beside that which the account has. */
+  restoreAccount(request: Pick<AccountRow, 'account' | 'settings'>): Promise<boolean>;
+  /** Creates a bucket together with its configurations. An existing one can only get `missingPolicy`. */
+  restoreBucket(
+    request: Pick<BucketRow, 'account' | 'container' | 'settings' | 'configurations'> & {
+      readonly lastVersion: number;
+      readonly missingPolicy: string | null;
+    },
+  ): Promise<null>;
+  /** Returns what `restoreVersions` would do. */
+  placeVersions(request: InBucket<{ readonly versions: readonly NamedVersion[] }>): Promise<Placement[]>;
+  restoreVersions(request: InBucket<{ readonly versions: readonly RestoredVersion[] }>): Promise<Placement[]>;
+  restoreDisk(
+    request: InBucket<Omit<RestoredVersion, 'content'> & { readonly snapshotId: VolumeId }>,
+  ): Promise<Placement>;
+  /** Returns whether the path has its link afterwards, or null if the bucket has too many shares. */
+  restoreShare(request: InBucket<{ readonly path: SharedPath }>): Promise<{ readonly hasLink: boolean } | null>;
+  /** Gives the versions under these keys, in base64, their expiry times back. */
+  resumeExpiry(request: { readonly keys: readonly string[] }): Promise<null>;
+  /** Returns false, and leaves the bucket paused, if a restore has added to it since `deletionPauses` was read. */
+  resumeLifecycle(request: ContainerName & { readonly deletionPauses: number }): Promise<boolean>;
+}

@@ -1,0 +1,30 @@
+/** What the parts of one restore share: its options, and its report. */
+import type { IndexCaller } from '../calls.ts';
+import type { ObjectKey } from '../core/keys.ts';
+import type { AccessFilter } from './access.ts';
+
+/** What the following rows are a part of, and the names that they get. */
+export interface RestoreScope {
+  readonly level: 'account' | 'bucket' | 'object';
+  readonly newBucket?: string | undefined;
+  readonly renamedObject?: { readonly from: string; readonly to: string } | undefined;
+}
+
+interface Counts {
+  buckets: number;
+  objects: number;
+  versions: number;
+  bytes: number;
+}
+
+export interface RestoreContext {
+  readonly index: IndexCaller;
+  readonly access: AccessFilter;
+  readonly dryRun: boolean;
+  /** A dry run must not create the index, which any call would. */
+  readonly hasIndex: boolean;
+  readonly totals: { readonly restored: Counts; readonly present: Counts; pausedBuckets: number };
+  report(list: 'conflicts' | 'lost' | 'changed', key: ObjectKey, problem: string): void;
+  /** Throws if the name has passed to another tenant. */
+  confirmTenant(account: string): Promise<void>;
+}

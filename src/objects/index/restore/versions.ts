@@ -1,0 +1,151 @@
+/**
+ * The steps that restore versions with their numbers and times. They only add records, so locks do not matter to them.
+ * Quotas do not apply, and no version gets the bucket's default retention.
+ */
+import { ArchipelagoError } from '../../../base/index.ts';
+import type { BucketIdentity, NamedVersion, Placement } from '../../backup/calls.ts';
+import type { Request } from '../../calls.ts';
+import { accountEntry, containerEntry, containerOf, snapshotReferenceEntry } from '../../codec.ts';
+import { accountKey, containerKey, listKey, type ObjectKey, objectKey, snapshotKey } from '../../core/keys.ts';
+import { holderOf } from '../../core/pieces.ts';
+import type { ObjectBlocks, ObjectRecord } from '../../core/records.ts';
+import { hasId, idOf, numberOf } from '../../core/versions.ts';
+import { objectOf } from '../../object-codec.ts';
+import { historyKey, historyOf, versionKey } from '../../version-codec.ts';
+import { addToCount } from '../account-counts.ts';
+import { newPieceKeys } from '../hash-index.ts';
+import type { ObjectService } from '../object-service.ts';
+import { OldVersions } from '../old-versions.ts';
+import { readAccount, readObject, setCurrent } from '../replace-object.ts';
+import type { Step } from '../step.ts';
+import { bucketKeys, expectBucket } from './settings.ts';
+
+type Content = ObjectBlocks & Pick<ObjectRecord, 'upload' | 'snapshot' | 'merkle'>;
+
+const conflict = (problem: string): Placement => ({ state: 'conflict', problem });
+const keyIn = ({ account, container }: BucketIdentity, { name }: NamedVersion) => ({ account, container, name });
+
+export function placeVersions(service: ObjectService, { bucket, versions }: Request<'placeVersions'>) {
+  return inStep(service, bucket, versions, [], (step) =>
+    versions.map((each) => place(step, keyIn(bucket, each), each)),
+  );
+}
+
+export function restoreVersions(service: ObjectService, { bucket, versions }: Request<'restoreVersions'>) {
+  const { account } = bucket;
+  const keys = versions.flatMap(({ content: { list, pieces } }) =>
+    list === undefined ? newPieceKeys(account, pieces) : [listKey(list)],
+  );
+  return inStep(service, bucket, versions, keys, (step) =>
+    versions.map((version) => {
+      const key = keyIn(bucket, version);
+      const placement = place(step, key, version);
+      if (placement.state !== 'absent') return placement;
+      const { upload, content } = version;
+      if (!step.isOpen(content.generation))
+        throw new ArchipelagoError(
+          'conflict',
+          'the restore was unresponsive for too long, and its blocks were released',
+          {
+            hint: 'repeat the restore',
+          },
+        );
+      const accepted = service.commits.acceptContent(step, { ...content, account });
+      if ('refused' in accepted)
+        return conflict('an object with the same data was deleted meanwhile; repeat the restore');
+      const merkle = content.merkle !== undefined && { merkle: content.merkle };
+      insert(service, step, key, { ...version, ...placement }, { ...accepted, ...merkle, upload, snapshot: null });
+      return placement;
+    }),
+  );
+}
+
+export async function restoreDisk(service: ObjectService, request: Request<'restoreDisk'>): Promise<Placement> {
+  const { bucket, upload, snapshotId, settings } = request;
+  const { snapshots } = service.options;
+  const key = keyIn(bucket, request);
+  const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = await snapshots.keep(snapshotId);
+  const result = await inStep(service, bucket, [request], [], (step) => {
+    if (size !== settings.size) return conflict(`its snapshot has ${size} instead of ${settings.size} bytes`);
+    const placement = place(step, key, request);
+    if (placement.state !== 'absent') return placement;
+    const content = { upload, size, blockBytes, blocks: [], snapshot: { id, root } };
+    insert(service, step, key, { ...request, ...placement }, content);
+    step.put(snapshotReferenceEntry(snapshotKey(id), key.account));
+    addToCount(step, key.account, 'hiddenSnapshots', 1);
+    return placement;
+  }).catch(async (error: unknown) => {
+    // After another failure the outcome is unknown, and the next owner cleans up.
+    if (['no-space', 'conflict'].includes(ArchipelagoError.from(error, 'restoring').code)) await snapshots.drop([id]);
+    throw error;
+  });
+  if (result.state !== 'absent') await snapshots.drop([id]);
+  return result;
+}
+
+function inStep<Result>(
+  { steps }: ObjectService,
+  bucket: BucketIdentity,
+  versions: readonly NamedVersion[],
+  otherKeys: readonly Uint8Array[],
+  decide: (step: Step) => Result,
+): Promise<Result> {
+  const names = versions.map((version) => keyIn(bucket, version));
+  const histories = names.map(historyKey);
+  const numbered = versions.map(({ settings }, each) => versionKey(names[each]!, numberOf(settings)));
+  const keys = [...bucketKeys(bucket), ...names.map(objectKey), ...histories, ...numbered, ...otherKeys];
+  return steps.run(null, keys, (step) => {
+    expectBucket(step, bucket);
+    const nullVersions = histories.map((key) => historyOf(step.get(key)).nullVersion);
+    step.need(nullVersions.flatMap((number, each) => (number === 0 ? [] : [versionKey(names[each]!, number)])));
+    return decide(step);
+  });
+}
+
+function place(step: Step, key: ObjectKey, { settings, isLatest }: NamedVersion): Placement {
+  const old = new OldVersions(step, key);
+  const current = objectOf(step.get(objectKey(key)));
+  const number = numberOf(settings);
+  const { marker, count } = old.history;
+  const isCurrent = current !== null && (hasId(current, number) || hasId(current, idOf(settings)));
+  const existing = isCurrent ? current : (old.get(number) ?? old.get(idOf(settings)));
+  if (existing !== null) {
+    const { etag, size, blockBytes, pieces, list } = existing;
+    if (etag !== settings.etag || size !== settings.size) return conflict('the name has an object with other content');
+    const content = { size, blockBytes, blocks: [], ...(pieces && { pieces }), ...(list && { list }) };
+    const holder = holderOf(isCurrent ? objectKey(key) : versionKey(key, numberOf(existing)));
+    return { state: 'present', isLatest: isCurrent || marker === numberOf(existing), content, holder };
+  }
+  if (number < (current === null ? marker : numberOf(current))) return { state: 'absent', isLatest: false };
+  if (current !== null) return conflict('the name has an older object, which this version would replace');
+  return { state: 'absent', isLatest: isLatest || (settings.isMarker === true && (count === 0 || marker !== 0)) };
+}
+
+function insert({ clock, lists }: ObjectService, step: Step, key: ObjectKey, version: NamedVersion, content: Content) {
+  const { settings, isLatest } = version;
+  const { deleteAt, isMarker } = settings;
+  const record: ObjectRecord = {
+    ...settings,
+    ...(isMarker ? { upload: '', blockBytes: 0, blocks: [], snapshot: null } : content),
+    deleteAt: null,
+    ...(deleteAt !== null && { pausedDeleteAt: deleteAt }),
+  };
+  const state = readObject(step, key, clock);
+  const old = new OldVersions(step, key);
+  if (isLatest && !isMarker) setCurrent(clock, step, state, record);
+  else old.insert(record);
+  if (state.before === null && (isLatest || numberOf(record) > old.history.marker))
+    old.setNewestMarker(isLatest && isMarker ? record : null);
+  lists.hold(step, key.account, record);
+  step.grow();
+  const account = readAccount(step, key.account, clock);
+  if ((account.lastVersion ?? 0) < numberOf(record))
+    step.put(accountEntry(accountKey(key.account), { ...account, lastVersion: numberOf(record) }));
+  if (deleteAt !== null || state.container?.configurations?.lifecycle !== undefined) pauseDeletion(step, key);
+}
+
+function pauseDeletion(step: Step, { account, container }: ObjectKey): void {
+  const key = containerKey(account, container);
+  const record = containerOf(step.get(key))!;
+  step.put(containerEntry(key, { ...record, deletionPauses: (record.deletionPauses ?? 0) + 1 }));
+}

@@ -1,0 +1,132 @@
+/** Serves the engine's requests for the objects of one backup or restore. */
+import { ProblemList } from '../../backup/objects/problems.ts';
+import {
+  type BACKUP_METHODS,
+  decodePieces,
+  encodePieces,
+  MAX_RESCANNED_ROWS,
+  type PieceData,
+  type RESTORE_METHODS,
+} from '../../backup/objects/protocol.ts';
+import { type Clock, forEachBounded, type Log, type VolumeId } from '../../base/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
+import {
+  AccessFilter,
+  GatewayGenerations,
+  type IndexCaller,
+  ObjectBackupSource,
+  ObjectRestorer,
+  type ScannedRow,
+} from '../../objects/index.ts';
+import type { Handlers } from '../../rpc/index.ts';
+
+/** The row of a bucket costs requests of its own, and includes its configurations. */
+const SCANNED_AT_ONCE = { rows: 2000, buckets: 50 };
+const PARALLEL_READS = 16;
+
+export interface TransferHost {
+  readonly index: IndexCaller;
+  readonly blockStore: BlockStore;
+  readonly hasIndex: boolean;
+  readonly clock: Clock;
+  readonly log: Log;
+  confirmTenant(account: string, accountId: string): Promise<void>;
+  onData(bytes: number): void;
+  onFinished(): void;
+}
+
+export function backupServer(host: TransferHost): Handlers<typeof BACKUP_METHODS> {
+  let source: ObjectBackupSource;
+  let rows: AsyncGenerator<ScannedRow>;
+  return {
+    beginBackup({ withSecrets }) {
+      source = new ObjectBackupSource({ ...host, withSecrets });
+      rows = source.rows();
+    },
+    scan: () => take(rows, SCANNED_AT_ONCE.rows),
+    async rescan(key) {
+      const found = await take(source.rowsOfName(key), MAX_RESCANNED_ROWS + 1);
+      return found.length > MAX_RESCANNED_ROWS ? null : found;
+    },
+    async read({ sources }) {
+      const pieces: PieceData[] = sources.map(() => '');
+      await forEachBounded(sources.entries(), PARALLEL_READS, async ([place, each]) => {
+        pieces[place] = await source.contents.read(each);
+        host.onData(each.length);
+      });
+      return encodePieces(pieces);
+    },
+    finishBackup() {
+      host.onFinished();
+      return source.omitted;
+    },
+  };
+}
+
+export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHODS> {
+  const { index, blockStore, hasIndex, clock, log } = host;
+  const counts = () => ({ buckets: 0, objects: 0, versions: 0, bytes: 0 });
+  const totals = { restored: counts(), present: counts(), pausedBuckets: 0 };
+  const lists = { conflicts: new ProblemList(), lost: new ProblemList(), changed: new ProblemList() };
+  // Its periodic reports would create the index, which a restore without objects must not.
+  let open: GatewayGenerations | undefined;
+  const generations: Pick<GatewayGenerations, 'take' | 'release'> = {
+    take() {
+      open ??= new GatewayGenerations(index, clock, log);
+      return open.take();
+    },
+    release: (generation) => open?.release(generation),
+  };
+  let access: AccessFilter;
+  let restorer: ObjectRestorer;
+  return {
+    beginRestore(options) {
+      const { dryRun, acceptLoss } = options;
+      const accounts = new Map(options.accounts.map(({ from, to }) => [from, to]));
+      const tenants = new Map(options.accounts.map(({ to, accountId }) => [to, accountId]));
+      const confirmTenant = async (account: string) => {
+        const accountId = tenants.get(account);
+        if (accountId) await host.confirmTenant(account, accountId);
+      };
+      access = new AccessFilter(options);
+      restorer = new ObjectRestorer(
+        { accounts, acceptLoss, blockStore, generations },
+        {
+          index,
+          access,
+          dryRun,
+          hasIndex,
+          totals,
+          confirmTenant,
+          report: (list, ...problem) => lists[list].add(...problem),
+        },
+      );
+    },
+    plan: ({ rows, scope }) => restorer.plan(rows, scope),
+    write: (message) => restorer.write(decodePieces(message)).then(() => host.onData(message.byteLength)),
+    async endBatches() {
+      const disks = restorer.endBatches();
+      await open?.report();
+      return disks;
+    },
+    attachDisk: ({ position, snapshotId }) => restorer.attachDisk(position, Number(snapshotId) as VolumeId),
+    async finishRestore({ problems }) {
+      await restorer.finish(problems);
+      host.onFinished();
+      const { conflicts, lost, changed } = lists;
+      return { ...totals, conflicts: conflicts.view, lost: lost.view, changed: changed.view, omitted: access.omitted };
+    },
+  };
+}
+
+/** Leaves the generator open. */
+async function take(rows: AsyncGenerator<ScannedRow>, limit: number): Promise<ScannedRow[]> {
+  const taken: ScannedRow[] = [];
+  for (let buckets = 0; taken.length < limit && buckets < SCANNED_AT_ONCE.buckets; ) {
+    const { done, value } = await rows.next();
+    if (done) break;
+    taken.push(value);
+    if (value.kind === 'bucket') buckets++;
+  }
+  return taken;
+}

@@ -1,0 +1,238 @@
+/** What a restore of objects returns, and what it leaves alone. */
+import { randomBytes } from 'node:crypto';
+import { expect, it } from 'vitest';
+import { adaptPolicy } from '../../../src/objects/backup/policies.ts';
+import { encodeLifecycle, parseGrants, resumeDeletion } from '../../../src/objects/index.ts';
+import { keyOf, MIB, type Site, twoSites } from './site.ts';
+
+const BOX = { account: 'anna', container: 'box' };
+const bucket = { name: 'box' };
+const statement = (Effect: string, AWS: string | string[], path: string | string[]) => ({
+  Effect,
+  Principal: { AWS },
+  Action: 's3:GetObject',
+  Resource: typeof path === 'string' ? `arn:aws:s3:::${path}` : path.map((each) => `arn:aws:s3:::${each}`),
+});
+const DENY = statement('Deny', 'arn:aws:iam::anna:user/gone', 'box/secret*');
+const policyOf = (...Statement: object[]) => JSON.stringify({ Statement }, null, 1);
+const setPolicy = (site: Site, ...statements: object[]) =>
+  site.call('changeConfiguration', { ...BOX, kind: 'policy', text: policyOf(...statements) });
+const statementsIn = async (site: Site, container = 'box') =>
+  JSON.parse((await site.call('configuration', { ...BOX, container, kind: 'policy' }))!.text).Statement;
+const share = (site: Site, path: string, grants: string, link?: string) =>
+  site.call('changeSharing', { ...keyOf(path), conditions: {}, grants: parseGrants(grants), ...(link && { link }) });
+
+async function sharedSites(isEncrypted = true) {
+  const headers = { 'x-container-read': 'bert,anna:kid', 'x-container-meta-temp-url-key': 'hush1' };
+  const sites = await twoSites({ headers }, isEncrypted);
+  const { site } = sites;
+  const account = { 'x-account-group-team': 'AUTH_bert,anna:kid', 'x-account-meta-temp-url-key-2': 'hush2' };
+  await site.call('changeAccount', { account: 'anna', headers: account });
+  await setPolicy(site, DENY, statement('Allow', ['bert', 'anna'], 'box/*'));
+  await site.put('anna/box/secret');
+  await site.put('anna/box/dir/file', undefined, { attributes: { isPublic: true }, writer: 'bert:admin' });
+  await share(site, 'anna/box/dir', 'read=*;write=AUTH_anna:team');
+  await share(site, 'anna/box/dir/file', 'read=bert', 'hush3');
+  return sites;
+}
+
+it('restores all records in spite of quotas and locks, and a repetition changes nothing', async () => {
+  const { site, fresh } = await sharedSites();
+  await site.createBucket('bert/locked', { isBucket: true });
+  await site.put('bert/locked/a');
+  await site.createBucket('bert/locked', {
+    isVersioning: true,
+    lock: { defaultRetention: { mode: 'COMPLIANCE', unit: 'days', count: 9 } },
+  });
+  const attributes = { tags: [{ key: 'k', value: 'ü' }], hasLegalHold: true } as const;
+  await site.put('bert/locked/a', undefined, {
+    attributes,
+    checksum: { algorithm: 'CRC32', value: 'AAAA' },
+    etag: 'ab-2',
+  });
+  await site.delete('bert/locked/a');
+  await site.put('bert/locked/a', Buffer.alloc(0), { headers: { 'x-object-meta-a': '\xff' }, deleteAt: 4e9 });
+  await site.put('bert/locked/b', Buffer.concat([randomBytes(9), Buffer.alloc(36 * MIB), randomBytes(9)]));
+  await site.delete('bert/locked/b');
+  await site.call('changeAccount', { account: 'bert', headers: {}, quota: { bytes: 0, objects: 1 } });
+  const backup = await site.backUp();
+  const counts = { buckets: 2, objects: 3, versions: 5, bytes: backup.bytes };
+  expect(backup).toMatchObject({ ...counts, accounts: ['anna', 'bert'] });
+  const planned = await fresh.restore(backup, { dryRun: true });
+  expect(await fresh.dump()).toEqual({});
+  expect(await fresh.restore(backup)).toEqual({ ...planned, restored: counts, pausedBuckets: 1 });
+  await resumeDeletion(fresh.call, { dryRun: false });
+  expect(await fresh.restore(backup)).toMatchObject({
+    present: counts,
+    conflicts: { count: 0 },
+    changed: { count: 0 },
+  });
+  expect(await fresh.dump()).toEqual(await site.dump());
+  expect(await fresh.countBlocks()).toBe(await site.countBlocks());
+});
+
+it.each([false, true])('shares the blocks of copies again; interrupted: %s', async (isInterrupted) => {
+  const { site, fresh } = await twoSites();
+  await site.createBucket('bert/box');
+  await site.put('anna/box/small');
+  await site.put('anna/box/hashed', randomBytes(100_000));
+  await site.put('anna/box/unhashed', randomBytes(100_000), {}, false);
+  for (const name of ['small', 'hashed', 'unhashed']) await site.copy(`anna/box/${name}`, `bert/box/${name}`);
+  const backup = await site.backUp();
+  let steps = 0;
+  fresh.before = (name) =>
+    isInterrupted && name === 'restoreVersions' && ++steps === 2 && Promise.reject(new Error('killed'));
+  if (isInterrupted) await expect(fresh.restore(backup)).rejects.toThrow('killed');
+  await fresh.restore(backup);
+  expect(await fresh.dump()).toEqual(await site.dump());
+  expect(await fresh.countBlocks()).toBe(3);
+});
+
+it('restores an object of version 0.3.0, and a copy of a snapshot with its ETag', async () => {
+  const { site, fresh } = await twoSites();
+  const upload = await site.node.put('old', BOX);
+  await site.cluster.store.writeBlock(upload.generation, 0, Buffer.from('hello'));
+  site.cluster.snapshot();
+  await site.call('copySnapshot', { ...upload, name: 'disk', snapshotId: site.cluster.snapshot() });
+  const backup = await site.backUp();
+  expect((await fresh.restore(backup)).lost.first).toMatchObject([{ path: '/anna/box/disk' }]);
+  await fresh.restore(backup, { restoreDisks: ([disk]) => disk!.attach(String(fresh.cluster.snapshot())) });
+  expect(String(await fresh.get('anna/box/old'))).toBe('hello');
+  expect((await fresh.look('anna/box/disk')).object!.etag).toBe((await site.look('anna/box/disk')).object!.etag);
+  expect([fresh.cluster.keptSnapshots().length, (await fresh.check()).problems]).toEqual([1, []]);
+});
+
+it('overwrites nothing, and gives a link to no other object', async () => {
+  const { site } = await sharedSites();
+  const backup = await site.backUp();
+  for (const name of ['secret', 'dir/file']) await site.delete(`anna/box/${name}`);
+  const newer = await site.put('anna/box/dir/file');
+  expect(await site.restore(backup)).toMatchObject({
+    restored: { objects: 1 },
+    conflicts: { first: [{ path: '/anna/box/dir/file' }] },
+  });
+  expect(await site.get('anna/box/dir/file')).toEqual(newer);
+  expect(JSON.stringify(await site.dump())).not.toContain('hush3');
+});
+
+it('returns a version to its place while its successor is being deleted', async () => {
+  const { site } = await twoSites({ isVersioning: true });
+  const versions: number[] = [];
+  for (const text of 'abc') {
+    await site.put('anna/box/a', Buffer.from(text));
+    versions.push((await site.look('anna/box/a')).object!.version!);
+  }
+  const remove = (version: number) => site.call('removeVersion', { ...BOX, name: 'a', version, conditions: {} });
+  const backup = await site.backUp();
+  await remove(versions[1]!);
+  const { table } = site.node.owner['present']!;
+  const { scan } = table;
+  table.scan = async (query) => {
+    table.scan = scan;
+    return table.scan(query).finally(() => site.restore(backup));
+  };
+  await remove(versions[2]!);
+  expect(String(await site.get('anna/box/a'))).toBe('b');
+  await site.dump();
+});
+
+it('lets neither lifecycle rules nor expiry delete before the confirmation', async () => {
+  const { site, fresh } = await twoSites();
+  const rules = encodeLifecycle([{ id: 'old', isEnabled: true, filter: { prefix: 'old' }, expiration: { days: 1 } }]);
+  await site.call('changeConfiguration', { ...BOX, kind: 'lifecycle', text: rules });
+  await site.put('anna/box/old');
+  await site.put('anna/box/expiring', undefined, { deleteAt: Math.ceil(site.cluster.clock.wallMs() / 1000) + 60 });
+  fresh.cluster.clock.wallOffsetMs += 9 * 86_400_000;
+  await fresh.restore(await site.backUp());
+  await fresh.cluster.run(120_000);
+  expect(await resumeDeletion(fresh.call, { dryRun: true })).toEqual(['/anna/box']);
+  expect(await fresh.look('anna/box/expiring')).toMatchObject({ container: { objects: 2 }, object: { size: 100 } });
+  await resumeDeletion(fresh.call, { account: 'anna', dryRun: false });
+  await fresh.cluster.run(120_000);
+  expect((await fresh.look('anna/box')).container!.objects).toBe(0);
+});
+
+it('sends no secret to a plain target', async () => {
+  const { site, fresh } = await sharedSites(false);
+  const backup = await site.backUp();
+  expect(backup.omitted).toMatchObject({ temporaryUrlKeys: 2, publicLinks: 1 });
+  await fresh.restore(backup);
+  expect(JSON.stringify(await fresh.dump())).not.toContain('hush');
+});
+
+it('returns no key, link or grant unless requested, but every Deny', async () => {
+  const { site, fresh } = await sharedSites();
+  const { omitted } = await fresh.restore(await site.backUp(), { withAccess: false });
+  expect(omitted).toEqual({ temporaryUrlKeys: 2, publicLinks: 1, grants: 10 });
+  expect(JSON.stringify(await fresh.dump())).not.toMatch(/hush|isPublic|grants|group|container-read/);
+  expect(await statementsIn(fresh)).toEqual([DENY]);
+});
+
+it('grants nothing to a name that has changed hands, and does not uncover the share above', async () => {
+  const { site, fresh } = await sharedSites();
+  await fresh.createBucket('carl/box', { isBucket: true });
+  const { changed } = await fresh.restore(await site.backUp(), {
+    trusted: new Set(['anna']),
+    replacedUsers: new Set(['anna:kid']),
+  });
+  const records = await fresh.dump();
+  expect(JSON.stringify(records)).not.toMatch(/[^.]bert|kid/);
+  expect(records).toMatchObject({ bbox: 'carl', 'panna\0box\0dir/file': { grants: [{ audience: '.none' }] } });
+  expect(changed.first).toMatchObject([{ problem: expect.stringContaining('claimed') }]);
+});
+
+it('stops when the account changes hands', async () => {
+  const { site, fresh } = await sharedSites();
+  fresh.before = (name) => name === 'restoreVersions' && fresh.call('endTenancy', BOX);
+  await expect(fresh.restore(await site.backUp())).rejects.toMatchObject({ code: 'conflict' });
+  expect(await fresh.get('anna/box/secret')).toBeNull();
+});
+
+it('keeps a Deny in force under new names, and in a bucket that was created again', async () => {
+  const { site, fresh } = await sharedSites();
+  const backup = await site.backUp();
+  const refused = { restored: { objects: 0 }, conflicts: { count: 1 } };
+  expect(await site.restore(backup, { bucket, object: { name: 'secret', newName: 'open' } })).toMatchObject(refused);
+  await site.restore(backup, { bucket: { ...bucket, newName: 'copy' }, withAccess: false });
+  expect(await statementsIn(site, 'copy')).toEqual([{ ...DENY, Resource: ['arn:aws:s3:::copy/secret*'] }]);
+  await fresh.createBucket('anna/box');
+  await setPolicy(fresh, statement('Allow', '*', 'box/*'));
+  expect(await fresh.restore(backup, { bucket })).toMatchObject(refused);
+  await fresh.call('changeConfiguration', { ...BOX, kind: 'policy', text: null });
+  expect((await fresh.restore(backup, { bucket })).restored.objects).toBe(2);
+  expect(await statementsIn(fresh)).toEqual([DENY]);
+  expect(JSON.stringify(await fresh.dump())).not.toContain('grants');
+});
+
+it('widens a Deny, and drops an Allow, whose pattern cannot be renamed', () => {
+  const adapt = (text: string) => adaptPolicy(text, BOX, { account: 'dora', container: 'new' }, () => true);
+  const adapted = adapt(policyOf(statement('Deny', 'anna', 'b*x/a'), statement('Allow', '*', 'b*x/a')));
+  expect(JSON.parse(adapted!).Statement).toEqual([statement('Deny', ['anna', 'dora'], ['new*'])]);
+  expect(adapt('{')).toBeNull();
+});
+
+it('restores one version under a new name, and refuses unknown and taken names', async () => {
+  const { site } = await twoSites({ isVersioning: true });
+  const content = await site.put('anna/box/a');
+  const versionId = String((await site.look('anna/box/a')).object!.version);
+  for (const name of 'ab') await site.put(`anna/box/${name}`);
+  const backup = await site.backUp();
+  const restore = (name: string, newName: string) =>
+    site.restore(backup, { bucket, object: { name, newName, versionId } });
+  expect((await restore('a', 'c')).restored).toMatchObject({ objects: 1, versions: 0 });
+  expect(await site.get('anna/box/c')).toEqual(content);
+  expect(await restore('a', 'b')).toMatchObject({ restored: { bytes: 0 }, conflicts: { count: 1 } });
+  await expect(restore('b', 'd')).rejects.toMatchObject({ code: 'not-found' });
+  await expect(restore('a', 'x'.repeat(5000))).rejects.toMatchObject({ code: 'invalid-argument' });
+  await site.dump();
+});
+
+it('restores the segments of a large object with it', async () => {
+  const { site, fresh } = await twoSites();
+  await site.createBucket('anna/parts');
+  for (const name of ['inner', 'other']) await site.put(`anna/parts/${name}`);
+  await site.put('anna/parts/ä/1', Buffer.from('[{"name":"/parts/inner"}]'), { slo: { size: 100, etag: 'tag' } });
+  await site.put('anna/box/large', Buffer.alloc(0), { headers: { 'x-object-manifest': 'parts/%C3%A4/' } });
+  expect((await fresh.restore(await site.backUp(), { bucket, object: { name: 'large' } })).restored.objects).toBe(3);
+  expect(await fresh.get('anna/parts/other')).toBeNull();
+});
