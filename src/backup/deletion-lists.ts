@@ -12,6 +12,9 @@ export const MAX_LIST_ENTRIES = 1024;
 const MAX_LIST_BYTES = MAX_LIST_ENTRIES * 100;
 const LIST_NAME = /^[0-9a-f]{64}\.[0-9a-f]{16}-[0-9a-f]{16}$/;
 
+/** A list never changes. Each backup of a batch would otherwise read those of an interrupted prune twice. */
+const lastRead = new WeakMap<Target, ReadonlyMap<string, string[]>>();
+
 /** Returns the key of the new list. */
 export async function writeDeletionList(target: Target, [first, ...others]: readonly string[]): Promise<string> {
   const key = `${DELETING}/${first}-${randomId()}`;
@@ -26,15 +29,21 @@ export async function readDeletionLists(target: Target): Promise<Map<string, str
     // No prune has written any other file, so it must not stop backups.
     if (!LIST_NAME.test(name)) return;
     const key = `${DELETING}/${name}`;
-    const content = await target.read(key, MAX_LIST_BYTES);
-    // The prune has finished with this list.
-    if (content === null) return;
-    const entries = [name.split('-')[0]!, ...content.toString('latin1').split('\n')];
-    if (entries.pop() !== '' || !entries.every((entry) => CHUNK_NAME.test(entry)))
-      throw new ArchipelagoError('corrupt', `the deletion list ${target.name}/${key} is damaged`, {
-        hint: 'delete that file while no removal of backups is running or suspended',
-      });
-    lists.set(key, entries);
+    const entries = lastRead.get(target)?.get(key) ?? (await readEntries(target, name));
+    if (entries !== null) lists.set(key, entries);
   });
+  lastRead.set(target, new Map(lists));
   return lists;
+}
+
+/** Returns null if the prune has finished with this list. */
+async function readEntries(target: Target, name: string): Promise<string[] | null> {
+  const key = `${DELETING}/${name}`;
+  const content = await target.read(key, MAX_LIST_BYTES);
+  if (content === null) return null;
+  const entries = [name.split('-')[0]!, ...content.toString('latin1').split('\n')];
+  if (entries.pop() === '' && entries.every((entry) => CHUNK_NAME.test(entry))) return entries;
+  throw new ArchipelagoError('corrupt', `the deletion list ${target.name}/${key} is damaged`, {
+    hint: 'delete that file while no removal of backups is running or suspended',
+  });
 }

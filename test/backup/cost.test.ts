@@ -4,6 +4,7 @@ import { ByteBudget } from '../../src/backup/byte-budget.ts';
 import { ChunkIndex } from '../../src/backup/chunk-index.ts';
 import { collect } from '../../src/backup/chunk-listing.ts';
 import { chunkKey } from '../../src/backup/chunks.ts';
+import { writeDeletionList } from '../../src/backup/deletion-lists.ts';
 import { HashTable } from '../../src/backup/hash-table.ts';
 import { listBackups } from '../../src/backup/list.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
@@ -77,6 +78,15 @@ it.each([0, 3000, 20_000])('shares one listing of %d foreign chunks among the ba
   const chunks = new ChunkIndex(target, 1000);
   await increment(98, chunks);
   expect(await count(() => increment(99, chunks))).toBeLessThan(20);
+});
+
+it('reads each header and each deletion list once in a run', async () => {
+  const { target, context, base, increment, count } = await start(0);
+  const first = await count(() => listBackups(context));
+  expect(await count(() => listBackups(context))).toBe(first - 1);
+  await writeDeletionList(target, [`${sha256('')}.${base}`]);
+  const withList = await count(() => increment(98));
+  expect(await count(() => increment(99))).toBe(withList - 1);
 });
 
 it('lists again after a listing has failed', async () => {

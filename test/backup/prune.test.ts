@@ -85,14 +85,14 @@ it('a deletion that timed out stays announced until its file is gone', async () 
 });
 
 it('a deletion list stays while one of its files exists, and stops backups if it is damaged', async () => {
-  const { target, id } = await start();
+  const { files, target, id } = await start();
   const names = [`${sha256('gone')}.${id}`, (await listCopies(target, sha256(IMAGE)))[0]!.name];
   const list = await writeDeletionList(target, names);
   await removeBackups([], contextOf(target, 100 * HOUR_MS));
   expect([...(await readUnusable(target))]).toEqual(names);
   for (const content of [names[1]!, 'noise\n']) {
     await target.write(list, Buffer.from(content));
-    await expect(backUp(target, IMAGE)).rejects.toMatchObject({ code: 'corrupt' });
+    await expect(backUp(files.connect(), IMAGE)).rejects.toMatchObject({ code: 'corrupt' });
   }
 });
 
