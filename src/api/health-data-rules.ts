@@ -52,7 +52,7 @@ function checkLostWrites({ summary, volumes, nowMs }: HealthFacts): HealthProble
   const whose = recent.length === 0 ? '' : ` of ${namesOf('volume', recent)}`;
   return {
     code: 'writes-lost',
-    message: `The store's disk has lost writes${whose} within the last day.`,
+    message: `The store's disk or a damaged backup has lost writes${whose} within the last day.`,
     hint: 'Check that disk, and the file systems of the affected guests. This finding clears after a day.',
     affected: affectedOf('volume', recent),
     keys: () => recent.map(({ name, noticedAt }) => `${name}/${noticedAt}`),

@@ -13,6 +13,7 @@ const staging = (z: Zod) =>
       .describe('the volume starts as a clone of this snapshot or object, and has its size'),
     hasOrigin: z.boolean().describe("the snapshot is recorded as the volume's origin"),
     image: z.string().nullable(),
+    lastForeignId: z.int().min(0).nullable().describe('the highest id of a lost cluster; new ids start well above it'),
   });
 
 export type Publication = Infer<typeof publication>;

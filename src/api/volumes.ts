@@ -114,7 +114,7 @@ const volumeInfoView = (z: Zod) =>
   volumeView(z).extend({
     attached: z.array(clientView(z)).describe('the clients on the nodes that respond; empty below feature level 3'),
     hold: holdView(z).describe('the open mode'),
-    lostWritesAt: z.string().nullable().describe("when the store's disk was last found to have lost writes; ISO 8601"),
+    lostWritesAt: z.string().nullable().describe("when the store's disk or a restore last lost data; ISO 8601"),
     unfencedBytes: z
       .number()
       .optional()

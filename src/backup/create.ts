@@ -3,11 +3,11 @@ import type { BackupView, CreatedBackup } from '../api/backup-views.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
 import type { ClusterContext } from './context.ts';
+import { prepareForBackup } from './identity.ts';
 import { viewOf } from './manifest.ts';
+import { ownStoreWarnings } from './own-store.ts';
 import { planBackup } from './plan.ts';
 import { inSession, refuseOlderNode } from './session.ts';
-import { prepareForBackup } from './identity.ts';
-import { ownStoreWarnings } from './own-store.ts';
 import { type BackupSource, BackupWriter } from './writer.ts';
 
 export interface BackupRequest {

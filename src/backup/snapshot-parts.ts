@@ -6,16 +6,16 @@ import { type BatchResult, PARALLEL_VOLUMES } from './batch.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import { findMissingChunks } from './completeness.ts';
 import type { ClusterContext } from './context.ts';
-import { createBackup } from './create.ts';
+import { type BackupRequest, createBackup } from './create.ts';
 import { type Header, readManifest } from './manifest.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
 
-export interface SnapshotPartsRequest extends Pick<Header, 'run' | 'schedule'> {
+export interface SnapshotPartsRequest
+  extends Pick<Header, 'run' | 'schedule'>,
+    Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey'> {
   readonly ids: readonly string[];
   /** The parts that may serve again, oldest first. */
   readonly reusable: readonly Header[];
-  /** Reads all data again. */
-  readonly full?: boolean | undefined;
 }
 
 export interface SnapshotParts extends Pick<BatchResult, 'failures'> {
@@ -28,13 +28,13 @@ export interface SnapshotParts extends Pick<BatchResult, 'failures'> {
 /** The target must be initialized. */
 export async function backUpSnapshots(request: SnapshotPartsRequest, outer: ClusterContext): Promise<SnapshotParts> {
   const { client, target, signal } = outer;
-  const { run, schedule, full } = request;
+  const { run, schedule, full, chunkSize } = request;
   const { clusterId } = await client.request('identity');
   const own = request.reusable.filter((header) => header.part === 'snapshot' && header.clusterId === clusterId);
   const stored = new Map(own.map((header) => [header.snapshotId, header]));
-  const count = [...stored.values()].reduce((sum, { dataBytes, chunkSize }) => sum + dataBytes / chunkSize, 0);
+  const count = [...stored.values()].reduce((sum, part) => sum + part.dataBytes / part.chunkSize, 0);
   const chunks = outer.chunks ?? new ChunkIndex(target, count);
-  const targetKey = await targetKeyOf(target);
+  const targetKey = request.targetKey ?? (await targetKeyOf(target));
   const result: SnapshotParts = { parts: new Map(), failures: [], readBytes: 0, transferredBytes: 0 };
   const report = () => {
     signal.throwIfAborted();
@@ -53,7 +53,7 @@ export async function backUpSnapshots(request: SnapshotPartsRequest, outer: Clus
       ownBytes = doneBytes;
       report();
     };
-    const options = { volume: `id:${id}`, part: 'snapshot', run, schedule, full, targetKey } as const;
+    const options = { volume: `id:${id}`, part: 'snapshot', run, schedule, full, chunkSize, targetKey } as const;
     const backup = await createBackup(options, { ...outer, chunks, onProgress });
     result.transferredBytes += backup.transferredBytes;
     return backup.id;

@@ -6,11 +6,13 @@ import { z } from 'zod';
 import { type Epoch, FEATURES } from '../base/index.ts';
 import { MAX_GRANTS } from './access.ts';
 import { command } from './command.ts';
+import { INCARNATION_RANGE } from './incarnations.ts';
 import { liveNode, refusal, volumeOf } from './lookup.ts';
 import { checkLabels, checkTime, quote } from './names.ts';
 import { objectIndexCommands } from './object-index.ts';
 import {
   accessGrant,
+  counter,
   type Frozen,
   generation,
   labels,
@@ -53,7 +55,28 @@ const publication = z.strictObject({
 
 type Publication = Frozen<z.output<typeof publication>>;
 
+/** Leaves space for the volumes that the lost cluster created after its last backup. */
+const ID_MARGIN = 100_000;
+
+/** Returns how far the next id must advance to pass those of another cluster. Half of an incarnation's ids remain. */
+export function countSkippedIds(nextId: number, lastForeignId: number): number {
+  const first = (Math.ceil((lastForeignId % INCARNATION_RANGE) / ID_MARGIN) + 1) * ID_MARGIN;
+  return Math.max(0, Math.min(first, INCARNATION_RANGE / 2) - (nextId % INCARNATION_RANGE));
+}
+
 export const restoreCommands = {
+  /** A guest that has survived its cluster keeps reconnecting to `id:42`, which must not become another volume. */
+  skipVolumeIds: command(
+    { lastForeignId: counter },
+    z.null(),
+    (state, { lastForeignId }) => {
+      const count = countSkippedIds(state.nextNumbers().nextVolumeId, lastForeignId);
+      if (count > 0) state.skipVolumeIds(count);
+      return null;
+    },
+    FEATURES.siteBackups,
+  ),
+
   /** Without `hasOrigin`, a snapshot provides only blocks: the volume joins its GC scope, but not its family. */
   stageVolume: command(
     {

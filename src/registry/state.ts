@@ -215,6 +215,10 @@ export class State {
     return id;
   }
 
+  skipVolumeIds(count: number): void {
+    this.setCounters({ ...this.counters, nextVolumeId: (this.counters.nextVolumeId + count) as VolumeId });
+  }
+
   takeGeneration(): Generation {
     const generation = this.counters.nextGeneration;
     this.setCounters({ ...this.counters, nextGeneration: (generation + 1) as Generation });

@@ -60,6 +60,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/kubernetes.md': {
     Installation: KUBERNETES,
     'Creating a volume': KUBERNETES,
+    'After a site restore': KUBERNETES,
     'When a host fails': { notRun: 'the Kubernetes cluster of the tests has one host' },
   },
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },

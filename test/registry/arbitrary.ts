@@ -205,6 +205,7 @@ export const anyCommand = fc.oneof(
     type: fc.constant('publishVolumes'),
     members: fc.array(shape({ id: volume, name: text, lostAt: fc.option(text) }).map(publication), { maxLength: 2 }),
   }),
+  shape({ type: fc.constant('skipVolumeIds'), lastForeignId: counter }),
   shape({ type: fc.constant('forgetLog'), ...held }),
   shape({ type: fc.constant('open'), id: volume, node: text, livenessEpoch: counter.map(life), shared: fc.boolean() }),
   shape({
@@ -414,6 +415,7 @@ const TYPES: [Command['type'], number][] = [
   ['recordHost', 2],
   ['acquireForGc', 4],
   ['exportSnapshot', 6],
+  ['skipVolumeIds', 1],
   ['stageVolume', 4],
   ['publishVolumes', 4],
   ['cloneFile', 8],
@@ -669,6 +671,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, run: RUN, finishedAt: NOON, outcome: { succeeded: 1, failed: 0, pruned: 0, failures: [] } };
     case 'scheduledSnapshot':
       return { ...commandFor({ ...intent, type: 'snapshot' }, registry), type, run: RUN } as Command;
+    case 'skipVolumeIds':
+      return { type, lastForeignId: volume };
     case 'stageVolume': {
       const source = target?.kind === 'snapshot' ? { snapshotId: volume } : { sizeBytes, blockSizeBytes: MIB };
       return { type, name, source, hasOrigin: flag, image: null, importer: { node, livenessEpoch }, createdAt: NOON };

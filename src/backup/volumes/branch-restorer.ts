@@ -40,13 +40,18 @@ export class BranchRestorer {
   readonly context: ClusterContext;
   private readonly options: BranchOptions;
   private readonly localCluster: string;
+  private readonly lastForeignId: number | null;
   private readonly totalBytes: number;
   private doneBytes = 0;
+  private hasWarned = false;
 
   constructor(options: BranchOptions, { items, localCluster }: RestorePlan, context: ClusterContext) {
     this.options = options;
     this.localCluster = localCluster;
     this.context = context;
+    const ids = items.flatMap(({ description, header }) => [description.id, header.snapshotId].map(Number));
+    const lastId = ids.filter(Number.isSafeInteger).reduce((a, b) => Math.max(a, b), 0);
+    this.lastForeignId = options.clusterId === localCluster || lastId === 0 ? null : lastId;
     this.totalBytes = items.filter(isPending).reduce((sum, { header }) => sum + header.dataBytes, 0);
   }
 
@@ -91,7 +96,7 @@ export class BranchRestorer {
       this.advance(doneBytes - ownBytes);
       ownBytes = doneBytes;
     };
-    const body = { name, size, blockSize, staging: { source, hasOrigin, image } };
+    const body = { name, size, blockSize, staging: { source, hasOrigin, image, lastForeignId: this.lastForeignId } };
     return withHiddenVolume(body, { ...this.context, onProgress }, work, known);
   }
 
@@ -148,7 +153,12 @@ export class BranchRestorer {
   /** Returns false if the item's backup is damaged. Its relatives may not need the damaged chunks. */
   private fill(hidden: HiddenVolume, { header: { id }, result }: PlannedItem): Promise<boolean> {
     const { context } = this;
-    return withRestoreLease(id, context, async () => {
+    // A read-only target would cause one warning for each volume.
+    const onWarning = (message: string) => {
+      if (!this.hasWarned) context.onWarning?.(message);
+      this.hasWarned = true;
+    };
+    return withRestoreLease(id, { ...context, onWarning }, async () => {
       const manifest = await requireManifest(context.target, id).catch((error: unknown) => {
         if (!isLocalFailure(error)) throw error;
         markFailed(result, error.message);

@@ -39,8 +39,9 @@ export async function restoreImageClones(
       first: clones[0]!.first,
       hasOrigin: false,
     };
-    // The probes may have missed what a small image has in common with a large clone.
-    if (object !== null && best.seed === null) await restorer.restore([base], { source: { file } });
+    // The probes may have missed what a small image has in common with its only clone.
+    if (object !== null && best.seed === null && (best.score > 0 || branches.length === 1))
+      await restorer.restore([base], { source: { file } });
     else await restorer.restoreFromSeed([base], best.seed);
   }
 }

@@ -74,15 +74,20 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
   const { clusterId } = await context.client.request('identity');
   const named = listing.headers.filter(({ volume }) => volume === name);
   const identityOf = (header: Header) => handleOf(header.clusterId, header.volumeId);
-  const predecessors = named.flatMap(({ settings }) => settings?.restoredFrom ?? []);
-  const replaced = new Set(predecessors.map((former) => handleOf(former.clusterId, former.id)));
+  // A volume that has backups after the first one of its restored copy is still in use, as during a recovery drill.
+  const isReplaced = ({ clusterId, volumeId, snapshotAt }: Header) => {
+    const successor = named.find(
+      ({ settings }) => settings?.restoredFrom?.clusterId === clusterId && settings.restoredFrom.id === volumeId,
+    );
+    return successor !== undefined && successor.snapshotAt > snapshotAt;
+  };
   let volumes = newestBy(named, identityOf);
   const prefer = (test: (header: Header) => boolean) => {
     if (volumes.some(test)) volumes = volumes.filter(test);
   };
-  if (criteria.account !== undefined) prefer(({ labels }) => labels[ACCOUNT_LABEL] === criteria.account);
   prefer((header) => header.clusterId === clusterId);
-  prefer((header) => !replaced.has(identityOf(header)) || header === volumes.at(-1));
+  prefer((header) => !isReplaced(header));
+  if (criteria.account !== undefined) prefer(({ labels }) => labels[ACCOUNT_LABEL] === criteria.account);
   const owners = newestBy(volumes, (each) =>
     [each.clusterId, each.labels[ACCOUNT_LABEL], each.settings?.accountId].join(),
   );

@@ -82,7 +82,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
       ? [
           [
             'lost writes',
-            `detected ${displayTime(volume.lostWritesAt)}: the store's disk did not persist all writes`,
+            `detected ${displayTime(volume.lostWritesAt)}: the store's disk or a damaged backup has lost data`,
           ] as const,
         ]
       : []),

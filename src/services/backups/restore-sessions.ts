@@ -8,7 +8,7 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { MAX_COMMAND_BYTES } from '../../registry/codec.ts';
 import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
-import type { StagingSource } from '../../registry/restores.ts';
+import { countSkippedIds, type StagingSource } from '../../registry/restores.ts';
 import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
 import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';
@@ -27,11 +27,14 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
     const { account, staging, ...volume } = request;
     if (staging === undefined)
       return imports.begin({ ...volume, labels: account === undefined ? {} : { [ACCOUNT_LABEL]: account } }, 'restore');
+    const { hasOrigin, image, lastForeignId } = staging;
+    if (lastForeignId !== null && countSkippedIds(registry.nextVolumeId, lastForeignId) > 0)
+      await cluster.propose({ type: 'skipVolumeIds', lastForeignId });
     const source = await resolveSource(cluster, options, request, signal);
     // Under its own name, a Ganeti provider or an NBD client of this node would find the incomplete volume.
     const name = `archipelago-restore-${randomBytes(8).toString('hex')}`;
     const stream = await imports.beginWith(name, 'restore', (importer) =>
-      cluster.propose({ type: 'stageVolume', ...staging, source, name, importer, createdAt: cluster.now() }),
+      cluster.propose({ type: 'stageVolume', hasOrigin, image, source, name, importer, createdAt: cluster.now() }),
     );
     stream.job.target = volume.name;
     return stream;

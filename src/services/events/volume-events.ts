@@ -137,6 +137,7 @@ const opened = onVolume<'open' | 'openFirmly'>(({ volume: { name, hold, fenced }
 export const VOLUME_EVENTS = {
   create: created('created'),
   finishImport: created('imported'),
+  skipVolumeIds: null,
   stageVolume: null,
   publishVolumes: ({ value: volumes }) => {
     const { kind, name, sizeBytes: size } = volumes.at(-1)!;

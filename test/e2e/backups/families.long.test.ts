@@ -22,6 +22,7 @@ const PAGE = 4096;
 const oldCluster = shareCluster({ nodes: 1, store: 'file' });
 const newCluster = shareCluster({ nodes: 1, store: 'file' });
 
+const collect = () => newCluster().json('gc', 'run');
 const usedBytes = ({ directory }: Cluster) => allocatedBytes(join(directory, 'store/blocks'));
 
 /** A test works on the names that start with its prefix. */
@@ -33,7 +34,9 @@ async function startFamily(prefix: string) {
   const usedBefore = usedBytes(newCluster());
   const items: RestoreItem[] = [];
   const describe = async ({ api }: typeof old) =>
-    (await api('describeVolumes', { query: {} })).filter(({ name }) => name.startsWith(prefix) && !/-backup-/.test(name));
+    (await api('describeVolumes', { query: {} })).filter(
+      ({ name }) => name.startsWith(prefix) && !/-backup-/.test(name),
+    );
   let [round, writtenBytes] = [0, 0];
   /** Changes every chunk: 8 pages get new data, and one becomes zeros. */
   const scatter = (name: string) =>
@@ -157,7 +160,7 @@ daemonTest('derives removed origins, also when it continues beside a clone that 
   for (const name of ['b1', 'b2'])
     for (const { withDisk } of [old, fresh]) await withDisk(name, (disk) => disk.write(0, Buffer.alloc(PAGE, 7)));
   expect(await family.restore()).toMatchObject({ b1: 'present', b3: 'restored', b7: 'restored' });
-  await newCluster().json('gc');
+  await collect();
   await family.expectRestored();
 });
 
@@ -176,7 +179,7 @@ daemonTest('shares the blocks of an object, and derives its overwritten and dele
   await clone('/demo/images/packed', 'c6', 'c7');
   await family.backUp();
   expect(new Set(Object.values(await family.restore()))).toEqual(new Set(['restored']));
-  await newCluster().json('gc');
+  await collect();
   await family.expectRestored(5 * SIZE);
   expect((await family.describe(fresh))[0]).toMatchObject({ image: '/demo/images/os', ancestorIds: [] });
 });
@@ -221,7 +224,10 @@ daemonTest('neither overwrites nor clones a foreign snapshot, and fails only wha
   await old.withDisk('e1', (disk) => disk.zero(2 * MIB, MIB));
   for (const name of ['e', 'e1', 'e2']) expect(await fresh.hash(name)).toBe(await old.hash(name));
   expect(await fresh.hash('e@1')).toBe(await fresh.hash('foreign'));
-  expect(await fresh.api('volumeInfo', { name: 'e1' })).toMatchObject({ origin: null, lostWritesAt: expect.any(String) });
+  expect(await fresh.api('volumeInfo', { name: 'e1' })).toMatchObject({
+    origin: null,
+    lostWritesAt: expect.any(String),
+  });
 });
 
 daemonTest('hides a volume and its snapshots until all are complete, through GC and an interruption', async () => {
@@ -246,6 +252,6 @@ daemonTest('hides a volume and its snapshots until all are complete, through GC 
   });
   await expect(family.restore({}, interrupt)).rejects.toThrow('interrupted');
   await waitFor(expectNothingHidden);
-  await family.restore({}, beforePublishing(() => newCluster().json('gc')));
+  await family.restore({}, beforePublishing(collect));
   await family.expectRestored();
 });

@@ -237,10 +237,35 @@ async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Pr
   expect(readSysctls()).toEqual(sysctls);
 }
 
+async function loseAndRestoreSite(): Promise<void> {
+  const { host, directory } = await INSTALLATIONS.npm(await Hosts.create());
+  await host.run(commandsOf('Installation').replace('/usr/share/archipelago', directory));
+  const runPod = async (role: string, script: string) => {
+    await apply(host, [podOf(role, 'ext4', script)]);
+    await converge(async () => expect(await phasesOf(host, role)).toEqual(['Succeeded']));
+    await host.run('kubectl delete pods --all');
+    await converge(async () => expect(await host.run('archipelago volume mapped --json')).toBe('[]'));
+  };
+  await apply(host, [claimOf('ext4')]);
+  await runPod('writer', 'put 1');
+  await host.run(`
+    archipelago backup create --all --to /srv/backups
+    systemctl stop archipelago-front@n1 archipelago@n1; rm -r /srv/archipelago-data
+    archipelago up --nodes 1 --detach; archipelago down; systemctl start archipelago@n1`);
+  await converge(() => host.run('archipelago volume ls'));
+  const [volume] = JSON.parse(await host.run('archipelago backup restore --all --from /srv/backups --json')).volumes;
+  await host.run(
+    `pv=${volume.name} old=${volume.oldHandle} new=${volume.newHandle}\n${commandsOf('After a site restore')}`,
+  );
+  await runPod('reader', 'get 1');
+}
+
 requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'kubernetes-packages'])('pods on ext4, XFS and block volumes', () => {
   for (const [name, install] of Object.entries(INSTALLATIONS)) {
     it(`survive restarts of the driver, the node, kubelet and the host (${name})`, { timeout: 30 * 60_000 }, () =>
       runScenario(install),
     );
   }
+
+  it('find their data after a site restore', { timeout: 30 * 60_000 }, loseAndRestoreSite);
 });

@@ -1,0 +1,80 @@
+/** `latest:VOLUME` and groups, in a target that several clusters and tenants share. */
+import { expect, it } from 'vitest';
+import type { AdminClient } from '../../../src/api/client.ts';
+import { encodeManifest, type Header, readHeader } from '../../../src/backup/manifest.ts';
+import { describeBackup } from '../../../src/backup/volumes/items.ts';
+import { selectBackup, selectGroup } from '../../../src/backup/volumes/selection.ts';
+import { MemoryFiles } from '../memory-target.ts';
+import { contextOf, imageOf, sourceOf } from '../support.ts';
+
+const HEADER = { ...sourceOf(imageOf(1)).header, dataBytes: 0 };
+const idOf = (day: number) => String(day).padStart(16, '0');
+const timeOf = (day: number) => `2020-01-0${day}T00:00:00.000Z`;
+const of = (account: string) => ({ labels: { 'archipelago/account': account } });
+const successor = { settings: { ...describeBackup(HEADER), restoredFrom: { clusterId: 'c', id: '1', backup: '' } } };
+
+/** Stores one backup for each day, from day 1 on. Null is a damaged one. */
+async function contextWith(backups: readonly (Partial<Header> | null)[]) {
+  const memory = new MemoryFiles();
+  const target = memory.connect();
+  await target.identity.initialize();
+  for (const [place, fields] of backups.entries()) {
+    const header = { ...HEADER, id: idOf(place + 1), snapshotAt: timeOf(place + 1), ...fields };
+    const key = `manifests/${header.id}`;
+    memory.files.set(key, fields ? encodeManifest({ header, table: new Map() }) : Buffer.from('damage'));
+    memory.modifiedAtMs.set(key, Date.parse(header.snapshotAt));
+  }
+  return { ...contextOf(target), client: { request: async () => ({ clusterId: 'here' }) } as unknown as AdminClient };
+}
+
+const outcomeOf = (selection: ReturnType<typeof selectBackup>) =>
+  selection.then(
+    ({ headers }) => headers.map(({ id }) => Number(id)).join(),
+    ({ code }) => code,
+  );
+
+it.each<[string, (Partial<Header> | null)[], object, string]>([
+  ['the newest data', [{}, {}, { snapshotAt: timeOf(1) }, { part: 'snapshot' }, { volume: 'other' }], {}, '2'],
+  ['no backup', [{ volume: 'other' }], {}, 'not-found'],
+  ['this cluster and another', [{ clusterId: 'here' }, {}], {}, '1'],
+  ['two other clusters', [{}, { clusterId: 'd' }], {}, 'conflict'],
+  ['a restored site', [{}, { clusterId: 'd', ...successor }], {}, '2'],
+  ['a drill', [{ clusterId: 'd', ...successor }, {}, { clusterId: 'd', ...successor }], {}, 'conflict'],
+  ['a successor without its account', [of('a'), { volumeId: '5', ...successor }], { account: 'a' }, '2'],
+  ['two tenants', [of('a'), { volumeId: '5', ...of('b') }], {}, 'conflict'],
+  ['one of two tenants', [of('a'), { volumeId: '5', ...of('b') }], { account: 'a' }, '1'],
+  ['the wrong tenant', [of('a')], { account: 'b' }, 'conflict'],
+  ['older damage', [null, {}], {}, '2'],
+  ['newer damage', [{}, null], {}, 'corrupt'],
+  ['accepted damage', [{}, null], { acceptLoss: true }, '1'],
+])('resolves latest:VOLUME for %s', async (_, backups, criteria, expected) => {
+  expect(await outcomeOf(selectBackup('latest:disk', criteria, await contextWith(backups)))).toBe(expected);
+});
+
+it.each([
+  ['first', {}, '1,2'],
+  [idOf(2), {}, '1,2'],
+  ['7', {}, 'conflict'],
+  ['second', {}, 'not-found'],
+  ['second', { acceptLoss: true }, '3'],
+  ['latest:disk', {}, '1,2'],
+])('resolves the group %s with %o', async (group, criteria, expected) => {
+  const member = { group: { id: '7', members: 2 }, snapshotAt: timeOf(1) };
+  const context = await contextWith([
+    { ...member, snapshotName: 'disk@first' },
+    { ...member, volume: 'log', snapshotId: '8' },
+    { ...member, volume: 'web', snapshotId: '9', snapshotName: 'web@second', clusterId: 'd' },
+    {},
+  ]);
+  expect(await outcomeOf(selectGroup(group, criteria, context))).toBe(expected);
+});
+
+it('fits the largest labels, grants and image path into a header', async () => {
+  const text = '"'.repeat(255);
+  const keys = Array.from({ length: 64 }, (_, place) => String(place).padEnd(63, 'x'));
+  const access = keys.map((key) => ({ client: `${key}x`, readOnly: false, snapshots: false }));
+  const settings = { ...successor.settings, access, image: '\x01'.repeat(64 + 256 + 1024) };
+  const labels = Object.fromEntries(keys.map((key) => [key, text]));
+  const { target } = await contextWith([{ volume: text, snapshotName: text, labels, settings }]);
+  expect(await readHeader(target, idOf(1))).toMatchObject({ labels, settings: { access } });
+});
