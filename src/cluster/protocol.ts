@@ -55,6 +55,7 @@ import type {
   SeriesReport,
   VolumeStats,
 } from '../volume/index.ts';
+import { BACKUP_WORKER_METHODS } from './backup-worker-methods.ts';
 import { type Attachments, FANOUT_METHODS, type MemberStatus, type NodeReport } from './fanout/methods.ts';
 import type { HistoryRequest, HistoryResponse } from './history-messages.ts';
 import { JOB_METHODS } from './job-methods.ts';
@@ -363,6 +364,7 @@ export const NODE_METHODS = {
   ...FORWARDED_METHODS,
   ...FANOUT_METHODS,
   ...JOB_METHODS,
+  ...BACKUP_WORKER_METHODS,
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
   /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */

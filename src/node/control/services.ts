@@ -27,6 +27,7 @@ import { jobMethods } from '../../services/jobs/handlers.ts';
 import { DrainMark } from '../../services/nodes/drain-mark.ts';
 import { Draining, type DrainingOptions } from '../../services/nodes/draining.ts';
 import { SubstituteOwners } from '../../services/nodes/substitute-owners.ts';
+import { BackupWorkerHost } from '../../services/schedules/backups/host.ts';
 import { ScheduleWorker } from '../../services/schedules/worker.ts';
 import { ScrubWorker } from '../../services/scrub/worker.ts';
 import { TrashExpiry } from '../../services/trash/expiry.ts';
@@ -89,12 +90,15 @@ export function createServices(options: ServicesOptions) {
     new ShrinkSweeper(context),
   ]);
 
+  const backupWorkers = new BackupWorkerHost(context);
   const methods = {
     ...jobMethods(jobs),
     ...drainMethods,
     saveBackup: () => registryBackup.save(),
     backupKey: ({ targetId }) => backupKeys.share(targetId),
     checkBackupTarget: (target) => backupProcesses.problemOf(target),
+    pollBackupWorker: (poll) => backupWorkers.poll(poll),
+    stopBackupWorker: ({ workerId }) => backupWorkers.stop(workerId),
     collectNow: () => gc.collectNow(),
   } satisfies Partial<Handlers<NodeMethods>>;
 

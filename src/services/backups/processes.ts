@@ -3,10 +3,13 @@
 import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import type { JobControl } from '../../api/job.ts';
+import type { TransferProgress } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { nodeJobOptions } from '../../daemon/job/fork.ts';
-import type { RunJob } from '../../daemon/job/run.ts';
+import type { JobKind } from '../../daemon/job/protocol.ts';
+import type { JobOptions, RunJob } from '../../daemon/job/run.ts';
+import type { MethodTable } from '../../rpc/index.ts';
 import type { KeySharing } from './key-sharing.ts';
 import {
   BACKUP_JOB,
@@ -14,6 +17,7 @@ import {
   type BackupOperation,
   type BackupOperations,
   classOf,
+  type TargetCall,
   type TargetReference,
 } from './methods.ts';
 
@@ -32,11 +36,11 @@ type Result<Name extends BackupOperation> = Promise<BackupOperations[Name]['resu
 type Control = Pick<JobControl, 'signal'> & Partial<Pick<JobControl, 'progress'>>;
 
 export class BackupProcesses {
-  private readonly node: BackupNode;
+  readonly node: BackupNode;
   private readonly clock: Clock;
   private readonly runJob: RunJob;
   private readonly keys: KeySharing;
-  /** The running operations, then the waiting ones. The limits on jobs, requests and schedules bound them. */
+  /** The running operations, then the waiting ones. The limits on jobs and requests bound them. */
   private readonly queues = { query: [] as symbol[], transfer: [] as symbol[] };
 
   constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock, runJob: RunJob, keys: KeySharing) {
@@ -60,8 +64,11 @@ export class BackupProcesses {
     try {
       const waiting = { clock: this.clock, timeoutMs: Number.POSITIVE_INFINITY, intervalMs: POLL_MS, signal };
       await retryUntil(waiting, () => queue.indexOf(turn) < MAX_PROCESSES);
-      const target = await this.keys.resolve(request.target);
-      return await this.callProcess(name, { ...request, target }, control);
+      const progressed = ({ doneBytes: done, totalBytes: total, waiting }: TransferProgress) => {
+        control.progress = { done, total, unit: 'bytes', ...(waiting && { waiting }) };
+      };
+      const options = { handlers: { progressed }, signal, stallMs: STALL_MS[classOf(name)] };
+      return await (this.start(BACKUP_JOB, { operation: name, call: request }, options) as Result<Name>);
     } finally {
       queue.splice(queue.indexOf(turn), 1);
     }
@@ -75,34 +82,26 @@ export class BackupProcesses {
     );
   }
 
-  private callProcess<Name extends BackupOperation>(
-    name: Name,
-    request: Request<Name>,
-    control: Control,
-  ): Result<Name> {
+  /** Runs a job at once, with the credentials and keys of this node. */
+  async start<Job extends { call: TargetCall }, Output, Parent extends MethodTable>(
+    kind: JobKind<Job, Output, Parent>,
+    request: NoInfer<Omit<Job, 'call'> & { call: Omit<Job['call'], 'node'> & Pick<TargetCall, 'target'> }>,
+    options: NoInfer<Pick<JobOptions<Parent>, 'handlers' | 'signal' | 'stallMs'>>,
+  ): Promise<Output> {
     const { node, clock } = this;
-    const { signal } = control;
+    const call: TargetCall = { ...request.call, node, target: await this.keys.resolve(request.call.target) };
     const hasFile = lstatSync(node.credentialsFile, { throwIfNoEntry: false }) !== undefined;
-    const environment = hasFile ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {};
-    const stallMs = STALL_MS[classOf(name)];
-    const jobRequest = { operation: name, call: { ...request, node } };
-    return this.runJob(BACKUP_JOB, jobRequest, {
-      handlers: {
-        progressed({ doneBytes: done, totalBytes: total, waiting }) {
-          control.progress = { done, total, unit: 'bytes', ...(waiting && { waiting }) };
-        },
-      },
+    return this.runJob(kind, { ...request, call } as Job, {
+      ...options,
       clock,
-      signal,
-      stallMs,
-      stalled: () => stalled(node, stallMs),
+      stalled: () => this.stalled(options.stallMs),
       graceMs: ABORT_GRACE_MS,
-      forkOptions: nodeJobOptions(environment),
-    }) as Result<Name>;
+      forkOptions: nodeJobOptions(hasFile ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {}),
+    });
   }
-}
 
-function stalled({ name }: BackupNode, stallMs: number): ArchipelagoError {
-  const message = `node ${name}: the backup process has made no progress for ${stallMs / 1000} s`;
-  return new ArchipelagoError('timeout', message, { hint: 'check that the mount or the S3 server responds' });
+  stalled(stallMs: number): ArchipelagoError {
+    const message = `node ${this.node.name}: the backup process has made no progress for ${stallMs / 1000} s`;
+    return new ArchipelagoError('timeout', message, { hint: 'check that the mount or the S3 server responds' });
+  }
 }

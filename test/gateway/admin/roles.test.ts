@@ -102,6 +102,7 @@ const EXPECTED = {
     'POST /v1/accounts/:account/quota',
     'GET /v1/audit',
     'POST /v1/backup-sessions',
+    'POST /v1/backup-groups',
     'GET /v1/backup-sessions/:id/extents',
     'POST /v1/backup-sessions/:id/finish',
     'GET /v1/backups',

@@ -50,7 +50,7 @@ test('every method of a node is classified', () => {
   // test/cluster/node-handlers.test.ts delivers these late.
   const changeMembers = 'drain resume removeNode';
   // These carry a term, a liveness epoch or a unique id, and apply to nothing else.
-  const addressed = 'heartbeat report cancelJob task drainTask changeShared';
+  const addressed = 'heartbeat report cancelJob task drainTask changeShared pollBackupWorker stopBackupWorker';
   // These bring forward work that is safe at any time.
   const triggers = 'collectNow releaseGenerations saveBackup checkBackupTarget repairIndex';
   const queries = `audit checkIndex clients collection diff drainState eventHistory findVoters indexProgress job jobResult

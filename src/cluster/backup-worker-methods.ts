@@ -1,0 +1,107 @@
+/** The RPC methods by which the leader directs the backup workers of a scheduled run. */
+import { type ErrorBody, FEATURES, type VolumeId } from '../base/index.ts';
+import type { Schedule } from '../registry/index.ts';
+import { method, type None } from '../rpc/index.ts';
+
+/** A range of chunk names, as fractions of all names. It wraps around if `to` exceeds 1. */
+export interface Share {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface TaskFailure {
+  /** Null for an error of the whole run. */
+  readonly volume: string | null;
+  readonly error: ErrorBody;
+}
+
+export interface Survey {
+  /** The key of the target's location, as the worker's node spells it. */
+  readonly targetKey: string;
+  readonly backupIds: readonly string[];
+  /** The volume ids of each single backup and each complete group that the run already has. */
+  readonly finished: readonly (readonly string[])[];
+}
+
+export interface Maintenance {
+  readonly pruned: number;
+  readonly freedBytes: number;
+  /** True if backups have expired while pruning is suspended. */
+  readonly isSuspended: boolean;
+  /** Null if nothing was checked. The damage is that of the remaining backups. */
+  readonly verification: {
+    readonly chunks: number;
+    readonly damagedChunks: number;
+    readonly damagedBackups: number;
+    readonly damagedVolumes: readonly string[];
+  } | null;
+  readonly errors: readonly ErrorBody[];
+}
+
+/** Every task is safe to repeat, also while another worker still performs it. */
+export interface BackupTasks {
+  survey: { input: None; output: Survey };
+  beginCatalog: { input: { targetKey: string }; output: readonly TaskFailure[] };
+  /** Several volumes form a group. The output has the error of each volume, or null. */
+  backUp: { input: { ids: readonly VolumeId[]; targetKey: string }; output: readonly (ErrorBody | null)[] };
+  finishCatalog: { input: { targetKey: string }; output: readonly TaskFailure[] };
+  /** Verifies a share of the chunks, and applies the retention. */
+  maintain: { input: { share: Share | null }; output: Maintenance };
+  /** Applies the retention also to the volumes that have no backup of this run. */
+  freeSpace: { input: { keepsInterrupted: boolean }; output: Maintenance };
+}
+
+export type TaskKind = keyof BackupTasks;
+
+export interface BackupTask {
+  /** Increases with each task of a worker. */
+  readonly number: number;
+  readonly kind: TaskKind;
+  readonly input: unknown;
+}
+
+export type TaskOutcome = { readonly number: number } & ({ readonly output: unknown } | { readonly error: ErrorBody });
+
+/** What a worker needs to start. */
+export interface WorkerSetup {
+  /** The record of the running schedule. */
+  readonly schedule: Schedule;
+  /** The leader's Raft term. */
+  readonly term: number;
+  /** An estimate of the chunks that the worker's backups will have. */
+  readonly expectedChunks: number;
+}
+
+export interface WorkerPoll {
+  readonly workerId: string;
+  /** Increases with each poll, so that a late one has no effect. */
+  readonly sequence: number;
+  /** Null after the first response, so that a worker that has ended never starts again. */
+  readonly setup: WorkerSetup | null;
+  /** All tasks whose outcome the leader lacks. */
+  readonly tasks: readonly BackupTask[];
+  readonly bytesPerSecond: number | null;
+}
+
+export interface WorkerReport {
+  /** A worker is `queued` while its node runs too many others, and `ready` once it has written to the target. */
+  readonly state: 'queued' | 'starting' | 'ready';
+  /** Why it is retrying requests to the target, or null. */
+  readonly waiting: string | null;
+  readonly outcomes: readonly TaskOutcome[];
+  /** Set if the worker has ended. */
+  readonly error: ErrorBody | null;
+}
+
+/** A worker that is not polled for this long stops. */
+export const WORKER_LEASE_MS = 30_000;
+
+const CALL = { timeoutMs: 10_000, idempotent: true, replyBytes: 16 << 10, level: FEATURES.backupWorkers };
+
+/** Below their level, the leader calls these only on itself. */
+export const BACKUP_WORKER_METHODS = {
+  /** Responds when the worker has news, or after a second. */
+  pollBackupWorker: method<WorkerPoll, WorkerReport>(CALL),
+  /** Responds when the process has ended. */
+  stopBackupWorker: method<{ workerId: string }>(CALL),
+};

@@ -1,0 +1,103 @@
+/** Decides which backups of volumes a run removes. */
+import type { BackupView } from '../../../api/backup-views.ts';
+import type { Retention, Schedule } from '../../../registry/index.ts';
+import { keptRuns } from '../retention.ts';
+import { DAY_MS } from '../time-zones.ts';
+
+export type ScheduledBackup = Pick<
+  BackupView,
+  'id' | 'clusterId' | 'volumeId' | 'snapshotAt' | 'schedule' | 'group'
+> & {
+  readonly settings?: { readonly restoredFrom: { readonly clusterId: string; readonly id: string } | null } | undefined;
+};
+
+/** The state of the cluster just before a removal. */
+export interface RetentionFacts {
+  readonly schedule: Retention & Pick<Schedule, 'scheduleId' | 'keepRemovedDays' | 'paused' | 'pruningSuspended'>;
+  /** The start of the current run. */
+  readonly startedAt: string;
+  readonly clusterId: string;
+  /** All volumes, including those in the trash. */
+  readonly volumeIds: readonly string[];
+  readonly wallMs: number;
+}
+
+export interface TargetState {
+  readonly backups: readonly ScheduledBackup[];
+  readonly damagedIds: ReadonlySet<string>;
+  /** Otherwise a volume keeps all backups unless the current run has made one. */
+  readonly isFull: boolean;
+}
+
+const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
+
+/**
+ * Returns the ids of the expired backups. A volume keeps one backup of each run that the retention keeps, and also its
+ * newest intact backup, and the newest one whose whole group is intact.
+ */
+export function expiredBackups({ backups, damagedIds, isFull }: TargetState, facts: RetentionFacts): string[] {
+  const { schedule, startedAt, wallMs } = facts;
+  const own = backups
+    .filter((backup) => backup.schedule?.id === schedule.scheduleId && runOf(backup) <= startedAt)
+    .sort((a, b) => compare(runOf(a), runOf(b)) || compare(a.snapshotAt, b.snapshotAt));
+  const isIntact = ({ id }: ScheduledBackup) => !damagedIds.has(id);
+  const whole = new Set(completeGroups(own.filter(isIntact)).flat());
+  const isWhole = (backup: ScheduledBackup) => whole.has(backup);
+  // A repeated group, or the worker of a previous leader, adds a second backup to a run.
+  const bestOf = (some: ScheduledBackup[]) => some.findLast(isWhole) ?? some.findLast(isIntact) ?? some.at(-1);
+  const existing = new Set(facts.volumeIds);
+  return historiesOf(own, facts.clusterId, existing).flatMap(({ volumeId, history }) => {
+    const idleDays = (wallMs - Date.parse(history.at(-1)!.snapshotAt)) / DAY_MS;
+    if (!existing.has(volumeId) && idleDays > (schedule.keepRemovedDays ?? Infinity))
+      return history.map(({ id }) => id);
+    const byRun = Map.groupBy(history, runOf);
+    if (!isFull && !byRun.has(startedAt)) return [];
+    // Damaged backups may lack different ranges.
+    if (!history.some(isIntact)) return [];
+    const kept = new Set([history.findLast(isIntact), history.findLast(isWhole)]);
+    for (const run of keptRuns(byRun.keys(), schedule)) kept.add(bestOf(byRun.get(run)!));
+    return history.filter((backup) => !kept.has(backup)).map(({ id }) => id);
+  });
+}
+
+/** Returns the schedule's manifests from this cluster, and the older ones of a cluster that it was restored from. */
+export function ownHistory<Backup extends ScheduledBackup>(all: readonly Backup[], facts: RetentionFacts): Backup[] {
+  const scheduled = all.filter(({ schedule }) => schedule?.id === facts.schedule.scheduleId);
+  const isOwn = ({ clusterId }: Backup) => clusterId === facts.clusterId;
+  const [firstRun = ''] = scheduled.filter(isOwn).map(runOf).sort();
+  return scheduled.filter((each) => isOwn(each) || runOf(each) < firstRun);
+}
+
+/** Returns the groups of which all members are given. A backup without a group is a group of one. */
+export function completeGroups<Backup extends ScheduledBackup>(backups: readonly Backup[]): Backup[][] {
+  const groups = Map.groupBy(backups, ({ id, clusterId, group, snapshotAt }) =>
+    group ? `${clusterId}/${group.id}/${snapshotAt}` : id,
+  );
+  return [...groups.values()].filter((members) =>
+    members.every(({ group }) => members.length >= (group?.members ?? 1)),
+  );
+}
+
+/**
+ * Returns the backups of each volume of this cluster, oldest first. Volume ids repeat in other clusters, whose backups
+ * count only as the past of a volume that was restored from them.
+ */
+function historiesOf(backups: readonly ScheduledBackup[], ownClusterId: string, existing: ReadonlySet<string>) {
+  const unclaimed = Map.groupBy(backups, ({ clusterId, volumeId }) => `${clusterId}/${volumeId}`);
+  const claim = (clusterId: string, volumeId: string, before?: string): ScheduledBackup[] => {
+    const key = `${clusterId}/${volumeId}`;
+    // After a test restore, the original cluster continues to add backups.
+    const history = (unclaimed.get(key) ?? []).filter((backup) => before === undefined || runOf(backup) < before);
+    unclaimed.delete(key);
+    const source = history.at(-1)?.settings?.restoredFrom;
+    if (!source || (source.clusterId === ownClusterId && existing.has(source.id))) return history;
+    return [...claim(source.clusterId, source.id, runOf(history[0]!)), ...history];
+  };
+  // The newest first, so that a restored volume precedes its source.
+  return backups.toReversed().flatMap(({ clusterId, volumeId }) => {
+    const history = clusterId === ownClusterId ? claim(clusterId, volumeId) : [];
+    return history.length === 0 ? [] : { volumeId, history };
+  });
+}
+
+const compare = (a: string, b: string) => Number(a > b) - Number(a < b);

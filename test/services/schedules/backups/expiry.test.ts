@@ -1,0 +1,69 @@
+import { expect, it } from 'vitest';
+import { expiredBackups, ownHistory, type ScheduledBackup } from '../../../../src/services/schedules/backups/expiry.ts';
+
+const dayOf = (day: string) => `2026-01-0${day}T00:00:00.000Z`;
+const identityOf = (letter: string) => ({ clusterId: letter < 'a' ? 'other' : 'ours', id: letter.toLowerCase() });
+
+/**
+ * An id starts with the volume, in uppercase for another cluster, and the run. These may follow: `t` for another
+ * schedule of the same name, `-` for none, `g1` for a group of two, `<A` for the source of a restore, `!` for damage.
+ */
+function backupOf(id: string): ScheduledBackup {
+  const [, volume, day, schedule = 's', group, source] = /^(\w)(\d)([t-])?(g\d)?(?:<(\w))?/.exec(id)!;
+  const { clusterId, id: volumeId } = identityOf(volume!);
+  return {
+    ...{ id, clusterId, volumeId, snapshotAt: dayOf(day!) },
+    schedule: schedule === '-' ? null : { id: schedule, name: 'nightly', run: dayOf(day!) },
+    group: group ? { id: group, members: 2 } : null,
+    settings: { restoredFrom: source ? identityOf(source) : null },
+  };
+}
+
+const FACTS = {
+  ...{ startedAt: dayOf('5'), wallMs: Date.parse(dayOf('5')), clusterId: 'ours', volumeIds: ['a', 'b'] },
+  schedule: { scheduleId: 's', keep: 2 },
+};
+
+function expired(text: string, isFull = false, settings = {}): string {
+  const ids = text.split(' ');
+  const state = { backups: ids.map(backupOf), damagedIds: new Set(ids.filter((id) => id.endsWith('!'))), isFull };
+  return expiredBackups(state, { ...FACTS, schedule: { ...FACTS.schedule, ...settings } })
+    .sort()
+    .join(' ');
+}
+
+it.each([
+  ['the oldest backups of each volume', 'a1 b1 a2 a3 a5 b5', 'a1 a2'],
+  ['nothing of a volume that this run has not backed up', 'a1 a2 a3 a5t b5 x1 x2 x3', ''],
+  ['neither manual backups nor those of another schedule', 'a1- a1t a1 a2t a3- a5', ''],
+  ['one of two backups of a run, which count as one', "a3 a5 a5'", 'a5'],
+  ['the damaged one of those', 'a3 a3! a5', 'a3!'],
+  ['by the order of the runs, whatever the clocks of the leaders', 'a5 a3 a2', 'a2'],
+  ['nothing of later runs', 'a3 a5 a6 a7 a8', ''],
+  ['not the last good backup', 'a1 a2 a3! a4! a5!', 'a1 a3!'],
+  ['nothing of a volume without a good backup', 'a3! a4! a5!', ''],
+  ['nothing of a volume with the same id in another cluster', 'A1 A2 A3 A5 a4 a5', ''],
+  ['the past of a restored volume', 'B1 A1 B2 B3 a5<B', 'B1 B2'],
+  ['the past of a volume that was restored twice', 'B1 x2<B x3<B a5<x', 'B1 x2<B'],
+  ['nothing that the source cluster has added since', 'B1 a2<B B3 B4 a5<B', 'B1'],
+  ['nothing of a source that still exists', 'b1 b2 b3 a5<b', ''],
+  ['the incomplete attempts of a repeated group', 'a4g1 b4g1 b4g2 a5g3 a5g4 b5g4', 'a5g3 b4g2'],
+  ['no member of the last complete group', 'a1g1 b1g1 a2g2 a3g3 a5g5', 'a2g2'],
+  ['no member of the last intact group', 'a1g1 b1g1 a3g3 b3g3! a5g5! b5g5', ''],
+])('run 5 of a schedule that keeps 2 prunes %s', (_, ids, expected) => {
+  expect(expired(ids)).toBe(expected);
+});
+
+it('takes from a full target what exceeds the retention, but no last good backup', () => {
+  expect(expired('a1 a2 a3 b1 b2! b3! x1', true)).toBe('a1');
+  expect(expired('a1 a2 b1', true, { keep: 1 })).toBe('a1');
+});
+
+it("expires a removed volume's backups on request, once the newest is old enough", () => {
+  expect(expired('a1 x1 x2 y1 y4 Z1 w1 b5<w', false, { keepRemovedDays: 2 })).toBe('x1 x2');
+});
+
+it('adopts only the catalogs from before the first run of this cluster', () => {
+  const own = ownHistory('A1 a1t A2 a3 A4 a5'.split(' ').map(backupOf), FACTS);
+  expect(own.map(({ id }) => id).join(' ')).toBe('A1 A2 a3 a5');
+});
