@@ -1,5 +1,5 @@
 /** Lists the chunk files of a target, a shard or a hash. All other files are skipped. */
-import { forEachBounded } from '../base/index.ts';
+import { collect, forEachBounded } from '../base/index.ts';
 import { CHUNK_NAME, type ChunkFile, chunkKey, shardOf } from './chunks.ts';
 import { hasCode } from './target/errors.ts';
 import { CHUNKS } from './target/format.ts';
@@ -18,12 +18,6 @@ export async function* listChunks(target: Target, directory = CHUNKS, prefix?: s
     // In a directory, each size would cost a system call.
     yield { name, sizeBytes: target.listsByPrefix ? ((await stat())?.sizeBytes ?? null) : null };
   }
-}
-
-export async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
-  const all: Item[] = [];
-  for await (const item of items) all.push(item);
-  return all;
 }
 
 export const listCopies = (target: Target, hash: string) => collect(listChunks(target, shardOf(hash), hash));

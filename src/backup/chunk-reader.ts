@@ -6,6 +6,8 @@ import type { TargetContext } from './context.ts';
 import type { Target } from './target/target.ts';
 
 export class ChunkReader {
+  /** Receives the name of each damaged file. */
+  onDamage?: (name: string) => Promise<void>;
   private readonly target: Target;
   private readonly index: ChunkIndex;
 
@@ -24,6 +26,7 @@ export class ChunkReader {
         if (read === null) continue;
         if ('data' in read) return read.data.length === lengthBytes ? read.data : wrongLength(hash);
         problem = read.problem;
+        await this.onDamage?.(name);
       }
     }
     return problem;

@@ -92,3 +92,9 @@ export function* batchesOf<Item>(items: readonly Item[], size: number): Iterable
 export function* takeAll<Item>(items: Item[]): Iterable<Item> {
   for (let item = items.shift(); item !== undefined; item = items.shift()) yield item;
 }
+
+export async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}

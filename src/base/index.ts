@@ -15,7 +15,7 @@ export {
 } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
-export { batchesOf, CoalescedRuns, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
+export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { FEATURES, type FeatureAtLevelOf, levelTooLow, requireFeature, supports } from './features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';

@@ -1,5 +1,5 @@
 export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/access-keys.ts';
-export { normalizeAcl } from './auth/acl.ts';
+export { normalizeAcl, TEMPORARY_URL_KEY } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';

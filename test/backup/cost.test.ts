@@ -1,8 +1,8 @@
 /** The requests to a bucket that also holds the chunks of many other volumes. */
+
 import { expect, it } from 'vitest';
 import { ByteBudget } from '../../src/backup/byte-budget.ts';
 import { ChunkIndex } from '../../src/backup/chunk-index.ts';
-import { collect } from '../../src/backup/chunk-listing.ts';
 import { chunkKey } from '../../src/backup/chunks.ts';
 import { writeDeletionList } from '../../src/backup/deletion-lists.ts';
 import { HashTable } from '../../src/backup/hash-table.ts';
@@ -13,7 +13,7 @@ import { sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify.ts';
 import { BackupWriter } from '../../src/backup/writer.ts';
-import { EMPTY, nextTurn } from '../../src/base/index.ts';
+import { collect, EMPTY, nextTurn } from '../../src/base/index.ts';
 import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs, sourceOf } from './support.ts';
 

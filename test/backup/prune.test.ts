@@ -1,6 +1,7 @@
 /** Each step of the prune protocol. `interleavings.system.test.ts` tries every pair of pauses. */
+
 import { expect, it } from 'vitest';
-import { collect, listCopies } from '../../src/backup/chunk-listing.ts';
+import { listCopies } from '../../src/backup/chunk-listing.ts';
 import { ChunkReader } from '../../src/backup/chunk-reader.ts';
 import { chunkKey, writeChunk } from '../../src/backup/chunks.ts';
 import { readUnusable } from '../../src/backup/completeness.ts';
@@ -9,7 +10,7 @@ import { removeBackups } from '../../src/backup/remove.ts';
 import { withRestoreLease } from '../../src/backup/restore-leases.ts';
 import { listNames, randomId, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
-import { ArchipelagoError } from '../../src/base/index.ts';
+import { ArchipelagoError, collect } from '../../src/base/index.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
 

@@ -1,5 +1,5 @@
 /** Reads the rows and the data of a backup. Damage becomes gaps among the rows, and never looks like absence. */
-import { ArchipelagoError, BoundedMap, batchesOf, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, batchesOf, collect, forEachBounded } from '../../base/index.ts';
 import { ChunkReader } from '../chunk-reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import {
@@ -128,7 +128,7 @@ export class StoredObjects {
   private async continueAt(from: string, older: readonly Extent[]): Promise<string> {
     const bucket = sortKeyOf({ ...parseSortKey(from), name: '' });
     const createdAtMs = async (extents: readonly Extent[]) => {
-      const rows = await Array.fromAsync(this.rows([{ from: bucket, to: bucket }], extents));
+      const rows = await collect(this.rows([{ from: bucket, to: bucket }], extents));
       return rows.find((row) => row.kind === 'bucket')?.settings.createdAtMs;
     };
     this.context.onWarning?.(`the objects after ${pathOf(parseSortKey(from))} come from an earlier backup`);
@@ -144,7 +144,9 @@ function extentsOf(series: readonly Part[]): Extent[] {
   for (const { number, sections } of series) {
     // An attempt that was repeated may have left its manifest.
     if (number < expected) continue;
-    const [from, to] = [extents.at(-1)?.from ?? '', sections[0]?.to ?? END_OF_KEYS];
+    // A directory may have only the start of a key, and a lost one has none.
+    const from = extents.at(-1)?.to.replace(END_OF_KEYS, '') ?? '';
+    const to = (sections[0]?.from ?? '') + END_OF_KEYS;
     if (number > expected) extents.push({ from, to, problem: 'a manifest of the backup is missing or damaged' });
     extents.push(...sections);
     expected = number + 1;

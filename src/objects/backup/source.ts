@@ -1,5 +1,5 @@
 /** Reads the object index as the rows of a backup. It pins nothing, so uploads, deletions and GC continue. */
-import { ArchipelagoError, BoundedMap, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, type Clock, collect } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { TableEntry } from '../../mapper/index.ts';
 import type { IndexCaller } from '../calls.ts';
@@ -69,7 +69,7 @@ export class ObjectBackupSource {
     if (record === null) return;
     const bucket = { account, container, createdAtMs: record.createdAtMs, tenancy };
     const configurations = await this.readConfigurations(key, record);
-    const shares = record.hasShares ? await Array.fromAsync(untilDamage(key, this.shareRows(key))) : [];
+    const shares = record.hasShares ? await collect(untilDamage(key, this.shareRows(key))) : [];
     if ((await findBucket(index, bucket)) === null) return;
     this.buckets.set(`${account}/${container}`, bucket);
     this.omitted.unfinishedUploads += record.uploads ?? 0;
@@ -105,7 +105,7 @@ export class ObjectBackupSource {
   private async readShares(place: ContainerName): Promise<SharedPath[]> {
     const read = () => entriesBelow(this.options.index, tallyKey(place));
     for (let attempt = 0; attempt < SHARE_ATTEMPTS; attempt++) {
-      const [tally, ...paths] = await Array.fromAsync(read());
+      const [tally, ...paths] = await collect(read());
       if (tally === undefined) return [];
       const after = await read().next();
       const isUnchanged = !after.done && Buffer.compare(after.value.value, tally.value) === 0;

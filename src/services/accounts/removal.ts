@@ -18,6 +18,7 @@ import {
   objectsIn,
   REMOVED_AT_ONCE,
   REVOCATION_MS,
+  TEMPORARY_URL_KEY,
 } from '../../objects/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
 import { ACCOUNT_LABEL, type IdLookup } from '../../registry/index.ts';
@@ -27,7 +28,6 @@ import { AccountShares } from './shares.ts';
 /** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
 const STALL_RETRY = { timeoutMs: 60_000, intervalMs: 500 };
 const EVERYTHING = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
-const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
 
 export class AccountRemoval {
   private readonly cluster: ClusterAccess;

@@ -8,11 +8,11 @@ import {
   type PieceData,
   type RESTORE_METHODS,
 } from '../../backup/objects/protocol.ts';
-import { type Clock, forEachBounded, type Log, type VolumeId } from '../../base/index.ts';
+import { type Clock, forEachBounded, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import {
   AccessFilter,
-  GatewayGenerations,
+  type GenerationSource,
   type IndexCaller,
   ObjectBackupSource,
   ObjectRestorer,
@@ -29,7 +29,7 @@ export interface TransferHost {
   readonly blockStore: BlockStore;
   readonly hasIndex: boolean;
   readonly clock: Clock;
-  readonly log: Log;
+  readonly generations: GenerationSource;
   confirmTenant(account: string, accountId: string): Promise<void>;
   onData(bytes: number): void;
   onFinished(): void;
@@ -64,19 +64,10 @@ export function backupServer(host: TransferHost): Handlers<typeof BACKUP_METHODS
 }
 
 export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHODS> {
-  const { index, blockStore, hasIndex, clock, log } = host;
+  const { index, blockStore, hasIndex, generations } = host;
   const counts = () => ({ buckets: 0, objects: 0, versions: 0, bytes: 0 });
   const totals = { restored: counts(), present: counts(), pausedBuckets: 0 };
   const lists = { conflicts: new ProblemList(), lost: new ProblemList(), changed: new ProblemList() };
-  // Its periodic reports would create the index, which a restore without objects must not.
-  let open: GatewayGenerations | undefined;
-  const generations: Pick<GatewayGenerations, 'take' | 'release'> = {
-    take() {
-      open ??= new GatewayGenerations(index, clock, log);
-      return open.take();
-    },
-    release: (generation) => open?.release(generation),
-  };
   let access: AccessFilter;
   let restorer: ObjectRestorer;
   return {
@@ -104,11 +95,7 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
     },
     plan: ({ rows, scope }) => restorer.plan(rows, scope),
     write: (message) => restorer.write(decodePieces(message)).then(() => host.onData(message.byteLength)),
-    async endBatches() {
-      const disks = restorer.endBatches();
-      await open?.report();
-      return disks;
-    },
+    endBatches: () => restorer.endBatches(),
     attachDisk: ({ position, snapshotId }) => restorer.attachDisk(position, Number(snapshotId) as VolumeId),
     async finishRestore({ problems }) {
       await restorer.finish(problems);

@@ -16,6 +16,8 @@ import { OBJECT_TRANSFER_JOB } from './object-methods.ts';
 /** Further transfers wait. */
 const MAX_PROCESSES = 8;
 const POLL_MS = 100;
+/** How long an aborted process may take to release its generation. */
+const ABORT_GRACE_MS = 8000;
 const STALL_MS = 10 * 60_000;
 
 interface TransferOptions {
@@ -100,6 +102,7 @@ class ObjectTransfers {
         },
         clock,
         signal: control.signal,
+        graceMs: ABORT_GRACE_MS,
         stallMs: STALL_MS,
         stalled: () =>
           new ArchipelagoError('timeout', `the ${direction} of objects has made no progress for ${STALL_MS / 1000} s`, {

@@ -91,6 +91,23 @@ it.each([
   expect(await fresh.dump()).toEqual(await site.dump());
 });
 
+it('does not rely on a section that it has found damaged', async () => {
+  const { site, fresh, target, files, chunks } = await twoSites();
+  await site.fill(5, 1000);
+  const { parts } = await site.backUp();
+  const hash = (await readManifest(target, parts[0]!))!.table.get(1)!;
+  files.get(chunks().find((key) => key.includes(hash))!)!.write('damage', 100);
+  await fresh.restore(await site.backUp({ previous: parts }));
+  expect(await fresh.dump()).toEqual(await site.dump());
+});
+
+it('does not take a target that has disappeared for a loss', async () => {
+  const { site, fresh, files } = await twoSites();
+  await site.put('anna/box/a');
+  fresh.before = (name) => name === 'plan' && files.clear();
+  await expect(fresh.restore(await site.backUp(), { acceptLoss: true })).rejects.toThrow('memory');
+});
+
 it('writes a part again if a prune removes an inherited pack meanwhile', async () => {
   const { site, fresh, files, chunks } = await twoSites();
   await site.fill(5, 1000);

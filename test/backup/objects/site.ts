@@ -195,7 +195,7 @@ export class Site extends DamagedIndex {
       blockStore,
       clock,
       hasIndex: true,
-      log: silentLog,
+      generations: new GatewayGenerations(index, clock, silentLog),
       confirmTenant,
       onData: ignore,
       onFinished: ignore,
