@@ -18,7 +18,7 @@ export type FieldOption = string | readonly [value: string, text: string];
 /** The attributes that a `Field` passes on to its control. */
 interface ControlAttributes {
   name?: string;
-  type?: 'number' | 'password';
+  type?: 'number' | 'password' | 'file';
   inputmode?: 'numeric';
   placeholder?: string;
   /** The id of a `datalist`, for a field without a `type`. */

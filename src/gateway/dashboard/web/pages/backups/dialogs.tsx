@@ -1,57 +1,64 @@
 /** The actions on backups. Each starts a job, and shows its progress and result. */
-import type { BackupView } from '../../../../../api/backup-views.ts';
+import type { BackupList, BackupView } from '../../../../../api/backup-views.ts';
 import { startJob } from '../../api.ts';
 import { formatDateTime, plainText } from '../../format.ts';
 import { setQuery } from '../../router.ts';
-import { confirmAction, Field, FormDialog, type FormValues, showDialog } from '../../ui.ts';
+import { Button, confirmAction, Field, FormDialog, type FormValues, Name, Notice, showDialog } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { JobDetails } from '../jobs/details.tsx';
-import { AccountField, TargetField } from '../volumes/fields.tsx';
+import { TargetField } from '../volumes/fields.tsx';
 
-const showJob = (job: JobView) => showDialog(<JobDetails job={job} />);
+/** A target, and a key file on the node if the node lacks its key. */
+export interface Source {
+  readonly target: string;
+  readonly keyFile: string | undefined;
+}
+
+export const showJob = (job: JobView) => showDialog(<JobDetails job={job} />);
 
 export const titleOf = ({ volume, snapshotAt }: BackupView) =>
   `The backup of ${plainText(volume)} from ${formatDateTime(snapshotAt)}`;
 
-export function showCreate(initialTarget: string): void {
+export function showCreate(source: Source): void {
   const submit = async ({ volume = '', target = '' }: FormValues) => {
-    const job = await startJob('createBackup', { body: { volume, target: target.trim() } });
-    setQuery({ target: target.trim() });
+    const keyFile = target.trim() === source.target ? source.keyFile : undefined;
+    const job = await startJob('createBackup', { body: { volume, target: target.trim(), keyFile } });
+    setQuery({ target: target.trim(), keyFile: keyFile ?? null });
     showJob(job);
   };
   showDialog(
     <FormDialog title="Create a backup" action="Back up" onSubmit={submit}>
       <Field label="Volume or snapshot" name="volume" required hint="A volume can stay in use." />
-      <TargetField targets={[initialTarget]} />
-    </FormDialog>,
-  );
-}
-
-export function showRestore(target: string, backup: BackupView): void {
-  const submit = async ({ name = '', account }: FormValues) => {
-    const body = { target, id: backup.id, name, account: account?.trim() || undefined };
-    showJob(await startJob('restoreBackup', { body }));
-  };
-  showDialog(
-    <FormDialog title="Restore a backup" action="Restore" onSubmit={submit}>
-      <p>{titleOf(backup)} becomes a new volume. No existing volume changes.</p>
-      <Field label="Name" name="name" required initial={`${backup.volume}-restored`} />
-      <AccountField fallback="none" />
+      <TargetField targets={[source.target]} />
     </FormDialog>,
   );
 }
 
 /** Verifies all backups if `ids` is empty. */
-export async function verify(target: string, ids: string[]): Promise<void> {
-  showJob(await startJob('verifyBackups', { body: { target, ids } }));
+export async function verify(source: Source, ids: string[]): Promise<void> {
+  showJob(await startJob('verifyBackups', { body: { ...source, ids } }));
 }
 
-export function confirmRemoval(target: string, id: string, title: string): void {
+export function confirmRemoval(source: Source, id: string, title: string): void {
   confirmAction({
     title: `Remove backup ${id}?`,
     body: <p>{title} is removed permanently. All other backups stay complete.</p>,
     action: 'Remove',
     danger: true,
-    run: async () => showJob(await startJob('removeBackups', { body: { target, ids: [id] } })),
+    run: async () => showJob(await startJob('removeBackups', { body: { ...source, ids: [id] } })),
   });
+}
+
+export function unreadableNotice(source: Source, { id, problem }: BackupList['unreadable'][number]) {
+  const remove = () => confirmRemoval(source, id, 'The unreadable backup');
+  const action = (
+    <Button small label={`Remove ${id}`} onClick={remove}>
+      Remove
+    </Button>
+  );
+  return (
+    <Notice tone="warning" action={action}>
+      <Name wrap text={`Unreadable: ${problem}`} />
+    </Notice>
+  );
 }

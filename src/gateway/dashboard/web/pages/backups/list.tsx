@@ -2,10 +2,9 @@
 import { useSignal } from '@preact/signals';
 import type { BackupList, BackupView } from '../../../../../api/backup-views.ts';
 import { api } from '../../api.ts';
-import { formatBytes } from '../../format.ts';
-import { useResource } from '../../resource.ts';
+import { formatBytes, plural } from '../../format.ts';
+import { health } from '../../live-health.ts';
 import { query, setQuery } from '../../router.ts';
-import { jobs } from '../../stream.ts';
 import {
   Button,
   Card,
@@ -15,32 +14,43 @@ import {
   Loaded,
   Menu,
   Name,
-  Notice,
   Page,
   Search,
+  Segments,
   Table,
   Time,
+  toast,
 } from '../../ui.ts';
 import { JobSummary } from '../jobs/parts.tsx';
+import { UnconfirmedNotice } from '../jobs/restore-outcomes.tsx';
 import { useSchedules } from '../schedules/list.tsx';
-import { confirmRemoval, showCreate, showRestore, titleOf, verify } from './dialogs.tsx';
+import { confirmRemoval, type Source, showCreate, titleOf, unreadableNotice, verify } from './dialogs.tsx';
+import { backupJobs, MAX_ROWS, useListing } from './listing.ts';
+import { showGroupRestore, showRestore, showRestoreByName } from './restore-dialogs.tsx';
+import { Runs } from './runs.tsx';
 
-const MAX_ROWS = 200;
-
-const backupJobs = () => jobs.value?.jobs.filter(({ kind }) => kind.startsWith('backup-')) ?? [];
+const VIEWS = [
+  [null, 'Volumes'],
+  ['runs', 'Runs'],
+] as const;
 
 export function BackupsPage() {
   const targets = [...new Set(useSchedules().data?.flatMap(({ target }) => target ?? []))];
   const target = query.value.get('target') ?? targets[0] ?? '';
-  const open = (event: SubmitEvent) => {
-    event.preventDefault();
-    setQuery({ target: String(new FormData(event.target as HTMLFormElement).get('target')).trim() });
-  };
+  const source = { target, keyFile: query.value.get('keyFile') ?? undefined };
+  const key = JSON.stringify(source);
+  const view = query.value.get('view') === 'runs' ? 'runs' : null;
+  const Listing = view === 'runs' ? Runs : Backups;
   const running = backupJobs().filter(({ state }) => state === 'running');
-  const create = (
-    <Button kind="primary" icon="plus" onClick={() => showCreate(target)}>
-      Create backup
-    </Button>
+  const actions = (
+    <>
+      <Button disabled={target === ''} onClick={() => showRestoreByName(source)}>
+        Restore by name
+      </Button>
+      <Button kind="primary" icon="plus" onClick={() => showCreate(source)}>
+        Create backup
+      </Button>
+    </>
   );
   const choose = (
     <Empty icon="backup" title="Choose a target">
@@ -50,58 +60,90 @@ export function BackupsPage() {
   return (
     <Page
       title="Backups"
-      actions={create}
-      description="Incremental copies of volumes, in an S3 bucket or a directory outside the cluster."
+      actions={actions}
+      description="Incremental copies of volumes and objects, in an S3 bucket or a directory outside the cluster."
     >
-      <form class="row nowrap" onSubmit={open}>
-        <div class="grow">
-          <Field
-            bare
-            key={target}
-            label="Target"
-            name="target"
-            list="targets"
-            initial={target}
-            placeholder="s3://BUCKET/PREFIX, or a directory on the node"
-          />
-        </div>
-        <datalist id="targets">
-          {targets.map((each) => (
-            <option value={each} />
-          ))}
-        </datalist>
-        <button type="submit" class="button">
-          Open
-        </button>
-      </form>
+      <ConfirmationReminder />
+      <SourceForm key={key} source={source} targets={targets} />
       {running.map((job) => (
         <Card key={job.id}>
           <JobSummary job={job} />
         </Card>
       ))}
-      <Card flush>{target === '' ? choose : <Backups key={target} target={target} />}</Card>
+      {target !== '' && (
+        <div class="row">
+          <Segments label="View" options={VIEWS} value={view} onChange={(view) => setQuery({ view })} />
+        </div>
+      )}
+      <Card flush>{target === '' ? choose : <Listing key={key} source={source} />}</Card>
     </Page>
   );
 }
 
-function Backups({ target }: { target: string }) {
+/** A component of its own, so that each health assessment does not render the whole page again. */
+function ConfirmationReminder() {
+  return health.value.findings.some(({ code }) => code === 'restore-unconfirmed') && <UnconfirmedNotice />;
+}
+
+function SourceForm({ source, targets }: { source: Source; targets: readonly string[] }) {
+  const open = (event: SubmitEvent) => {
+    event.preventDefault();
+    const values = new FormData(event.target as HTMLFormElement);
+    const keyFile = String(values.get('keyFile')).trim();
+    // A key that was pasted in place of its path must not get into the browser's history.
+    if (keyFile !== '' && !keyFile.startsWith('/')) toast('The key file is an absolute path on the node.', 'warning');
+    else setQuery({ target: String(values.get('target')).trim(), keyFile });
+  };
+  return (
+    <form class="row nowrap" onSubmit={open}>
+      <div class="grow field-row">
+        <Field
+          bare
+          label="Target"
+          name="target"
+          list="targets"
+          initial={source.target}
+          placeholder="s3://BUCKET/PREFIX, or a directory on the node"
+        />
+        <Field
+          bare
+          label="Key file"
+          name="keyFile"
+          initial={source.keyFile}
+          placeholder="Key file on the node (optional)"
+        />
+      </div>
+      <datalist id="targets">
+        {targets.map((each) => (
+          <option value={each} />
+        ))}
+      </datalist>
+      <button type="submit" class="button">
+        Open
+      </button>
+    </form>
+  );
+}
+
+function Backups({ source }: { source: Source }) {
   const search = useSignal('');
-  const lastJob = backupJobs().find(({ state }) => state !== 'running')?.id;
-  // A listing reads every manifest, so the single backups of a scheduled run do not refresh it.
-  const list = useResource((signal) => api('listBackups', { query: { target } }, signal), [lastJob], {
-    refreshOn: ({ type }) => type === 'schedule.finished' || type === 'schedule.failed',
-    keepPrevious: true,
-  });
+  const list = useListing((signal) => api('listBackups', { query: source }, signal));
   const setSearch = (text: string) => {
     search.value = text;
   };
-  const content = ({ backups, unreadable }: BackupList) => {
+  const content = ({ backups, unreadable, noTarget }: BackupList) => {
     const text = search.value.trim().toLowerCase();
-    const matches = backups.filter(({ id, volume, schedule, snapshotAt }) =>
-      [id, volume, schedule?.name, snapshotAt].some((field) => field?.toLowerCase().includes(text)),
+    const matches = backups.filter(({ id, volume, schedule, snapshotAt, snapshotName }) =>
+      [id, volume, snapshotName, schedule?.name, snapshotAt].some((field) => field?.toLowerCase().includes(text)),
     );
     const title = text === '' ? 'No backups in this target' : 'No backup matches';
-    const empty = <Empty icon="backup" title={title} />;
+    const empty = noTarget ? (
+      <Empty icon="backup" title="There is no backup target here">
+        Check the location, and that its file system is mounted.
+      </Empty>
+    ) : (
+      <Empty icon="backup" title={title} />
+    );
     return (
       <>
         <div class="toolbar">
@@ -109,15 +151,15 @@ function Backups({ target }: { target: string }) {
           <Button icon="refresh" onClick={list.reload}>
             Refresh
           </Button>
-          <Button disabled={backups.length === 0} onClick={() => verify(target, [])}>
+          <Button disabled={backups.length === 0} onClick={() => verify(source, [])}>
             Verify all
           </Button>
         </div>
-        {unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(target, entry))}
+        {unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(source, entry))}
         <Table
           label="Backups"
           stacked
-          columns={columnsOf(target)}
+          columns={columnsOf(source)}
           rows={matches.reverse()}
           pageRows={MAX_ROWS}
           rowKey={({ id }) => id}
@@ -129,29 +171,32 @@ function Backups({ target }: { target: string }) {
   return <Loaded resource={list}>{content}</Loaded>;
 }
 
-function unreadableNotice(target: string, { id, problem }: BackupList['unreadable'][number]) {
-  const remove = () => confirmRemoval(target, id, 'The unreadable backup');
-  const action = (
-    <Button small label={`Remove ${id}`} onClick={remove}>
-      Remove
-    </Button>
-  );
+function volumeCell({ volume, snapshotName, group }: BackupView) {
+  const origin = [snapshotName, group && `in a group of ${plural(group.members, 'volume')}`].filter(Boolean).join(', ');
   return (
-    <Notice tone="warning" action={action}>
-      <Name wrap text={`Unreadable: ${problem}`} />
-    </Notice>
+    <>
+      <div>
+        <Name text={volume} />
+      </div>
+      {origin !== '' && (
+        <div class="muted small">
+          <Name text={origin} />
+        </div>
+      )}
+    </>
   );
 }
 
-function columnsOf(target: string): Column<BackupView>[] {
+function columnsOf(source: Source): Column<BackupView>[] {
   const actions = (backup: BackupView) => (
     <Menu
       small
       label={`Actions for backup ${backup.id}`}
       items={[
-        { text: 'Restore', onClick: () => showRestore(target, backup) },
-        { text: 'Verify', onClick: () => verify(target, [backup.id]) },
-        { text: 'Remove', danger: true, onClick: () => confirmRemoval(target, backup.id, titleOf(backup)) },
+        { text: 'Restore', onClick: () => showRestore(source, backup) },
+        backup.group != null && { text: 'Restore group', onClick: () => showGroupRestore(source, backup) },
+        { text: 'Verify', onClick: () => verify(source, [backup.id]) },
+        { text: 'Remove', danger: true, onClick: () => confirmRemoval(source, backup.id, titleOf(backup)) },
       ]}
     />
   );
@@ -159,7 +204,7 @@ function columnsOf(target: string): Column<BackupView>[] {
     {
       header: 'Volume',
       kind: 'main',
-      cell: ({ volume }) => <Name text={volume} />,
+      cell: volumeCell,
       sortBy: ({ volume }) => volume,
     },
     {

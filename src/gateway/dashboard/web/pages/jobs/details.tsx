@@ -2,37 +2,18 @@
 
 import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount, formatDuration, plainText, plural } from '../../format.ts';
+import { formatBytes, formatCount, formatDuration, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { hasRole } from '../../session.ts';
 import { jobs } from '../../stream.ts';
-import {
-  Button,
-  closeDialog,
-  Dialog,
-  describeError,
-  download,
-  type Fact,
-  Facts,
-  Loaded,
-  Name,
-  Notice,
-  Time,
-} from '../../ui.ts';
+import { Button, closeDialog, Dialog, describeError, download, Facts, Loaded, Name, Notice, Time } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
+import { type Outcome, warningFact } from './outcome.ts';
 import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
+import { describeSiteRestore, describeVolumeRestore } from './restore-outcomes.tsx';
 
 /** The download has all of them. */
 const MAX_PROBLEMS = 20;
-
-interface Outcome {
-  facts: Fact[];
-  problems?: readonly string[];
-  /** The next step if there are problems. */
-  advice?: string;
-}
-
-const warningFact = (warning: string): Fact => ['Warning', plainText(warning)];
 
 const OUTCOMES = new Map<string, (result: never) => Outcome>([
   [
@@ -61,10 +42,20 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
       ],
     }),
   ],
+  ['backup-restore', (volume: Output<'restoreBackup'>) => describeVolumeRestore([volume])],
+  ['backup-restore-group', describeVolumeRestore],
+  ['site-restore', describeSiteRestore],
   [
-    'backup-restore',
-    ({ id, name }: Output<'restoreBackup'>) => ({
-      facts: [['Volume', <Name text={name} href={`#/volumes/${id}`} />]],
+    'site-backup',
+    ({ backups, objects, transferredBytes, failures, omitted, warnings }: Output<'createSiteBackup'>) => ({
+      facts: [
+        ['Backed up', `${plural(backups.length, 'volume')}, ${plural(objects?.objects ?? 0, 'object')}`],
+        ['Transferred', formatBytes(transferredBytes)],
+        omitted.length > 0 && ['Left out', <Name wrap text={omitted.join('; ')} />],
+        ...warnings.map(warningFact),
+      ],
+      problems: failures.map(({ volume, error }) => (volume === null ? '' : `${volume}: `) + error.message),
+      advice: 'Resolve these problems, and back up again.',
     }),
   ],
   [
@@ -162,13 +153,14 @@ export function JobDetails({ job: opened }: { job: JobView }) {
 }
 
 function Result({ job, value }: { job: JobView; value: unknown }) {
-  const outcome = value === null ? undefined : OUTCOMES.get(job.kind)?.(value as never);
+  const outcome = value == null ? undefined : OUTCOMES.get(job.kind)?.(value as never);
   if (outcome === undefined) return null;
-  const { facts, problems = [], advice } = outcome;
+  const { facts, problems = [], advice, followUp } = outcome;
   const more = problems.length - MAX_PROBLEMS;
   return (
     <>
       <Facts items={facts} />
+      {followUp}
       {problems.length > 0 && (
         <>
           <Notice tone="warning">{advice}</Notice>

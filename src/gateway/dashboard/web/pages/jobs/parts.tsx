@@ -22,6 +22,13 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['schedule', ['Scheduled run', 'The run counts as failed. Its finished snapshots and backups stay.']],
   ['backup-create', ['Backup request', 'No backup is created. Finished backups stay complete.']],
   ['backup-restore', ['Restore request', 'The incomplete volume is removed.']],
+  ['backup-restore-group', ['Group restore', 'The incomplete volumes are removed.']],
+  ['site-backup', ['Site backup', 'The finished backups stay, and can be restored.']],
+  ['site-restore', ['Restore from a site backup', 'What is finished stays. Repeat the restore to resume it.']],
+  ['site-confirm', ['Restore confirmation', 'What has not been resumed stays paused.']],
+  ['resume-deletion', ['Resumption of expiry', 'What has not been resumed stays paused.']],
+  ['object-backup', ['Object backup', 'The run has no backup of the objects.']],
+  ['object-restore', ['Object restore', 'The restored objects stay. Repeat the restore to resume it.']],
   ['backup-verify', ['Backup verification', 'No backup is changed.']],
   ['backup-remove', ['Backup removal', 'The backups may be gone already. The next removal frees their space.']],
   ['usage', ['Space measurement', 'A measurement changes nothing.']],
@@ -31,10 +38,11 @@ export const kindTitle = ({ kind }: JobView) => KINDS.get(kind)?.[0] ?? kind;
 
 export const jobTitle = (job: JobView) => (job.target === null ? kindTitle(job) : `${kindTitle(job)} of ${job.target}`);
 
-export function JobState({ job: { state, ok, cancelledBy } }: { job: JobView }) {
+export function JobState({ job: { kind, state, ok, cancelledBy } }: { job: JobView }) {
   if (state === 'running') return <Status tone="info">{cancelledBy === null ? 'Running' : 'Cancelling'}</Status>;
   if (state === 'failed') return <Status tone="danger">Failed</Status>;
   if (state === 'cancelled') return <Status tone="neutral">Cancelled</Status>;
+  if (ok === false && kind.startsWith('site-')) return <Status tone="warning">Incomplete</Status>;
   return ok === false ? <Status tone="warning">Found damage</Status> : <Status tone="good">Done</Status>;
 }
 

@@ -1,75 +1,51 @@
-/** The dialogs that create, edit, run and remove a schedule. Its events refresh the list. */
-import type { ScheduleView } from '../../../../../api/admin.ts';
-import { describeRetention, nounOf } from '../../../../../api/schedule-text.ts';
+/** The dialogs that create, edit, run, pause and remove a schedule. Its events refresh the list. */
+import type { Output, ScheduleDetails, ScheduleView } from '../../../../../api/admin.ts';
+import {
+  describeInterval,
+  describeRetention,
+  describeSpan,
+  KEEP_RULES,
+  nounOf,
+} from '../../../../../api/schedule-text.ts';
 import { api } from '../../api.ts';
-import { formatList, plural } from '../../format.ts';
-import { can } from '../../session.ts';
+import { formatList, plural, sentence } from '../../format.ts';
 import { Checkbox, confirmAction, Field, FormDialog, type FormValues, showDialog, toast } from '../../ui.ts';
+import { showDetails } from './details.tsx';
+import { SettingFields } from './fields.tsx';
+import { changesOf, valuesOf } from './form.ts';
 
-function SettingFields({ cron, keep }: Pick<ScheduleView, 'cron' | 'keep'>) {
-  return (
-    <>
-      <Field
-        label="Cron expression"
-        name="cron"
-        required
-        initial={cron}
-        hint="Minute, hour, day, month and weekday, in UTC; or @hourly, @daily, @weekly or @monthly."
-      />
-      <Field
-        label="Keep"
-        name="keep"
-        type="number"
-        min={1}
-        max={1000}
-        required
-        initial={String(keep)}
-        hint="The number for each volume. A run permanently removes older ones that this schedule has created."
-      />
-    </>
-  );
-}
+const MAX_KEY_BYTES = 16 * 1024;
 
 export function showCreate(): void {
-  const submit = async ({ name = '', label = '', cron = '', keep, target }: FormValues) => {
-    const [, key, value = ''] = /^([^=]+)=(.*)$/.exec(label.trim()) ?? [];
-    if (key === undefined) throw new Error('the label must have the form KEY=VALUE');
-    const body = {
-      name: name.trim(),
-      labels: { [key]: value },
-      cron,
-      keep: Number(keep),
-      target: target?.trim() || null,
-    };
-    const { volumes, uncheckedNodes } = await api('createSchedule', { body });
-    toast(`Created ${body.name}, which covers ${plural(volumes, 'volume')} now.`, volumes === 0 ? 'warning' : 'good');
-    if (uncheckedNodes.length > 0)
-      toast(`The target could not be checked on ${formatList(uncheckedNodes)}.`, 'warning');
+  const submit = async ({ name = '', cron = '', ...values }: FormValues) => {
+    const body = { ...changesOf(values, {}), name: name.trim(), cron, key: await readKey(values['key']) };
+    const created = await api('createSchedule', { body });
+    const text = `Created ${created.name}, which covers ${plural(created.volumes, 'volume')} now.`;
+    toast(text + forecastText(created), created.volumes === 0 ? 'warning' : 'good');
+    showWarnings(created);
   };
-  const target = (
-    <Field
-      label="Backup target"
-      name="target"
-      hint="s3://BUCKET/PREFIX, or a directory that all hosts share. Leave it empty to take snapshots."
-    />
-  );
   showDialog(
-    <FormDialog title="Create a schedule" action="Create" onSubmit={submit}>
+    <FormDialog title="Create a schedule" action="Create" onSubmit={submit} wide>
       <Field label="Name" name="name" required maxlength={63} hint="Use letters, digits and . _ -" />
-      <Field label="Label" name="label" required hint="KEY=VALUE. Each run covers the volumes that have it then." />
-      <SettingFields cron="0 2 * * *" keep={7} />
-      {can('createBackup') && target}
+      <SettingFields initial={{ cron: '0 2 * * *', keep: '7' }} />
     </FormDialog>,
   );
 }
 
-export function showEdit({ name, cron, keep, pruningSuspended }: ScheduleView): void {
-  const submit = async ({ cron, keep: newKeep, resume }: FormValues) => {
-    const isKeepChanged = Number(newKeep) !== keep;
-    if (pruningSuspended && isKeepChanged && !resume) throw new Error('select "Resume pruning" to change Keep');
-    // Any `keep` resumes pruning.
-    await api('updateSchedule', { name, body: isKeepChanged || resume ? { cron, keep: Number(newKeep) } : { cron } });
-    toast(`Updated ${name}.`);
+export function showEdit(schedule: ScheduleView): void {
+  const { name, pruningSuspended } = schedule;
+  const initial = valuesOf(schedule);
+  const submit = async ({ resume, ...values }: FormValues) => {
+    const changes = changesOf(values, initial);
+    if (pruningSuspended && !resume && KEEP_RULES.some((rule) => rule in changes))
+      throw new Error('select "Resume pruning" to change Keep');
+    // Setting any rule resumes pruning.
+    const confirmed = resume && Object.fromEntries(KEEP_RULES.map((rule) => [rule, schedule[rule] ?? undefined]));
+    const key = await readKey(values['key']);
+    const updated = await api('updateSchedule', { name, body: { ...confirmed, ...changes, key } });
+    toast(`Updated ${name}.${forecastText(updated)}`);
+    showWarnings(updated);
+    if (updated.notes?.length) showDetails(updated, updated.notes);
   };
   const resumeField = (
     <Checkbox
@@ -79,11 +55,47 @@ export function showEdit({ name, cron, keep, pruningSuspended }: ScheduleView): 
     />
   );
   showDialog(
-    <FormDialog title={`Edit ${name}`} action="Save" onSubmit={submit}>
-      <SettingFields cron={cron} keep={keep} />
+    <FormDialog title={`Edit ${name}`} action="Save" onSubmit={submit} wide>
+      <SettingFields initial={initial} />
       {pruningSuspended && resumeField}
     </FormDialog>,
   );
+}
+
+function forecastText({ forecast }: ScheduleDetails): string {
+  return forecast ? ` It runs ${describeInterval(forecast)}, and keeps ${describeSpan(forecast)}.` : '';
+}
+
+/** Returns the chosen file in base64. */
+async function readKey(file: unknown): Promise<string | undefined> {
+  if (!(file instanceof File) || file.name === '') return undefined;
+  if (file.size === 0 || file.size > MAX_KEY_BYTES) throw new Error(`the file ${file.name} is not a key file`);
+  return btoa(String.fromCharCode(...new Uint8Array(await file.arrayBuffer())));
+}
+
+function showWarnings({ uncheckedNodes: nodes = [], warnings = [] }: Output<'updateSchedule'>): void {
+  for (const warning of warnings) toast(sentence(warning), 'warning');
+  if (nodes.length > 0) toast(`The target could not be checked on ${formatList(nodes)}.`, 'warning');
+}
+
+export function confirmPause(schedule: ScheduleView): void {
+  const { name } = schedule;
+  confirmAction({
+    title: `Pause ${name}?`,
+    body: <p>It creates and prunes no {nounOf(schedule)}s until you resume it.</p>,
+    action: 'Pause',
+    run: () => api('pauseSchedule', { name }),
+  });
+}
+
+export function confirmResumption(schedule: ScheduleView): void {
+  const { name } = schedule;
+  confirmAction({
+    title: `Resume ${name}?`,
+    body: <p>Its runs keep {describeRetention(schedule)} of each volume, and permanently remove its others.</p>,
+    action: 'Resume',
+    run: () => api('resumeSchedule', { name }),
+  });
 }
 
 export function confirmRun(schedule: ScheduleView): void {

@@ -1,8 +1,8 @@
 /** The schedules for snapshots and backups, with the errors of their last runs. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
-import { describeRetention } from '../../../../../api/schedule-text.ts';
+import { describeRetention, stateOf } from '../../../../../api/schedule-text.ts';
 import { api } from '../../api.ts';
-import { plural } from '../../format.ts';
+import { formatList, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can, hasRole } from '../../session.ts';
 import {
@@ -20,8 +20,10 @@ import {
   StrongName,
   Table,
   Time,
+  type Tone,
 } from '../../ui.ts';
-import { confirmRemoval, confirmRun, showCreate, showEdit } from './dialogs.tsx';
+import { selectionText, showDetails } from './details.tsx';
+import { confirmPause, confirmRemoval, confirmResumption, confirmRun, showCreate, showEdit } from './dialogs.tsx';
 
 /** A schedule becomes overdue without an event. */
 const REFRESH_MS = 30_000;
@@ -29,33 +31,35 @@ const REFRESH_MS = 30_000;
 export const useSchedules = () =>
   useResource((signal) => api('listSchedules', {}, signal), [], { refreshOn: 'schedule.', everyMs: REFRESH_MS });
 
-const labelText = (labels: object) => Array.from(Object.entries(labels), (label) => label.join('=')).join(', ');
+const STATES: Record<Exclude<ReturnType<typeof stateOf>, 'ok'>, readonly [Tone, string]> = {
+  paused: ['warning', 'Paused'],
+  running: ['info', 'Running'],
+  failed: ['danger', 'Failed'],
+  overdue: ['warning', 'Overdue'],
+  damaged: ['danger', 'Damaged'],
+  'not pruning': ['warning', 'Not pruning'],
+  new: ['neutral', 'New'],
+  'no volumes': ['warning', 'No volumes'],
+};
 
 const COLUMNS: Column<ScheduleView>[] = [
   {
     header: 'Name',
     kind: 'main',
-    cell: ({ name, labels }) => (
+    cell: (schedule) => (
       <>
         <div>
-          <Name text={name} />
+          <Name text={schedule.name} />
         </div>
         <div class="muted small">
-          <Name text={labelText(labels)} />
+          <Name text={selectionText(schedule)} />
         </div>
       </>
     ),
     sortBy: ({ name }) => name,
   },
-  {
-    header: 'Cron (UTC)',
-    cell: ({ cron }) => (
-      <code>
-        <Name text={cron} />
-      </code>
-    ),
-  },
-  { header: 'Keeps', cell: retention },
+  { header: 'Cron', cell: timing },
+  { header: 'Keeps', cell: retention, sortBy: ({ keep }) => keep ?? null },
   { header: 'State', cell: state },
   {
     header: 'Last success',
@@ -65,8 +69,8 @@ const COLUMNS: Column<ScheduleView>[] = [
   {
     header: 'Next run',
     hide: 'medium',
-    cell: ({ nextRunAt }) => <Time value={nextRunAt} />,
-    sortBy: ({ nextRunAt }) => nextRunAt,
+    cell: nextRun,
+    sortBy: ({ paused, nextRunAt }) => (paused ? null : nextRunAt),
   },
   { header: 'Actions', kind: 'actions', cell: actions },
 ];
@@ -80,7 +84,7 @@ export function SchedulesPage() {
   );
   const empty = (
     <Empty icon="schedule" title="No schedules yet">
-      Give volumes a label such as <code>tier=gold</code>, and create a schedule for that label.
+      Create one for all volumes, or for those with a label such as <code>tier=gold</code>.
     </Empty>
   );
   const table = (rows: ScheduleView[]) => (
@@ -90,14 +94,30 @@ export function SchedulesPage() {
     <Page
       title="Schedules"
       actions={can('createSchedule') && create}
-      description="A schedule takes snapshots or backups of the volumes with a label, and keeps the newest ones."
+      description="A schedule takes snapshots or backups of all volumes, or of those with a label, and prunes old ones."
     >
       <Card flush>
         <Loaded resource={schedules}>{table}</Loaded>
       </Card>
+      {schedules.data?.map(damageNotice)}
       {schedules.data?.map(failureCard)}
     </Page>
   );
+}
+
+export function timing({ cron, timeZone }: ScheduleView) {
+  return (
+    <div>
+      <code>
+        <Name text={cron} />
+      </code>
+      <div class="muted small">{timeZone ?? 'UTC'}</div>
+    </div>
+  );
+}
+
+export function nextRun({ paused, nextRunAt }: ScheduleView) {
+  return paused ? '–' : <Time value={nextRunAt} />;
 }
 
 export function retention(schedule: ScheduleView) {
@@ -108,6 +128,7 @@ export function retention(schedule: ScheduleView) {
   return (
     <div>
       {count}
+      {schedule.encrypted && ', encrypted'}
       <div class="muted small">
         <Name text={target} href={href} />
       </div>
@@ -115,37 +136,65 @@ export function retention(schedule: ScheduleView) {
   );
 }
 
-function state({ runningSince, lastRun, overdue, pruningSuspended }: ScheduleView) {
-  if (runningSince !== null) return <Status tone="info">Running</Status>;
-  if (lastRun?.ok === false) return <Status tone="danger">Failed</Status>;
-  if (overdue) return <Status tone="warning">Overdue</Status>;
-  if (pruningSuspended) return <Status tone="warning">Not pruning</Status>;
-  if (lastRun === null) return <Status tone="neutral">New</Status>;
-  if (lastRun.succeeded === 0) return <Status tone="warning">No volumes</Status>;
-  return <Status tone="good">OK, {plural(lastRun.succeeded, 'volume')}</Status>;
+function state(schedule: ScheduleView) {
+  const name = stateOf(schedule);
+  if (name === 'ok') return <Status tone="good">OK, {plural(schedule.lastRun!.succeeded, 'volume')}</Status>;
+  return <Status tone={STATES[name][0]}>{STATES[name][1]}</Status>;
 }
 
 function actions(schedule: ScheduleView) {
-  if (!hasRole(schedule.target === null ? 'operator' : 'admin')) return null;
+  const { name, target, paused, runningSince } = schedule;
+  const details = async () => showDetails(await api('scheduleInfo', { name }));
+  if (!hasRole(target === null ? 'operator' : 'admin'))
+    return (
+      <Button small label={`Details of ${name}`} onClick={details}>
+        Details
+      </Button>
+    );
+  const canRun = runningSince === null && !paused;
+  const repeat = () => api('runSchedule', { name, query: { failed: true } });
+  // A node before 0.5.0 omits `paused`, and can neither pause a schedule nor repeat a run.
+  const canRepeat = canRun && paused === false && schedule.lastRun?.ok === false;
   return (
     <Menu
       small
-      label={`Actions for ${schedule.name}`}
+      label={`Actions for ${name}`}
       items={[
-        schedule.runningSince === null && { text: 'Run now', onClick: () => confirmRun(schedule) },
+        { text: 'Details', onClick: details },
+        canRun && { text: 'Run now', onClick: () => confirmRun(schedule) },
+        canRepeat && { text: 'Repeat what failed', onClick: repeat },
         { text: 'Edit', onClick: () => showEdit(schedule) },
+        paused === false && { text: 'Pause', onClick: () => confirmPause(schedule) },
+        paused === true && { text: 'Resume', onClick: () => confirmResumption(schedule) },
         { text: 'Remove', danger: true, onClick: () => confirmRemoval(schedule) },
       ]}
     />
   );
 }
 
-function failureCard({ id, name, lastRun }: ScheduleView) {
+function damageNotice({ name, lastRun }: ScheduleView) {
+  const { damagedBackups = 0, damagedVolumes = [] } = lastRun?.verification ?? {};
+  if (damagedBackups === 0) return null;
+  const volumes = damagedVolumes.length === 0 ? '' : `, of ${formatList(damagedVolumes)}`;
+  return (
+    <Notice tone="danger">
+      <Name wrap text={`${name} has found ${plural(damagedBackups, 'damaged backup')}${volumes}.`} /> The next run
+      repairs the chunks whose data the cluster still has.
+    </Notice>
+  );
+}
+
+function failureCard({ id, name, lastRun, repeatAt }: ScheduleView) {
   if (lastRun === null || lastRun.ok) return null;
   const { failed, succeeded, failures } = lastRun;
   const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
   return (
     <Card key={id} title={`The last run of ${name} failed${extent}`}>
+      {repeatAt && (
+        <p>
+          Next attempt: <Time value={repeatAt} />
+        </p>
+      )}
       {failures.map(({ volume, error }) => (
         <Notice tone="warning">
           {volume !== null && <StrongName text={volume} />}

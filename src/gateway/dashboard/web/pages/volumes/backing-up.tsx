@@ -24,8 +24,8 @@ export async function backUp(volume: VolumeView): Promise<void> {
       </p>
       {failing && (
         <Notice tone="warning">
-          The last run of <StrongName text={failing.name} /> to the proposed target failed. If a mount is missing, this
-          backup would create a new target on the node's own disk.
+          The last run of <StrongName text={failing.name} /> to the proposed target failed. If a mount is missing, a
+          volume's first backup would create a new target on the node's own disk.
         </Notice>
       )}
       <TargetField targets={targets} />

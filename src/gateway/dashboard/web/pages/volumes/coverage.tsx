@@ -21,7 +21,7 @@ import {
   type Tone,
 } from '../../ui.ts';
 import { JobSummary } from '../jobs/parts.tsx';
-import { retention } from '../schedules/list.tsx';
+import { nextRun, retention, timing } from '../schedules/list.tsx';
 import { isOlderNode, type Target, volumeLink } from './target.ts';
 
 /** A schedule becomes overdue, and a backup is removed, without an event. */
@@ -43,11 +43,8 @@ const COLUMNS: Column<CoveringSchedule>[] = [
   { header: 'Schedule', kind: 'main', cell: ({ name }) => <Name text={name} href="#/schedules" /> },
   { header: 'State', cell: ({ state }) => stateStatus(state) },
   { header: 'Keeps', cell: retention },
-  { header: 'Cron (UTC)', cell: ({ cron }) => <code>{cron}</code> },
-  {
-    header: 'Next run',
-    cell: ({ runningSince, nextRunAt }) => (runningSince ? 'Running' : <Time value={nextRunAt} />),
-  },
+  { header: 'Cron', cell: timing },
+  { header: 'Next run', cell: (schedule) => (schedule.runningSince ? 'Running' : nextRun(schedule)) },
 ];
 
 export function schedulesSummary({ schedules }: CoverageView) {
@@ -136,9 +133,10 @@ function gapNotice(schedules: readonly CoveringSchedule[]) {
   );
   if (schedules.length === 0)
     return notice('warning', 'No schedule covers this volume. Give it the labels of a schedule.');
-  if (schedules.some(({ state }) => state === 'paused'))
+  if (schedules.some(({ state, paused }) => state === 'paused' && !paused))
     return notice('warning', 'Schedules do not run until the recovery of the cluster is complete.');
-  if (schedules.some(({ target }) => target !== null)) return null;
+  if (schedules.some(({ target, paused }) => target !== null && !paused)) return null;
+  if (schedules.every(({ paused }) => paused)) return notice('warning', 'All schedules of this volume are paused.');
   return notice('info', 'No schedule backs up this volume. Snapshots do not survive the loss of the store.');
 }
 

@@ -1,0 +1,172 @@
+/** The dialogs for small restores: a volume, a group, an account, a bucket or an object. */
+import { useSignal } from '@preact/signals';
+import type { BackupView } from '../../../../../api/backup-views.ts';
+import type { RunView } from '../../../../../api/site-backups.ts';
+import { startJob } from '../../api.ts';
+import { formatDateTime, plural } from '../../format.ts';
+import { Checkbox, Field, type FieldOption, FormDialog, type FormValues, showDialog } from '../../ui.ts';
+import { AccountField } from '../volumes/fields.tsx';
+import { type Source, showJob, titleOf } from './dialogs.tsx';
+
+const VOLUME_SCOPES: FieldOption[] = [
+  ['volume', "A volume's latest backup"],
+  ['group', "The latest backup of a volume's group"],
+];
+const ACCOUNT_SCOPES: FieldOption[] = [
+  ['account', 'An account, with its objects and volumes'],
+  ['bucket', 'A bucket'],
+  ['object', 'An object'],
+];
+
+/** An unchecked box is left out of the request, because a node before 0.5.0 refuses its field. */
+const flagOf = (value: string | undefined) => (value ? true : undefined);
+
+export function showRestore(source: Source, backup: BackupView): void {
+  const submit = (values: FormValues) => restoreVolume(source, backup.id, values);
+  showDialog(
+    <FormDialog title="Restore a backup" action="Restore" onSubmit={submit}>
+      <p>{titleOf(backup)} becomes a new volume. No existing volume changes.</p>
+      <Field label="Name" name="name" required initial={`${backup.volume}-restored`} />
+      <VolumeOptions />
+    </FormDialog>,
+  );
+}
+
+export function showGroupRestore(source: Source, { id, group, snapshotAt }: BackupView): void {
+  showDialog(
+    <FormDialog title="Restore a group" action="Restore" onSubmit={(values) => restoreGroup(source, id, values)}>
+      <p>
+        The group from {formatDateTime(snapshotAt)} becomes {plural(group!.members, 'new volume')}. No existing volume
+        changes.
+      </p>
+      <SuffixField />
+      <VolumeOptions />
+    </FormDialog>,
+  );
+}
+
+/** Restores from the given run, or else from the latest backups. */
+export function showRestoreByName(source: Source, run?: RunView): void {
+  showDialog(<RestoreByName source={source} run={run} />);
+}
+
+function RestoreByName({ source, run }: { source: Source; run: RunView | undefined }) {
+  const chosen = useSignal(run ? 'account' : 'volume');
+  const choose = (value: string) => {
+    chosen.value = value;
+  };
+  const scope = chosen.value;
+  const submit = (values: FormValues) => {
+    const { volume = '', name } = values;
+    if (scope === 'volume') return restoreVolume(source, `latest:${volume}`, { ...values, name: name || volume });
+    if (scope === 'group') return restoreGroup(source, `latest:${volume}`, values);
+    return restoreOfAccount(source, run, values);
+  };
+  const volumeFields = (
+    <>
+      <Field label="Volume" name="volume" required hint="Its name at the time of the backup." />
+      {scope === 'group' ? <SuffixField /> : <Field label="New name" name="name" hint="Default: the same name." />}
+      <VolumeOptions />
+    </>
+  );
+  const options = run ? ACCOUNT_SCOPES : [...VOLUME_SCOPES, ...ACCOUNT_SCOPES];
+  return (
+    <FormDialog title="Restore by name" action="Restore" onSubmit={submit}>
+      <p>
+        The data comes from {run ? `the run of ${formatDateTime(run.startedAt)}` : 'the latest backup'}. Nothing is
+        overwritten.
+      </p>
+      <Field label="What to restore" options={options} value={scope} onChange={choose} />
+      {scope === 'volume' || scope === 'group' ? volumeFields : <AccountFields scope={scope} />}
+    </FormDialog>
+  );
+}
+
+function SuffixField() {
+  return <Field label="Suffix" name="suffix" initial="-restored" hint="It is appended to the name of each volume." />;
+}
+
+function VolumeOptions() {
+  return (
+    <>
+      <AccountField fallback="none" />
+      <Checkbox
+        name="withSettings"
+        label="Restore labels, limits and protection"
+        hint="Without its labels, a volume is covered only by schedules for all volumes."
+      />
+      <Checkbox name="withAccess" label="Restore access grants" hint="This includes those that were revoked since." />
+      <Checkbox
+        name="acceptLoss"
+        label="Accept the loss of damaged data"
+        hint="Damaged ranges read as zeros, and the result lists them."
+      />
+    </>
+  );
+}
+
+function AccountFields({ scope }: { scope: string }) {
+  return (
+    <>
+      <Field label="Account" name="account" required />
+      {scope !== 'account' && <Field label="Bucket" name="bucket" required />}
+      {scope === 'object' && <Field label="Object" name="object" required />}
+      {scope !== 'account' && <Field key={scope} label="New name" name="name" hint="Default: the same name." />}
+      <Checkbox
+        name="withAccess"
+        label="Restore keys, links and grants"
+        hint="This includes those that were revoked since. Rules that deny access are always restored."
+      />
+      <Checkbox name="dryRun" label="Only show what would be restored" />
+      <details class="more-fields">
+        <summary>More options</summary>
+        <div class="stack">
+          {scope === 'object' && <Field label="Version id" name="versionId" hint="Restores only this version." />}
+          <Checkbox name="acceptLoss" label="Accept the loss of damaged data" />
+          <Checkbox
+            name="reuse"
+            label="The account still belongs to the same tenant"
+            hint="Needed if it was created again since the backup. Its present users get the data."
+          />
+        </div>
+      </details>
+    </>
+  );
+}
+
+function volumeOptionsOf({ account, withSettings, withAccess, acceptLoss }: FormValues) {
+  return {
+    account: account?.trim() || undefined,
+    withSettings: flagOf(withSettings),
+    withAccess: flagOf(withAccess),
+    acceptLoss: flagOf(acceptLoss),
+  };
+}
+
+async function restoreVolume(source: Source, id: string, { name = '', ...values }: FormValues): Promise<void> {
+  showJob(await startJob('restoreBackup', { body: { ...source, id, name, ...volumeOptionsOf(values) } }));
+}
+
+async function restoreGroup(source: Source, group: string, { suffix, ...values }: FormValues): Promise<void> {
+  showJob(await startJob('restoreGroup', { body: { ...source, group, suffix, ...volumeOptionsOf(values) } }));
+}
+
+async function restoreOfAccount(source: Source, run: RunView | undefined, values: FormValues): Promise<void> {
+  const { bucket, object, name, versionId, reuse, withAccess, acceptLoss, dryRun } = values;
+  const account = values['account']!.trim();
+  if (`${account}${bucket}`.includes('/')) throw new Error('the name of an account or a bucket has no slash');
+  const parent = object === undefined ? `/${account}/` : `/${account}/${bucket}/`;
+  const body = {
+    ...source,
+    ...(bucket === undefined ? { account } : { path: parent + (object ?? bucket) }),
+    newPath: name ? parent + name : undefined,
+    versionId: versionId?.trim() || undefined,
+    run: run?.id,
+    cluster: run?.clusterId,
+    reuse: reuse ? [account] : undefined,
+    withAccess: flagOf(withAccess),
+    acceptLoss: flagOf(acceptLoss),
+    dryRun: flagOf(dryRun),
+  };
+  showJob(await startJob('restoreSite', { body }));
+}

@@ -1,0 +1,113 @@
+/** The results of restores, and the confirmation that some of them need. */
+import type { ObjectCounts } from '../../../../../api/object-backups.ts';
+import type { RestoredVolume } from '../../../../../api/restore-views.ts';
+import type { SiteRestore } from '../../../../../api/site-backups.ts';
+import { api } from '../../api.ts';
+import { formatBytes, formatList, plainText, plural } from '../../format.ts';
+import { Button, confirmAction, type Fact, Facts, Name, Notice, Time, toast } from '../../ui.ts';
+import { type Outcome, warningFact } from './outcome.ts';
+
+/** The download has all of them. */
+const MAX_NAMED = 20;
+
+/** A node before 0.5.0 sends only the fields of a volume. */
+export function describeVolumeRestore(volumes: readonly RestoredVolume[]): Outcome {
+  const omitted = [...new Set(volumes.flatMap(({ omitted = [] }) => omitted))];
+  return {
+    facts: [
+      ...volumes.map(({ id, name }): Fact => ['Volume', <Name text={name} href={`#/volumes/${id}`} />]),
+      omitted.length > 0 && ['Left out', omitted.join(', ')],
+      ...[...new Set(volumes.flatMap(({ warnings = [] }) => warnings))].map(warningFact),
+    ],
+    problems: volumes.flatMap(lostRangesOf),
+    advice: 'These ranges read as zeros. Check the file system before you use the volume.',
+  };
+}
+
+export function describeSiteRestore(result: SiteRestore): Outcome {
+  const { run, volumes, objects, settings, dryRun } = result;
+  const items = [...settings, ...volumes];
+  const summarize = (state: string, counts: ObjectCounts | undefined) => {
+    const kinds = items.filter((item) => item.state === state).map(({ kind }) => kind);
+    const totals = [...new Set(kinds)].map((kind) => plural(kinds.filter((each) => each === kind).length, kind));
+    return [...totals, ...(counts ? describeCounts(counts) : [])].join(', ');
+  };
+  const present = summarize('present', objects?.present);
+  const restored = summarize(dryRun ? 'planned' : 'restored', objects?.restored);
+  const problemsIn = (...states: string[]) =>
+    items.flatMap(({ kind, name, state, problem }) => (states.includes(state) ? `${kind} ${name}: ${problem}` : []));
+  const warnings = [
+    ...result.warnings,
+    ...problemsIn('skipped'),
+    ...volumes.flatMap(({ name, warnings }) => warnings.map((warning) => `${name}: ${warning}`)),
+    ...objectProblems(objects?.changed),
+  ];
+  return {
+    facts: [
+      run !== null && ['Backed up', <Time exact value={run.startedAt} />],
+      [dryRun ? 'Would restore' : 'Restored', restored || 'Nothing'],
+      present !== '' && ['Already present', present],
+      ...result.omitted.map((text): Fact => ['Left out', plainText(text)]),
+      ...warnings.slice(0, MAX_NAMED).map(warningFact),
+      warnings.length > MAX_NAMED && warningFact(`The download lists ${warnings.length - MAX_NAMED} more.`),
+    ],
+    problems: [
+      ...result.failures,
+      ...problemsIn('conflict', 'failed'),
+      ...volumes.flatMap(lostRangesOf),
+      ...[objects?.conflicts, objects?.lost].flatMap(objectProblems),
+    ],
+    advice: 'Nothing was overwritten. Resolve these problems, and repeat the restore: it skips what is done.',
+    followUp: result.needsConfirmation && !dryRun && <UnconfirmedNotice />,
+  };
+}
+
+function lostRangesOf({ name, lostRanges = [] }: Pick<RestoredVolume, 'name' | 'lostRanges'>): string[] {
+  return lostRanges.map(({ offset, length }) => `${name}: ${formatBytes(length)} lost at offset ${offset}`);
+}
+
+function describeCounts({ buckets, objects, versions }: ObjectCounts): string[] {
+  const counts = Object.entries({ bucket: buckets, object: objects, 'old version': versions });
+  return counts.flatMap(([noun, count]) => (count > 0 ? plural(count, noun) : []));
+}
+
+function objectProblems(problems: NonNullable<SiteRestore['objects']>['lost'] | undefined): string[] {
+  const { count = 0, first = [] } = problems ?? {};
+  const listed = first.map(({ path, problem }) => `${path}: ${problem}`);
+  return count > first.length ? [`${plural(count, 'object')} are affected, among them:`, ...listed] : listed;
+}
+
+export function UnconfirmedNotice() {
+  const action = (
+    <Button small onClick={reviewPaused}>
+      Review
+    </Button>
+  );
+  return (
+    <Notice action={action}>Restored schedules, lifecycle rules and expiry times wait for your confirmation.</Notice>
+  );
+}
+
+async function reviewPaused(): Promise<void> {
+  const { schedules, buckets } = await api('confirmSiteRestore', { body: { dryRun: true } });
+  const list = (names: string[]) => <Name wrap text={names.length === 0 ? 'None' : formatList(names, MAX_NAMED)} />;
+  const facts: Fact[] = [
+    ['Schedules', list(schedules)],
+    ['Buckets', list(buckets)],
+  ];
+  confirmAction({
+    title: 'Resume what restores have paused?',
+    body: (
+      <>
+        <p>These schedules will prune old backups, and these buckets will permanently delete their expired objects.</p>
+        <Facts items={facts} />
+      </>
+    ),
+    action: 'Resume',
+    danger: true,
+    async run() {
+      const resumed = await api('confirmSiteRestore', { body: {} });
+      toast(`Resumed ${plural(resumed.schedules.length, 'schedule')} and ${plural(resumed.buckets.length, 'bucket')}.`);
+    },
+  });
+}
