@@ -56,9 +56,9 @@ export function retentionFlags(rules: KeepRules): string {
 export function describeRetention(view: ScheduleView): string {
   const counts = { latest: view.keep, daily: view.keepDaily, weekly: view.keepWeekly, monthly: view.keepMonthly };
   const rules = Object.entries(counts).filter((rule): rule is [string, number] => rule[1] != null);
-  const [kind, count] = rules.pop()!;
-  if (rules.length === 0) return counted(count, kind === 'latest' ? nounOf(view) : `${kind} ${nounOf(view)}`);
-  return `${rules.map((rule) => `${rule[1]} ${rule[0]}`).join(', ')} and ${count} ${kind} ${nounOf(view)}s`;
+  const parts = rules.map(([kind, count]) => (kind === 'latest' && rules.length === 1 ? count : `${count} ${kind}`));
+  const total = rules.reduce((sum, [, count]) => sum + count, 0);
+  return `${parts.join(', ').replace(/, (?=[^,]*$)/, ' and ')} ${nounOf(view)}${total === 1 ? '' : 's'}`;
 }
 
 /** Returns `every hour`, or `at intervals of 1 day to 3 days`. */

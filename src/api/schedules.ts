@@ -1,6 +1,6 @@
 /** Operations on schedules, which take snapshots or backups of all volumes, or of those with given labels. */
-import { backupTarget } from './backups.ts';
-import { blockSize, errorBody, labelMap, labelValue, timestamp } from './fields.ts';
+import { backupTarget, bandwidthFields } from './backups.ts';
+import { chunkSize, errorBody, labelMap, labelValue, queryFlag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 export const MAX_KEEP = 1000;
@@ -50,8 +50,8 @@ const settings = (z: Zod) => ({
   keepMonthly: count(z, MAX_KEEP, 'the months of which the last one is kept'),
   keepRemovedDays: count(z, MAX_DAYS, "a removed volume's backups go when the newest has this age; default: never"),
   parallel: count(z, MAX_PARALLEL, 'the volumes that a run backs up at once'),
-  bytesPerSecond: count(z, 2 ** 40, 'the bandwidth limit of a run'),
-  chunkBytes: blockSize(z).nullish().describe('a power of two from 64 KiB to 64 MiB; default: 1 MiB'),
+  bytesPerSecond: bandwidthFields(z).shape.bandwidth.nullable().describe('the bandwidth limit of a run'),
+  chunkBytes: chunkSize(z).nullish(),
   verifyDays: z.int().min(0).max(MAX_DAYS).nullish().describe('runs read all chunks within this period; 0 for never'),
 });
 
@@ -80,6 +80,7 @@ const scheduleView = (z: Zod) =>
     paused: z.boolean().optional(),
     createdAt: timestamp(z),
     nextRunAt: timestamp(z).describe('for a paused schedule, the next run if it were resumed now'),
+    repeatAt: timestamp(z).nullish().describe('when the last run is repeated for what has failed'),
     runningSince: timestamp(z).nullable(),
     lastSuccessAt: timestamp(z).nullable().describe('the end of the last run without an error'),
     overdue: z.boolean().describe('two runs have been due since the last success'),
@@ -191,6 +192,7 @@ export const scheduleOperations = {
     summary: 'Start a run now, without waiting for it to finish',
     role: 'operator',
     params: nameOnly,
+    query: (z) => z.strictObject({ failed: queryFlag(z, 'only repeat what has failed in the last run; since 0.5.0') }),
     response: scheduleView,
   },
   removeSchedule: {

@@ -41,12 +41,18 @@ export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './reco
 export { Registry } from './registry.ts';
 export {
   latestStartOf,
-  scheduleDefinition,
+  type OptionalSetting,
+  type Retention,
   type RunOutcome,
+  retentionOf,
   type Schedule,
   type ScheduleRun,
+  type ScheduleSettings,
+  type ScheduleTarget,
+  scheduleDefinition,
 } from './schedule-records.ts';
-export { expiredSnapshots, snapshotOfRun } from './schedules.ts';
+export { withSettings } from './schedule-settings.ts';
+export { checkNewSchedule, snapshotOfRun, snapshotsOfSchedule } from './schedules.ts';
 export type { ScrubDamage, ScrubProgress, ScrubRecord } from './scrub.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export type { Token } from './tokens.ts';

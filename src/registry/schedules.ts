@@ -16,6 +16,7 @@ import {
   retention,
   runOutcome,
   type Schedule,
+  type ScheduleDefinition,
   type ScheduleRun,
   scheduleDefinition,
   scheduleRecord,
@@ -37,20 +38,7 @@ export const scheduleCommands = {
     { schedule: scheduleDefinition },
     scheduleRecord,
     (state, { schedule }) => {
-      const { name } = schedule;
-      if (!NAME.test(name)) throw refusal('invalid-argument', `${quote(name)} is not a valid schedule name`);
-      if (!SCHEDULE_ID.test(schedule.scheduleId)) throw refusal('invalid-argument', 'the schedule id is malformed');
-      checkSettings(schedule);
-      checkTime(schedule.createdAt);
-      if (
-        state.schedules.has(schedule.scheduleId) ||
-        [...state.schedules.values()].some((other) => other.name === name)
-      )
-        throw refusal('exists', `the schedule ${quote(name)} already exists`, 'choose another name');
-      if (state.schedules.size >= MAX_SCHEDULES) {
-        const hint = 'remove one with `archipelago schedule rm`';
-        throw refusal('conflict', `the cluster has ${MAX_SCHEDULES} schedules, which is the limit`, hint);
-      }
+      checkNewSchedule(state.schedules, schedule);
       return state.putSchedule({ ...schedule, runningSince: null, last: null, lastSuccessAt: null });
     },
     FEATURES.schedules,
@@ -195,6 +183,20 @@ export const scheduleCommands = {
   ),
 };
 
+export function checkNewSchedule(schedules: ReadonlyMap<string, Schedule>, schedule: ScheduleDefinition): void {
+  const { name } = schedule;
+  if (!NAME.test(name)) throw refusal('invalid-argument', `${quote(name)} is not a valid schedule name`);
+  if (!SCHEDULE_ID.test(schedule.scheduleId)) throw refusal('invalid-argument', 'the schedule id is malformed');
+  checkSettings(schedule);
+  checkTime(schedule.createdAt);
+  if (schedules.has(schedule.scheduleId) || [...schedules.values()].some((other) => other.name === name))
+    throw refusal('exists', `the schedule ${quote(name)} already exists`, 'choose another name');
+  if (schedules.size >= MAX_SCHEDULES) {
+    const hint = 'remove one with `archipelago schedule rm`';
+    throw refusal('conflict', `the cluster has ${MAX_SCHEDULES} schedules, which is the limit`, hint);
+  }
+}
+
 /** A recovery may have lost a protection, a rename, a higher `keep` or the removal of a schedule. */
 export function suspendPruning(state: State): void {
   for (const schedule of [...state.schedules.values()]) state.putSchedule({ ...schedule, pruningSuspended: true });
@@ -218,11 +220,8 @@ export function snapshotsOfSchedule(snapshots: readonly VolumeRecord[], schedule
 function isPrunable(state: State, schedule: Schedule, id: VolumeId): boolean {
   const { pruningSuspended, paused, keep = 1 } = schedule;
   if (pruningSuspended || paused) return false;
-  return expiredSnapshots(siblingsOf(state, schedule, id), keep).some((record) => record.id === id);
-}
-
-export function expiredSnapshots(snapshots: readonly VolumeRecord[], keep: number): VolumeRecord[] {
-  return snapshots.slice(0, -keep).filter((record) => !record.protected);
+  const older = siblingsOf(state, schedule, id).slice(0, -keep);
+  return older.some((record) => record.id === id && !record.protected);
 }
 
 /** Returns the schedule's snapshots of the same volume as a given snapshot, in id order. */

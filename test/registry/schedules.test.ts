@@ -2,8 +2,12 @@
 import { expect, it } from 'vitest';
 import { FEATURES } from '../../src/base/index.ts';
 import { doubtLabel } from '../../src/registry/doubt.ts';
-import { latestStartOf, type ScheduleRun } from '../../src/registry/index.ts';
-import { type OptionalSetting, type ScheduleSettings } from '../../src/registry/schedule-records.ts';
+import {
+  latestStartOf,
+  type OptionalSetting,
+  type ScheduleRun,
+  type ScheduleSettings,
+} from '../../src/registry/index.ts';
 import { definition, epoch, id, NOON, ownedDisk, snapshotOf } from './harness.ts';
 
 const schedule = definition('s');

@@ -1,10 +1,12 @@
 /** The options that `schedule create` and `schedule update` share. */
 import { InvalidArgumentError, Option } from 'commander';
 import { parseArgument } from '../../api/arguments.ts';
-import { isNoLimit, parseBandwidth, parseDuration, parseSize } from '../../api/quantities.ts';
+import { isNoLimit, parseDuration } from '../../api/quantities.ts';
 import { SCHEDULE_FLAGS } from '../../api/schedule-text.ts';
 import { MAX_DAYS, MAX_KEEP, MAX_PARALLEL, type ScheduleUpdate } from '../../api/schedules.ts';
-import { ArchipelagoError, blockSizeProblem, refuseProblem } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { accessOf } from './backup/options.ts';
+import { parseChunkSize } from './sizes.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -43,7 +45,7 @@ const SETTINGS: readonly Setting[] = [
     field: 'bytesPerSecond',
     value: 'rate',
     help: 'limit the traffic of a run to the target, in bytes per second, such as 20M',
-    parse: (text, flag) => (isNoLimit(text) ? null : parseArgument(flag, text, parseBandwidth) || null),
+    parse: (bandwidth) => accessOf({ bandwidth }).bandwidth ?? null,
   },
   {
     field: 'chunkBytes',
@@ -92,7 +94,7 @@ export function parseSettings(options: SettingOptions): ScheduleUpdate {
   return {
     ...(label && { labels: Object.fromEntries(label) }),
     ...(all && { all }),
-    ...(cron !== undefined && { cron }),
+    ...(cron !== undefined && { cron: cron.replace(/\s+/g, ' ') }),
     ...Object.fromEntries(settings),
   };
 }
@@ -120,10 +122,4 @@ function parseDays(text: string, flag: string): number {
   throw new ArchipelagoError('invalid-argument', `${flag} '${text}' must be 1 to ${MAX_DAYS} whole days`, {
     hint: 'write 30d or 4w',
   });
-}
-
-function parseChunkSize(text: string, flag: string): number {
-  const bytes = parseArgument(flag, text, parseSize);
-  refuseProblem(`${flag} '${text}'`, blockSizeProblem(bytes));
-  return bytes;
 }

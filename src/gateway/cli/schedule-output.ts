@@ -87,12 +87,13 @@ export function forecastText(view: ScheduleDetails, which: 'first' | 'next'): st
 }
 
 /** Returns the paragraphs that explain a failed run. */
-export function failureReport({ name, lastRun }: ScheduleView): string[] {
+export function failureReport({ name, lastRun, repeatAt }: ScheduleView): string[] {
   if (lastRun === null || lastRun.ok) return [];
   const { failed, succeeded, failures } = lastRun;
   const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
   const errors = failures.map(({ volume, error: { message, hint } }) => sheetOf({ volume, error: message, hint }));
-  return [`The last run of '${name}' failed${extent}.`, ...errors];
+  const repeat = repeatAt ? ` It is repeated at ${formatTime(repeatAt)}.` : '';
+  return [`The last run of '${name}' failed${extent}.${repeat}`, ...errors];
 }
 
 /** Leaves out the rows without a value. */

@@ -56,16 +56,19 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       return { json: view, text: `Resumed schedule '${view.name}'. ${forecastText(view, 'next')}` };
     },
   });
-  addLeaf<{ wait: boolean }>(group, session, {
+  addLeaf<{ wait: boolean; failed?: true }>(group, session, {
     usage: 'run <name>',
     summary: 'Run a schedule now',
     details:
       'The run prunes like any other. The command waits for it, and exits with status 1 if it has an error. The run ' +
       'continues if the command is interrupted; `job ls` shows its progress.',
-    options: [new Option('--no-wait', 'only start the run; `schedule info` shows its result')],
+    options: [
+      new Option('--failed', 'only repeat what has failed in the last run'),
+      new Option('--no-wait', 'only start the run; `schedule info` shows its result'),
+    ],
     examples: ['schedule run nightly', 'schedule run nightly --no-wait'],
     async run(call) {
-      const started = await call.api('runSchedule', { name: call.args[0]! });
+      const started = await startRun(call);
       if (!call.options.wait) return { json: started, text: `Started a run of schedule '${started.name}'.` };
       const view = await waitForRun(call, started);
       const { ok, succeeded, pruned } = view.lastRun!;
@@ -191,6 +194,25 @@ const usageError = (message: string, hint: string) => new ArchipelagoError('inva
 /** A node before 0.5.0 would report an unknown field or route, which hides the cause. */
 async function requireOptions(api: AdminRequest, subject: string | null): Promise<void> {
   if (subject !== null) requireFeature((await api('clusterStatus')).level, 'scheduleOptions', subject);
+}
+
+/** The leader repeats a failed run by itself, so an operator who has just fixed the cause may find it running. */
+async function startRun(call: CommandContext<{ wait: boolean; failed?: true }>): Promise<ScheduleView> {
+  const { api, options } = call;
+  const name = call.args[0]!;
+  if (options.failed) await requireOptions(api, '`schedule run --failed`');
+  const start = () => api('runSchedule', { name, query: { failed: options.failed } });
+  try {
+    return await start();
+  } catch (error) {
+    if (!options.wait || ArchipelagoError.from(error, 'starting the run').code !== 'in-use') throw error;
+    const view = await api('scheduleInfo', { name });
+    if (view.runningSince === null) return start();
+    if (view.runningSince !== view.lastRun?.startedAt) throw error;
+    if (options.failed) return view;
+    await waitForRun(call, view);
+    return start();
+  }
 }
 
 async function waitForRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {

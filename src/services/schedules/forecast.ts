@@ -9,8 +9,15 @@ const NEXT_RUNS = 3;
 const INTERVAL_SAMPLES = 200;
 /** Expressions repeat every year, apart from weekdays and leap days. */
 const HORIZON_MS = 365 * DAY_MS;
+/** An estimate takes hundreds of matches, and `schedule run` polls. Each change of a schedule replaces its record. */
+const estimates = new WeakMap<Schedule, Omit<ScheduleForecast, 'nextRuns'>>();
 
 export function forecastOf(schedule: Schedule, wallMs: number): ScheduleForecast {
+  if (!estimates.has(schedule)) estimates.set(schedule, estimate(schedule, wallMs));
+  return { nextRuns: schedule.paused ? [] : nextRuns(schedule, wallMs), ...estimates.get(schedule)! };
+}
+
+function estimate(schedule: Schedule, wallMs: number) {
   // In UTC, because a change of the offset does not make a daily schedule irregular.
   const next = matcherOf({ cron: schedule.cron });
   const firstMs = next(wallMs);
@@ -20,7 +27,6 @@ export function forecastOf(schedule: Schedule, wallMs: number): ScheduleForecast
     return spanMs(nextPeriod(firstMs), schedule[name], nextPeriod);
   });
   return {
-    nextRuns: schedule.paused ? [] : nextRuns(schedule, wallMs),
     minIntervalMs: Math.min(...intervals),
     maxIntervalMs: Math.max(...intervals),
     keptSpanMs: Math.max(spanMs(firstMs, schedule.keep, next), ...spans),

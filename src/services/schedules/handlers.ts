@@ -5,6 +5,7 @@ import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { forecastOf } from './forecast.ts';
+import { repeatRun } from './repeat.ts';
 import { beginRun } from './run.ts';
 import { volumesOf } from './selection.ts';
 import { createSchedule, updateSchedule } from './settings.ts';
@@ -44,8 +45,10 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       requireFeature(registry.level, 'scheduleOptions', 'resuming a schedule');
       return details(await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() }));
     },
-    async runSchedule({ name }, { principal }) {
-      return view(await beginRun(cluster, await findToChange(cluster, name, principal)));
+    async runSchedule({ name, query }, { principal }) {
+      const schedule = await findToChange(cluster, name, principal);
+      if (query.failed) requireFeature(registry.level, 'scheduleOptions', 'repeating a run');
+      return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule));
     },
     async removeSchedule({ name }, { principal }) {
       const { scheduleId } = await findToChange(cluster, name, principal);

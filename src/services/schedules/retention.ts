@@ -1,5 +1,5 @@
 /** Which runs a retention keeps. It is the same for snapshots and backups. */
-import type { Retention } from '../../registry/schedule-records.ts';
+import type { Retention } from '../../registry/index.ts';
 import { DAY_MS, toLocalMs } from './time-zones.ts';
 
 /** Each rule identifies the period of a day by the first day after that period. Days count from 1970-01-01. */

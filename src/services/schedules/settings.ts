@@ -6,9 +6,14 @@ import { newerOptionOf } from '../../api/schedule-text.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type Schedule } from '../../registry/index.ts';
-import { type OptionalSetting, type ScheduleSettings, type ScheduleTarget } from '../../registry/schedule-records.ts';
-import { checkSettings, withSettings } from '../../registry/schedule-settings.ts';
+import {
+  checkNewSchedule,
+  type OptionalSetting,
+  type Schedule,
+  type ScheduleSettings,
+  type ScheduleTarget,
+  withSettings,
+} from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import { checkCron } from './cron.ts';
 import { volumesOf } from './selection.ts';
@@ -42,7 +47,7 @@ export async function createSchedule(
     createdAt: cluster.now(),
   };
   // An invalid request must not initialize a target.
-  checkSettings(definition);
+  checkNewSchedule(cluster.registry.schedules, definition);
   const request = reference && { target: { ...reference, key }, volumes: volumeIdsOf(cluster, definition) };
   const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;
   const schedule = await cluster.propose({ type: 'createSchedule', schedule: { ...definition, target } });

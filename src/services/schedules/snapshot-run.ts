@@ -1,8 +1,14 @@
 /** The steps of a snapshot schedule. */
 import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../../base/index.ts';
-import { refuseDoubtful, type Schedule, snapshotOfRun, type VolumeRecord } from '../../registry/index.ts';
-import { type Retention, retentionOf } from '../../registry/schedule-records.ts';
-import { snapshotsOfSchedule } from '../../registry/schedules.ts';
+import {
+  type Retention,
+  refuseDoubtful,
+  retentionOf,
+  type Schedule,
+  snapshotOfRun,
+  snapshotsOfSchedule,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { changeVolume } from '../volumes/changing.ts';
 import { takeGroup } from '../volumes/group-snapshots.ts';
 import { refuseInUse } from '../volumes/in-use.ts';

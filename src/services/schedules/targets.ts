@@ -3,7 +3,7 @@
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import type { ScheduleTarget } from '../../registry/schedule-records.ts';
+import type { ScheduleTarget } from '../../registry/index.ts';
 import type { Preparation, TargetReference } from '../backups/methods.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 

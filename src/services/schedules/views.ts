@@ -2,6 +2,7 @@
 import type { ScheduleView } from '../../api/admin.ts';
 import type { Registry, Schedule } from '../../registry/index.ts';
 import { dueMs, nextMatchMs, overdueMs } from './cron.ts';
+import { repeatMs } from './repeat.ts';
 
 export function scheduleViews({ schedules }: Registry, wallMs: number): ScheduleView[] {
   return [...schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => scheduleView(each, wallMs));
@@ -9,6 +10,7 @@ export function scheduleViews({ schedules }: Registry, wallMs: number): Schedule
 
 export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
   const { scheduleId, name, labels, cron, target, createdAt, runningSince, lastSuccessAt, paused = false } = schedule;
+  const repeatAtMs = repeatMs(schedule);
   return {
     id: scheduleId,
     name,
@@ -32,6 +34,7 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
     createdAt,
     paused,
     nextRunAt: new Date(paused ? nextMatchMs(schedule, wallMs) : dueMs(schedule, wallMs)).toISOString(),
+    repeatAt: repeatAtMs === Infinity ? null : new Date(repeatAtMs).toISOString(),
     runningSince,
     lastSuccessAt,
     overdue: wallMs > overdueMs(schedule),

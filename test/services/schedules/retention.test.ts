@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Retention } from '../../../src/registry/schedule-records.ts';
+import type { Retention } from '../../../src/registry/index.ts';
 import { applyRetention, keptRuns } from '../../../src/services/schedules/retention.ts';
 
 const HOUR_MS = 3_600_000;

@@ -28,7 +28,7 @@ it('an operator manages snapshot schedules, but no backup schedules', async () =
   const changesOf = (name: string, target: string | null) => [
     () => handlers.createSchedule({ body: { name, labels: { a: 'b' }, cron: '@daily', keep: 1, target } }, context),
     () => handlers.updateSchedule({ name, body: { keep: 2 } }, context),
-    () => handlers.runSchedule({ name }, context),
+    () => handlers.runSchedule({ name, query: { failed: false } }, context),
     () => handlers.updateSchedule({ name, body: { all: true } }, context),
     () => handlers.pauseSchedule({ name }, context),
     () => handlers.resumeSchedule({ name }, context),

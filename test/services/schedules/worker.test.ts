@@ -259,3 +259,13 @@ it('neither runs nor becomes overdue during a pause, and does not make up for it
   await passTo(4);
   expect(snapshots()).toEqual([nameAt(4)]);
 });
+
+it('repeats a failed run for the volumes that lack their snapshot, without displacing those of others', async () => {
+  const { api, finish, passTo, snapshots } = await setUp({ volumes: ['a', 'b'] });
+  await api('snapshotVolume', { name: 'b', body: { name: nameAt(2, 'b') } });
+  expect((await passTo(2)).lastRun).toMatchObject({ failed: 1 });
+  await api('removeVolume', { name: nameAt(2, 'b') });
+  await api('runSchedule', { name: 's', query: { failed: true } });
+  expect((await finish()).lastRun).toMatchObject({ ok: true, succeeded: 2 });
+  expect(snapshots()).toEqual([nameAt(1), nameAt(2), nameAt(1, 'b'), nameAt(2, 'b')]);
+});
