@@ -49,13 +49,16 @@ export async function planRestore(
   const inventory = new Inventory(clusterId, localCluster, await describeCluster(context));
   const compared = items.map((item) => inventory.compare(item));
   const headers = new Map<string, Header>();
-  await forEachBounded(compared, PARALLEL_REQUESTS, async ({ result }) => {
+  await forEachBounded(compared, PARALLEL_REQUESTS, async ({ description, result }) => {
     context.signal.throwIfAborted();
     try {
       const header = await readHeader(context.target, result.backup);
       if (header === null) throw noSuchBackup(context.target, result.backup);
       headers.set(header.id, header);
       result.dataBytes = header.dataBytes;
+      const namesake = result.state === 'conflict' ? inventory.byName.get(result.name) : undefined;
+      if (namesake && (await isEquallyBlank(description, header, namesake, context)))
+        Object.assign(result, { state: 'present', problem: null, id: namesake.id });
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'not-found', 'io-error')) throw error;
       if (result.state === 'planned') markFailed(result, error.message);
@@ -70,6 +73,23 @@ export async function planRestore(
     results: compared.flatMap(({ isSelected, result }) => (isSelected ? result : [])),
   };
 }
+
+/** `archipelago up` creates the same empty volume in the lost cluster and in the new one. That is no conflict. */
+async function isEquallyBlank(
+  wanted: VolumeDescription,
+  header: Header,
+  namesake: VolumeDescription,
+  { client }: ClusterContext,
+): Promise<boolean> {
+  if (header.dataBytes > 0 || !hasNoSettings(wanted) || !hasNoSettings(namesake)) return false;
+  const { size, allocatedBytes, allocatedBytesOutdated } = await client.request('volumeInfo', {
+    name: `id:${namesake.id}`,
+  });
+  return size === header.size && allocatedBytes === 0 && !allocatedBytesOutdated;
+}
+
+const hasNoSettings = ({ kind, labels, limits, access, ancestorIds, protected: isProtected }: VolumeDescription) =>
+  kind === 'volume' && !limits && !isProtected && Object.keys(labels).length + access.length + ancestorIds.length === 0;
 
 export function markFailed(result: RestoredItem, problem: string): void {
   result.state = 'failed';
@@ -88,11 +108,12 @@ async function describeCluster({ client, signal }: ClusterContext): Promise<Volu
 
 /** Recognizes volumes by their identity, which no request can change, and never by a name or a label. */
 class Inventory {
+  readonly byName = new Map<string, VolumeDescription>();
   private readonly clusterId: string;
   private readonly localCluster: string;
   private readonly originals = new Map<string, VolumeDescription>();
   private readonly restored = new Map<string, VolumeDescription>();
-  private readonly names = new Set<string>();
+  private readonly plannedNames = new Set<string>();
   private readonly ganetiDisks = new Map<string | undefined, string>();
 
   constructor(clusterId: string, localCluster: string, volumes: readonly VolumeDescription[]) {
@@ -100,7 +121,7 @@ class Inventory {
     this.localCluster = localCluster;
     for (const volume of volumes) {
       const { id, name, labels, restoredFrom } = volume;
-      this.names.add(name);
+      this.byName.set(name, volume);
       if (clusterId === localCluster) this.originals.set(id, volume);
       if (restoredFrom?.clusterId === clusterId) this.restored.set(restoredFrom.id, volume);
       if (GANETI_LABEL in labels) this.ganetiDisks.set(labels[GANETI_LABEL], name);
@@ -112,8 +133,8 @@ class Inventory {
     const { clusterId, localCluster } = this;
     const { id, name, kind } = description;
     const present = this.counterpartOf(description);
-    const state = present ? 'present' : this.names.has(name) ? 'conflict' : 'planned';
-    if (isSelected && state === 'planned') this.names.add(name);
+    const state = present ? 'present' : this.byName.has(name) || this.plannedNames.has(name) ? 'conflict' : 'planned';
+    if (isSelected && state === 'planned') this.plannedNames.add(name);
     const warnings: string[] = [];
     if (present && present.name !== name) warnings.push(`it exists under the name '${present.name}'`);
     if (present && kind === 'volume' && present === this.restored.get(id) && present.restoredFrom!.backup !== backup)

@@ -44,9 +44,10 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
       {lostWritesAt !== null && (
         <Notice tone="warning">
           <p>
-            <strong>The store's disk has lost writes to this volume</strong> (<Time value={lostWritesAt} exact />
-            ). Examine that disk with dmesg and smartctl. Then check the file system in the volume, or revert it to an
-            earlier snapshot.
+            <strong>The store's disk or a damaged backup has lost writes to this volume</strong> (
+            <Time value={lostWritesAt} exact />
+            ). Unless it was restored then, examine that disk with dmesg and smartctl. Then check the file system in the
+            volume, or revert it to an earlier snapshot.
           </p>
         </Notice>
       )}
