@@ -24,6 +24,8 @@ import type { Infer } from './operation.ts';
 import { restoreSessionOperations } from './restore-sessions.ts';
 import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
+import { siteBackupOperations } from './site-backups.ts';
+import { siteStateOperations } from './site-state.ts';
 import { tokenOperations } from './tokens.ts';
 import { trashOperations } from './trash.ts';
 import { usageOperations } from './usage.ts';
@@ -60,6 +62,8 @@ export const OPERATIONS = {
   ...objectBackupOperations,
   ...backupOperations,
   ...backupTargetOperations,
+  ...siteBackupOperations,
+  ...siteStateOperations,
   ...scheduleOperations,
   ...scrubOperations,
   ...clusterOperations,

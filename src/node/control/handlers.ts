@@ -19,6 +19,7 @@ import { jobHandlers } from '../../services/jobs/handlers.ts';
 import { type ClusterOptions, clusterHandlers } from '../../services/nodes/handlers.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules/handlers.ts';
 import { scrubHandlers } from '../../services/scrub/handlers.ts';
+import { siteHandlers } from '../../services/site/handlers.ts';
 import { accessHandlers } from '../../services/tokens/access.ts';
 import { auditHandlers } from '../../services/tokens/audit.ts';
 import { tokenHandlers } from '../../services/tokens/handlers.ts';
@@ -65,6 +66,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...objectTransferHandlers(cluster, options),
     ...eventHandlers(options.events),
     ...backupHandlers(options.backupProcesses),
+    ...siteHandlers(cluster, options, options.backupProcesses),
     ...scheduleHandlers(cluster, options),
     ...scrubHandlers(cluster, options.config, options.runJob),
     ...clusterHandlers(cluster, options),

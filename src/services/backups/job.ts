@@ -9,8 +9,11 @@ import { createBackup } from '../../backup/create.ts';
 import { changeKey, initTarget } from '../../backup/init.ts';
 import { listBackups } from '../../backup/list.ts';
 import { trackProgress } from '../../backup/progress.ts';
-import { removeBackups } from '../../backup/remove.ts';
 import { restoreBackup, restoreGroup } from '../../backup/restore.ts';
+import { createSiteBackup } from '../../backup/site/create.ts';
+import { restoreSite } from '../../backup/site/restore.ts';
+import { removeWithParts } from '../../backup/site/retention.ts';
+import { listRuns } from '../../backup/site/runs.ts';
 import { verifyBackups } from '../../backup/verify.ts';
 import { jobServer } from '../../daemon/job/serve.ts';
 import { BACKUP_JOB, type BackupOperation, type BackupOperations, classOf } from './methods.ts';
@@ -33,9 +36,12 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   verify: (call, context) => verifyBackups(call.ids, context),
   // Only a schedule's retention sets `skipsInUse`. It keeps each volume's newest backup, so it has no base to release.
   remove: (call, context) =>
-    removeBackups(call.ids, context, call.skipsInUse ? call : { onRemoved: (ids) => releaseBases(ids, context) }),
+    removeWithParts(call.ids, context, call.skipsInUse ? call : { onRemoved: (ids) => releaseBases(ids, context) }),
   restore: restoreBackup,
   restoreGroup,
+  createSite: createSiteBackup,
+  listRuns: (_, context) => listRuns(context),
+  restoreSite,
 };
 
 export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job) => {

@@ -1,9 +1,11 @@
 /** The job that runs one operation on a backup target, and the method that the control process serves for it. */
 
+import type { Output } from '../../api/admin.ts';
 import type { InitializedTarget, KeyChange } from '../../api/backup-targets.ts';
 import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import type { TargetAccess } from '../../api/backups.ts';
 import type { RestoredVolume } from '../../api/restore-views.ts';
+import type { SiteBackup, SiteBackupRequest, SiteRestore, SiteRestoreRequest } from '../../api/site-backups.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
 import type { VolumeSelection } from '../../backup/identity.ts';
@@ -58,11 +60,14 @@ export interface BackupOperations {
   remove: { call: TargetCall & RemovalOptions & { ids: readonly string[] }; result: BackupRemoval };
   restore: { call: TargetCall & RestoreRequest; result: RestoredVolume };
   restoreGroup: { call: TargetCall & GroupRestoreRequest; result: RestoredVolume[] };
+  createSite: { call: TargetCall & SiteBackupRequest; result: SiteBackup };
+  listRuns: { call: TargetCall; result: Output<'listBackupRuns'> };
+  restoreSite: { call: TargetCall & SiteRestoreRequest; result: SiteRestore };
 }
 
 export type BackupOperation = keyof BackupOperations;
 
-const QUERIES: readonly BackupOperation[] = ['init', 'changeKey', 'list', 'prepare'];
+const QUERIES: readonly BackupOperation[] = ['init', 'changeKey', 'list', 'listRuns', 'prepare'];
 
 export const classOf = (name: BackupOperation) => (QUERIES.includes(name) ? 'query' : 'transfer');
 

@@ -39,7 +39,7 @@ export class BackupProcesses {
   readonly node: BackupNode;
   private readonly clock: Clock;
   private readonly runJob: RunJob;
-  private readonly keys: KeySharing;
+  readonly keys: KeySharing;
   /** The running operations, then the waiting ones. The limits on jobs and requests bound them. */
   private readonly queues = { query: [] as symbol[], transfer: [] as symbol[] };
 

@@ -11,7 +11,7 @@ import { runOnTarget, warn } from './runner.ts';
 
 export const removeCommand = (): LeafCommand<FromOptions> => ({
   usage: 'rm <ids...>',
-  summary: 'Remove backups permanently, and the chunks that no other backup needs',
+  summary: 'Remove backups or runs permanently, and the chunks that no other backup needs',
   details: 'Any backup can be removed, also while others are being created or restored. Needs no cluster.',
   options: [...targetOptions('--from'), progressOption()],
   examples: [`backup rm ${EXAMPLE_ID} --from /mnt/backups`],
@@ -38,8 +38,8 @@ function remove(call: CommandContext<FromOptions>, title: string): Promise<Backu
     remote: (target) => call.api('removeBackups', { body: { ids, ...target } }),
     async local(context) {
       const { releaseBases } = await import('../../../backup/bases.ts');
-      const { removeBackups } = await import('../../../backup/remove.ts');
-      return removeBackups(ids, context, {
+      const { removeWithParts } = await import('../../../backup/site/retention.ts');
+      return removeWithParts(ids, context, {
         async onRemoved(removed) {
           const client = await call.client().catch(() => null); // The command needs no cluster.
           return client === null ? [] : releaseBases(removed, { ...context, client });

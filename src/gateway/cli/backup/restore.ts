@@ -8,45 +8,50 @@ import type { CommandContext, LeafCommand } from '../leaf.ts';
 import { progressOption } from '../transfer-commands.ts';
 import { warnOfUnknownAccounts } from '../unknown-accounts.ts';
 import { checkedName } from '../volume-names.ts';
-import { asOfOption, bandwidthOption, EXAMPLE_ID, type FromOptions, targetOptions } from './options.ts';
+import { asOfOption, bandwidthOption, EXAMPLE_ID, targetOptions } from './options.ts';
+import { isSiteRestore, runSiteRestore, type SiteRestoreOptions, siteRestoreOptions } from './restore-site.ts';
 import { runOnTarget, warn } from './runner.ts';
 
-interface RestoreFlags extends FromOptions {
-  account?: string;
+interface RestoreFlags extends SiteRestoreOptions {
   group?: string;
   suffix?: string;
   withSettings?: true;
-  withAccess?: true;
-  iAcceptLoss?: true;
 }
 
 type Call = CommandContext<RestoreFlags>;
 
 export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
   usage: 'restore [id] [name]',
-  summary: 'Restore a backup as a new volume',
+  summary: 'Restore a volume, a group, objects, an account or the whole site',
   details:
     'The id may be latest:VOLUME, and the backup may come from any cluster. Every chunk is verified, and a failed or ' +
-    'interrupted restore leaves no volume. A warning names the settings that the volume did not get.',
+    'interrupted restore leaves no volume. A warning names the settings that the volume did not get. ' +
+    'In place of the id and the name, give --all, --account, or object:/ACCOUNT[/BUCKET[/NAME]] and optionally a ' +
+    'new path. Those restores overwrite nothing, resume when repeated, and exit with status 1 after a conflict.',
   options: [
     ...targetOptions('--from'),
-    new Option('--account <account>', "account that may read the volume's snapshots as objects (default: none)"),
+    new Option('--account <account>', 'account of the new volume (default: none); without an id, the one to restore'),
     new Option('--group <group>', "restore a group snapshot, by its id or suffix, or by a member's backup id"),
     new Option('--suffix <suffix>', 'with --group: append this to the name of each volume'),
     new Option('--with-settings', 'also restore labels, I/O limits and protection'),
-    new Option('--with-access', 'also restore access grants'),
+    new Option('--with-access', 'also restore grants, and the users, keys and links of an account'),
     new Option('--i-accept-loss', 'restore damaged and missing chunks as zeros, and list them'),
     asOfOption(),
     bandwidthOption(),
     progressOption(),
+    ...siteRestoreOptions(),
   ],
   examples: [
     `backup restore ${EXAMPLE_ID} disk1-restored --from /mnt/backups`,
     'backup restore latest:disk1 disk1 --with-settings --from /mnt/backups',
     'backup restore --group before-upgrade --suffix .old --from /mnt/backups',
+    'backup restore object:/anna/photos/cat.jpg --at 2026-01-31 --from /mnt/backups',
+    'backup restore --all --from /mnt/backups --key-file backup.key --dry-run',
   ],
   async run(call) {
-    const { group } = call.options;
+    const { group, suffix } = call.options;
+    if (suffix !== undefined && group === undefined) throw misuse('--suffix needs --group');
+    if (isSiteRestore(call, group !== undefined)) return runSiteRestore(call);
     const json = await (group === undefined ? restoreOne(call) : restoreGroup(call, group));
     const volumes = [json].flat();
     // With ARCHIPELAGO_URL, a node of version 0.4.0 returns only the volume.
@@ -66,7 +71,6 @@ function optionsOf({ options: { account, withSettings, withAccess, iAcceptLoss }
 function restoreOne(call: Call): Promise<RestoredVolume> {
   const [id, name] = call.args;
   if (id === undefined || name === undefined) throw misuse(`missing required argument '${id ? 'name' : 'id'}'`);
-  if (call.options.suffix !== undefined) throw misuse('--suffix needs --group');
   const request = { id, name: checkedName(name), ...optionsOf(call) };
   return runOnTarget(call, call.options.from, {
     title: `Restoring ${name}`,

@@ -1,0 +1,277 @@
+/**
+ * Restores a site, or a part of it. Every step skips what exists, so a repeated restore resumes. Accounts come first,
+ * which reserves their names. Keys come last, so that no client takes a half-restored bucket for the truth.
+ */
+import type { Output } from '../../api/admin.ts';
+import type { SiteRestore, SiteRestoreRequest } from '../../api/site-backups.ts';
+import { MAX_SITE_BATCH } from '../../api/site-state.ts';
+import { ArchipelagoError, batchesOf, requireFeature } from '../../base/index.ts';
+import type { ClusterContext } from '../context.ts';
+import type { DiskObject } from '../objects/requests.ts';
+import { restoreObjects } from '../objects/restore.ts';
+import { withRestoreLease } from '../restore-leases.ts';
+import { restoreVolumes } from '../volumes/restore-set.ts';
+import {
+  accountOf,
+  contentsOf,
+  type SiteContents,
+  type SiteObjects,
+  type SiteVolume,
+  withoutAccount,
+} from './contents.ts';
+import { omissionsOfRestore } from './omissions.ts';
+import { runIdOf } from './runs.ts';
+import { parseScope, type Scope } from './scope.ts';
+import { type Selection, select } from './selection.ts';
+import { chooseSource, type RestoreSource } from './source.ts';
+import { stepsOf } from './steps.ts';
+
+type Tenant = Output<'restoreAccounts'>[number];
+
+export async function restoreSite(request: SiteRestoreRequest, context: ClusterContext): Promise<SiteRestore> {
+  const { client, signal } = context;
+  const scope = parseScope(request);
+  const { level } = await client.request('clusterStatus', {}, { signal });
+  requireFeature(level, 'siteBackups', 'the restore of a site, an account or objects');
+  const { clusterId } = await client.request('whoAmI', {}, { signal });
+  const source = await chooseSource(request, clusterId, context);
+  const restorer = new SiteRestorer(request, scope, source, context);
+  const run = () => restorer.run(source.clusterId === clusterId);
+  return request.dryRun ? run() : withLeases(restorer.leasedIds(), context, run);
+}
+
+function withLeases<Result>(
+  [id, ...rest]: string[],
+  context: ClusterContext,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  return id === undefined ? work() : withRestoreLease(id, context, () => withLeases(rest, context, work));
+}
+
+class SiteRestorer {
+  private readonly request: SiteRestoreRequest;
+  private readonly scope: Scope;
+  private readonly source: RestoreSource;
+  private readonly context: ClusterContext;
+  private readonly step: () => ClusterContext;
+  private readonly contents: SiteContents;
+  private readonly selection: Selection;
+  private readonly dryRun: boolean;
+  private readonly withAccess: boolean;
+  /** The selected accounts that no other tenant has. */
+  private readonly tenants = new Map<string, Tenant>();
+  private readonly result: Pick<SiteRestore, 'volumes' | 'objects' | 'settings' | 'failures'> = {
+    volumes: [],
+    objects: null,
+    settings: [],
+    failures: [],
+  };
+
+  constructor(request: SiteRestoreRequest, scope: Scope, source: RestoreSource, context: ClusterContext) {
+    this.request = request;
+    this.scope = scope;
+    this.source = source;
+    this.context = context;
+    this.step = stepsOf(context);
+    this.contents = contentsOf(source);
+    this.selection = select(scope, this.contents);
+    this.dryRun = request.dryRun === true;
+    this.withAccess = request.all === true || request.withAccess === true;
+  }
+
+  /** The lease of a run covers its catalogs and backups, and thus all parts that it needs. */
+  leasedIds(): string[] {
+    const ofVolumes = this.selection.volumes.flatMap(({ header }) => (header ? (runIdOf(header) ?? header.id) : []));
+    return [...new Set([...this.source.runs.map(({ view }) => view.id), ...ofVolumes])];
+  }
+
+  async run(isSameCluster: boolean): Promise<SiteRestore> {
+    const { scope, source, contents, selection, result, dryRun } = this;
+    const isSite = scope.kind === 'site';
+    if (isSite) await this.restoreSettings();
+    await this.restoreAccounts();
+    const objects = selection.hasObjects ? this.checkObjects() : null;
+    if (objects === null) await this.restoreVolumes([]);
+    else await this.restoreObjects(objects);
+    if (selection.hasUsers && this.withAccess) await this.restoreUsers();
+    // A token that the backed-up cluster itself lacks has been revoked.
+    if (isSite && (!isSameCluster || this.request.withAccess)) await this.restoreTokens();
+    const run = (contents.site ?? source.runs.at(-1))?.view ?? null;
+    const unfinished =
+      run?.finishedAt === null ? [`run ${run.id} had not finished; what it lacks comes from earlier backups`] : [];
+    return {
+      ok: isSuccess(result),
+      dryRun,
+      clusterId: source.clusterId,
+      run,
+      ...result,
+      omitted: omissionsOfRestore({ scope, contents, selection, withAccess: this.withAccess, ...result }),
+      warnings: [...source.warnings, ...unfinished],
+      needsConfirmation: isSite || (result.objects?.pausedBuckets ?? 0) > 0,
+    };
+  }
+
+  private async restoreSettings(): Promise<void> {
+    const { client, signal } = this.context;
+    const catalogs = this.source.runs.map(({ catalog }) => catalog);
+    const newest = new Map(catalogs.flatMap(({ schedules }) => schedules).map((schedule) => [schedule.name, schedule]));
+    const body = {
+      schedules: [...newest.values()],
+      key: this.context.target.identity.master?.export().toString(),
+      trashRetentionMs: catalogs.at(-1)?.trashRetentionMs ?? 0,
+      dryRun: this.dryRun,
+    };
+    this.result.settings.push(...(await client.request('beginSiteRestore', { body }, { signal })));
+  }
+
+  private async restoreAccounts(): Promise<void> {
+    for await (const tenant of this.claim(this.selection.accounts, this.dryRun)) {
+      const { kind, name, state, problem } = tenant;
+      this.result.settings.push({ kind, name, state, problem });
+      if (state !== 'conflict') this.tenants.set(name, tenant);
+      else if ('account' in this.scope)
+        throw new ArchipelagoError('conflict', `account '${name}' was not restored: ${problem}`);
+    }
+  }
+
+  private async *claim(names: readonly string[], dryRun: boolean): AsyncIterable<Tenant> {
+    const { client, signal } = this.context;
+    const reused = new Set(this.request.reuse);
+    for (const batch of batchesOf(names, MAX_SITE_BATCH)) {
+      const accounts = batch.map((name) => ({
+        name,
+        accountId: this.contents.accounts.get(name)!,
+        reuse: reused.has(name),
+      }));
+      yield* await client.request('restoreAccounts', { body: { accounts, dryRun } }, { signal });
+    }
+  }
+
+  /** Reports the objects that a run of the whole site should have, but lacks. */
+  private checkObjects(): SiteObjects | null {
+    const { site, objects } = this.contents;
+    for (const { name } of site?.catalog.objects?.accounts ?? []) {
+      if (this.tenants.has(name) && !objects?.accounts.has(name))
+        this.source.warnings.push(`the objects of '${name}' do not return: its tenant is newer than their backup`);
+    }
+    if (site === null || site.view.objects !== null) return objects;
+    const lack = `run ${site.view.id} has no complete backup of the objects`;
+    if (site.catalog.objects !== null)
+      this.source.warnings.push(`${lack}, so some or all return as of ${site.catalog.objects.at}`);
+    else if (site.catalog.hasObjects) this.result.failures.push(`${lack}, nor has an earlier run`);
+    return objects;
+  }
+
+  /** Volumes are restored from within, because they share blocks with images and with copies of snapshots. */
+  private async restoreObjects({ parts, accounts: valid, at }: SiteObjects): Promise<void> {
+    const { scope, withAccess, dryRun, request } = this;
+    const accounts = new Map(
+      [...this.tenants].filter(([name]) => valid.has(name)).map(([name, { accountId }]) => [name, { accountId }]),
+    );
+    const trusted = new Set(accounts.keys());
+    // A name that is free now could be taken by any tenant later.
+    const others = withAccess ? [...valid].filter((name) => !this.tenants.has(name)) : [];
+    for await (const { name, state } of this.claim(others, true)) if (state === 'present') trusted.add(name);
+    this.result.objects = await restoreObjects(
+      {
+        parts,
+        accounts,
+        ...(scope.kind === 'objects' && { bucket: scope.bucket, object: scope.object }),
+        withAccess,
+        trusted,
+        replacedUsers: await this.usersChangedSince(at),
+        dryRun,
+        acceptLoss: request.acceptLoss,
+        restoreDisks: (disks) => this.restoreVolumes(disks),
+      },
+      this.step(),
+    );
+  }
+
+  /** A user has no id, so any user with a newer key may be another person. */
+  private async usersChangedSince(time: string): Promise<Set<string>> {
+    const { client, signal } = this.context;
+    const users = await client.request('listUsers', {}, { signal });
+    const changed = users.filter(
+      ({ account, keyChangedAt }) => keyChangedAt > time && !this.request.reuse?.includes(account),
+    );
+    return new Set(changed.map(({ account, user }) => `${account}:${user}`));
+  }
+
+  private async restoreVolumes(disks: readonly DiskObject[]): Promise<void> {
+    const { selection, result, withAccess, dryRun } = this;
+    const selected = new Map(selection.volumes.map((volume) => [volume.description.id, this.withTenant(volume)]));
+    for (const { header, description } of selected.values())
+      if (header === null) result.failures.push(`${description.kind} '${description.name}' has no finished backup`);
+    if (selected.size + disks.length === 0) return;
+    const items = this.contents.volumes.flatMap(({ header, description }) => {
+      const volume = selected.get(description.id);
+      return header
+        ? { backup: header.id, description: volume?.description ?? description, isSelected: volume !== undefined }
+        : [];
+    });
+    const request = {
+      clusterId: this.source.clusterId,
+      items,
+      disks,
+      dryRun,
+      acceptLoss: this.request.acceptLoss,
+      withAccess,
+    };
+    result.volumes = (await restoreVolumes(request, this.step())).map((item) => {
+      const { header, warnings } = selected.get(item.oldId)!;
+      return { ...item, snapshotAt: header!.snapshotAt, warnings: [...warnings, ...item.warnings] };
+    });
+  }
+
+  /** The registry checks the id again when the volume appears. */
+  private withTenant(volume: SiteVolume): SiteVolume {
+    const name = accountOf(volume.description);
+    if (name === null) return volume;
+    const tenant = this.tenants.get(name);
+    if (tenant === undefined) return withoutAccount(volume, 'the name may belong to another tenant now');
+    return { ...volume, description: { ...volume.description, accountId: tenant.accountId } };
+  }
+
+  /** A user that an open account lacks has been removed, and returns only on request. */
+  private async restoreUsers(): Promise<void> {
+    const { client, signal } = this.context;
+    const { accounts = [], secrets } = this.contents.site?.catalog ?? {};
+    if (!secrets) return;
+    const usersOf = Map.groupBy(secrets.users, ({ account }) => account);
+    for (const { name, accountId } of accounts) {
+      const tenant = this.tenants.get(name);
+      if (tenant === undefined || this.contents.accounts.get(name) !== accountId) continue;
+      const isWanted = tenant.isReused ? this.request.withAccess : tenant.isReserved || this.request.withAccess;
+      const batches = [...batchesOf(usersOf.get(name) ?? [], MAX_SITE_BATCH)];
+      for (const users of batches) {
+        const body = {
+          name,
+          accountId: tenant.accountId ?? accountId,
+          secrets: { users, tokenSecret: this.scope.kind === 'site' ? secrets.tokenSecret : null },
+          isLast: users === batches.at(-1),
+          dryRun: this.dryRun || !isWanted,
+        };
+        for (const user of await client.request('restoreUsers', { body }, { signal })) {
+          const problem = 'the account is in use without this user; --with-access restores it';
+          this.result.settings.push(
+            isWanted || user.state === 'present' ? user : { ...user, state: 'skipped', problem },
+          );
+        }
+      }
+    }
+  }
+
+  private async restoreTokens(): Promise<void> {
+    const { client, signal } = this.context;
+    const body = { secrets: this.contents.site?.catalog.secrets?.tokens ?? [], dryRun: this.dryRun };
+    this.result.settings.push(...(await client.request('restoreTokens', { body }, { signal })));
+  }
+}
+
+function isSuccess({ volumes, objects, settings, failures }: SiteRestorer['result']): boolean {
+  return (
+    failures.length + (objects?.conflicts.count ?? 0) + (objects?.lost.count ?? 0) === 0 &&
+    [...volumes, ...settings].every(({ state }) => state !== 'conflict' && state !== 'failed')
+  );
+}

@@ -1,0 +1,190 @@
+/** The steps of a run before and after the backups of its volumes. They share only the target, and can be repeated. */
+import type { Output } from '../../api/admin.ts';
+import type { ObjectBackup } from '../../api/object-backups.ts';
+import type { RunView, SiteBackup } from '../../api/site-backups.ts';
+import { ArchipelagoError, plural } from '../../base/index.ts';
+import type { ClusterContext } from '../context.ts';
+import type { BackupRequest } from '../create.ts';
+import { listHeaders } from '../list.ts';
+import { type Header, readHeader } from '../manifest.ts';
+import { backupObjects } from '../objects/backup.ts';
+import { backUpSnapshots } from '../snapshot-parts.ts';
+import { MANIFESTS, randomId } from '../target/format.ts';
+import { type Catalog, readCatalog, writeCatalog } from './catalog.ts';
+import { announceRun } from './inheritance.ts';
+import { backedUpIds, objectPartsOf, type Run, runIdOf, runsOf, scheduledRunId, snapshotPartsOf } from './runs.ts';
+
+export type RunRequest = { readonly isWholeSite: boolean } & Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey'> &
+  ({ readonly schedule: NonNullable<Header['schedule']> } | { readonly schedule: null; readonly id: string });
+
+interface StepResult extends Pick<SiteBackup, 'failures' | 'readBytes' | 'transferredBytes'> {
+  readonly catalog: Catalog;
+}
+
+/** Writes the first catalog, so that a run that is cut short has its accounts, and stores the named snapshots. */
+export async function beginRun(request: RunRequest, context: ClusterContext): Promise<StepResult> {
+  const fields = fieldsOf(request);
+  const { headers } = await listHeaders(context);
+  const run = runsOf(headers).find(({ view }) => view.id === fields.run);
+  const { catalog, transferredBytes } = run
+    ? { catalog: await readCatalog(run.catalogs.at(-1)!.id, context), transferredBytes: 0 }
+    : await startRun(request, headers, context);
+  const ids = catalog.volumes.flatMap(({ id, kind }) => (kind === 'snapshot' ? id : []));
+  if (ids.length === 0) return { catalog, failures: [], readBytes: 0, transferredBytes };
+  const { full, chunkSize, targetKey } = request;
+  const reusable = heldSnapshotParts(fields.run, catalog, headers);
+  const stored = await backUpSnapshots({ ids, ...fields, reusable, full, chunkSize, targetKey }, context);
+  const failures = await nameFailures(stored.failures, context);
+  return {
+    catalog,
+    failures,
+    readBytes: stored.readBytes,
+    transferredBytes: transferredBytes + stored.transferredBytes,
+  };
+}
+
+async function startRun(request: RunRequest, headers: readonly Header[], context: ClusterContext) {
+  const own = await describeSite(request, context);
+  const summary = summarize(request, own, request.schedule?.run ?? own.at);
+  return announceRun(own, { ...fieldsOf(request), catalog: summary }, request.isWholeSite ? headers : [], context);
+}
+
+/** Stores the objects and the final catalog. If the objects fail, the catalog keeps those of the previous run. */
+export async function finishRun(
+  request: RunRequest,
+  context: ClusterContext,
+): Promise<StepResult & { run: RunView; objects: ObjectBackup | null }> {
+  const { target } = context;
+  const fields = fieldsOf(request);
+  const { headers } = await listHeaders(context);
+  const run = runsOf(headers).find(({ view }) => view.id === fields.run);
+  const removed = () =>
+    new ArchipelagoError('conflict', `run ${fields.run} was removed from ${target.name} before its end`);
+  if (run === undefined) throw removed();
+  const earlier = await readCatalog(run.catalogs.at(-1)!.id, context);
+  const { objects, stored, failures } = await storeObjects(request, run, earlier, context);
+  const backedUp = backedUpIds(run.manifests);
+  const now = narrow(
+    await describeSite(request, context),
+    new Set([...earlier.volumes.map(({ id }) => id), ...backedUp]),
+  );
+  const parts = snapshotPartsOf(now.volumes, heldSnapshotParts(fields.run, earlier, headers));
+  const catalog = { ...now, snapshotParts: Array.from(parts.values(), ({ id }) => id), objects: stored };
+  const summary = {
+    ...summarize(request, catalog, run.view.startedAt),
+    finishedAt: catalog.at,
+    isComplete: failures.length === 0 && catalog.volumes.every(({ id }) => backedUp.has(id) || parts.has(id)),
+    objects: objects?.objects ?? run.view.objects,
+  };
+  const { header, transferredBytes } = await writeCatalog(catalog, { ...fields, catalog: summary }, context);
+  // Without the first catalog, nothing has protected the parts.
+  if ((await readHeader(target, run.catalogs[0]!.id)) === null) {
+    await target.remove(`${MANIFESTS}/${header.id}`);
+    throw removed();
+  }
+  return {
+    run: { ...run.view, ...summary },
+    catalog,
+    objects,
+    failures,
+    readBytes: objects?.readBytes ?? 0,
+    transferredBytes: transferredBytes + (objects?.transferredBytes ?? 0),
+  };
+}
+
+async function storeObjects(request: RunRequest, run: Run, earlier: Catalog, context: ClusterContext) {
+  const unchanged = { objects: null, stored: earlier.objects, failures: [] };
+  if (!request.isWholeSite) return unchanged;
+  const failure = (error: unknown) => ({
+    volume: null,
+    error: ArchipelagoError.from(error, 'backing up the objects').toBody(),
+  });
+  const known = new Set([...objectPartsOf(run), ...earlier.unfinishedParts, ...(earlier.objects?.parts ?? [])]);
+  try {
+    const { at, accounts } = await context.client.request('describeSite', { body: {} }, { signal: context.signal });
+    const objects = await backupObjects({ ...fieldsOf(request), previous: request.full ? [] : [...known] }, context);
+    const failures = objects.damaged.count === 0 ? [] : [failure(damageError(objects.damaged))];
+    // The parts may have data of any tenant of a name that had none at the start, so it gets an id that matches none.
+    const names = new Set(accounts.map(({ name }) => name));
+    for (const name of objects.accounts) if (!names.has(name)) accounts.push({ name, accountId: randomId() });
+    return { objects, stored: { at, accounts, parts: objects.parts }, failures };
+  } catch (error) {
+    context.signal.throwIfAborted();
+    return { ...unchanged, failures: [failure(error)] };
+  }
+}
+
+function damageError({ count, first: [first] }: ObjectBackup['damaged']): ArchipelagoError {
+  const message = `the backup lacks ${plural(count, 'unreadable object')}, such as ${first?.path}: ${first?.problem}`;
+  return new ArchipelagoError('corrupt', message, { hint: 'restore them from an earlier run, or delete them' });
+}
+
+/** Replaces `id:42` by the name, and drops the failures of what was removed meanwhile. */
+export async function nameFailures(
+  failures: readonly (SiteBackup['failures'][number] & { volume: string })[],
+  { client, signal }: ClusterContext,
+): Promise<SiteBackup['failures']> {
+  if (failures.length === 0) return [];
+  const volumes = await client.request('listVolumes', { query: { fields: 'id,name' } }, { signal });
+  const names = new Map(volumes.map(({ id, name }) => [`id:${id}`, name]));
+  return failures.flatMap(({ volume, error }) => {
+    const name = volume.startsWith('id:') ? names.get(volume) : volume;
+    return name === undefined ? [] : { volume: name, error };
+  });
+}
+
+function fieldsOf(request: RunRequest) {
+  return { run: request.schedule ? scheduledRunId(request.schedule) : request.id, schedule: request.schedule };
+}
+
+/** Returns the snapshot parts that stay for as long as the run does. */
+function heldSnapshotParts(run: string, catalog: Catalog, headers: readonly Header[]): Header[] {
+  const inherited = new Set(catalog.snapshotParts);
+  return headers.filter(
+    (header) => header.part === 'snapshot' && (inherited.has(header.id) || runIdOf(header) === run),
+  );
+}
+
+async function describeSite(request: RunRequest, { client, target, signal }: ClusterContext): Promise<Catalog> {
+  const scheduleId = request.isWholeSite ? undefined : request.schedule?.id;
+  const state = await client.request(
+    'describeSite',
+    { body: { scheduleId, withSecrets: target.isEncrypted } },
+    { signal },
+  );
+  const catalog: Catalog = {
+    ...state,
+    volumes: [],
+    otherIds: [],
+    snapshotParts: [],
+    objects: null,
+    unfinishedParts: [],
+  };
+  for (let after: number | null = 0; after !== null; ) {
+    const page: Output<'describeSiteVolumes'> = await client.request(
+      'describeSiteVolumes',
+      { query: { scheduleId, after } },
+      { signal },
+    );
+    catalog.volumes.push(...page.volumes);
+    catalog.otherIds.push(...page.otherIds);
+    after = page.next;
+  }
+  return catalog;
+}
+
+/** What was created during the run belongs to the next one. */
+function narrow(catalog: Catalog, covered: ReadonlySet<string>): Catalog {
+  const later = catalog.volumes.flatMap(({ id }) => (covered.has(id) ? [] : id));
+  return {
+    ...catalog,
+    volumes: catalog.volumes.filter(({ id }) => covered.has(id)),
+    otherIds: [...catalog.otherIds, ...later],
+  };
+}
+
+function summarize({ isWholeSite }: RunRequest, { volumes, accounts, secrets }: Catalog, startedAt: string) {
+  const snapshots = volumes.filter(({ kind }) => kind === 'snapshot').length;
+  const counts = { volumes: volumes.length - snapshots, snapshots, accounts: accounts.length, objects: null };
+  return { startedAt, finishedAt: null, isWholeSite, isComplete: false, ...counts, hasSecrets: secrets !== null };
+}

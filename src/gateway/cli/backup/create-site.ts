@@ -1,0 +1,54 @@
+/** `archipelago backup create --all`. */
+
+import { MAX_PARALLEL } from '../../../api/schedules.ts';
+import type { SiteBackup, SiteBackupRequest } from '../../../api/site-backups.ts';
+import { ArchipelagoError, plural } from '../../../base/index.ts';
+import type { Result } from '../../../terminal/output.ts';
+import { formatSize } from '../../../terminal/sizes.ts';
+import { visible } from '../../../terminal/text.ts';
+import type { CommandContext } from '../leaf.ts';
+import type { TargetFlags } from './options.ts';
+import { runOnTarget, warn } from './runner.ts';
+
+export async function backUpSite(
+  call: CommandContext<TargetFlags & { to: string }>,
+  request: SiteBackupRequest,
+): Promise<Result> {
+  const backup = await runOnTarget(call, call.options.to, {
+    title: 'Backing up the site',
+    noun: 'the backup',
+    job: { kind: 'site-backup', subject: '' },
+    remote: (target) => call.api('createSiteBackup', { body: { ...request, ...target } }),
+    async local(context) {
+      const { createSiteBackup } = await import('../../../backup/site/create.ts');
+      const { asJob } = await import('../../../backup/site/session.ts');
+      return asJob('site-backup', { ...context, client: await call.client() }, (job) => createSiteBackup(request, job));
+    },
+  });
+  warn(backup.warnings);
+  return { json: backup, text: report(backup), exitStatus: backup.ok ? 0 : 1 };
+}
+
+export function parseParallel(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= MAX_PARALLEL) return Number(text);
+  throw new ArchipelagoError(
+    'invalid-argument',
+    `--parallel must be a number from 1 to ${MAX_PARALLEL}, not '${text}'`,
+  );
+}
+
+function report({ run, backups, objects, readBytes, transferredBytes, failures, omitted }: SiteBackup): string {
+  const counts = { snapshot: run?.snapshots, account: run?.accounts, object: objects?.objects };
+  const others = Object.entries(counts).flatMap(([noun, count]) => (count ? plural(count, noun) : []));
+  const start =
+    run === null ? 'Backed up' : `Created ${failures.length > 0 ? 'the incomplete ' : ''}run ${run.id} with`;
+  return [
+    `${start} ${[plural(backups.length, 'volume'), ...others].join(', ')}: ` +
+      `read ${formatSize(readBytes)}, sent ${formatSize(transferredBytes)}.`,
+    ...omitted.map((omission) => `Left out ${omission}.`),
+    ...failures.map(({ volume, error }) => `Failed: ${volume ?? 'objects'}: ${error.message} (${error.code})`),
+  ]
+    .map(visible)
+    .join('\n');
+}

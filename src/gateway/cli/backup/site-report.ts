@@ -1,0 +1,95 @@
+/** The plan or the result of a site restore, as text. */
+import type { ObjectProblems, ObjectRestore } from '../../../api/object-backups.ts';
+import type { SiteRestore } from '../../../api/site-backups.ts';
+import { plural } from '../../../base/index.ts';
+import { table } from '../../../terminal/output.ts';
+import { formatSize } from '../../../terminal/sizes.ts';
+import { visible } from '../../../terminal/text.ts';
+import { formatTime } from '../../../terminal/times.ts';
+
+const lines = (texts: readonly string[]) => texts.map(visible).join('\n');
+
+/** `account` is that of a small restore. */
+export function siteRestoreReport(restore: SiteRestore, account: string | undefined): string {
+  const { run, clusterId, volumes } = restore;
+  const source = run === null ? 'the backups' : `run ${run.id} (${formatTime(run.startedAt)})`;
+  const handles = volumes.flatMap(({ name, claim, oldHandle, newHandle }) =>
+    claim && newHandle ? [[name, claim, oldHandle, newHandle]] : [],
+  );
+  return [
+    visible(`From ${source} of cluster ${clusterId}:`),
+    itemTable(restore),
+    handles.length === 0 ? '' : table(['VOLUME', 'CLAIM', 'OLD HANDLE', 'NEW HANDLE'], handles),
+    lines(notes(restore)),
+    lines(conclusion(restore, account)),
+  ]
+    .filter((section) => section !== '')
+    .join('\n\n');
+}
+
+function itemTable({ settings, volumes }: SiteRestore): string {
+  const rows = [
+    ...settings.map(({ kind, name, state }) => [kind, name, '-', '-', state]),
+    ...volumes.map((each) => [
+      each.kind,
+      each.name,
+      formatTime(each.snapshotAt),
+      formatSize(each.dataBytes),
+      each.state,
+    ]),
+  ];
+  return rows.length === 0 ? '' : table(['KIND', 'NAME', 'TIME', 'DATA', 'STATE'], rows, ['DATA'], ['DATA', 'TIME']);
+}
+
+function notes({ settings, volumes, objects, failures, omitted }: SiteRestore): string[] {
+  return [
+    ...[...settings, ...volumes].flatMap(({ kind, name, problem }) => (problem ? `${kind} '${name}': ${problem}` : [])),
+    ...volumes.flatMap(({ kind, name, warnings, lostRanges }) =>
+      [...warnings, ...lostRanges.map(({ offset, length }) => `lost ${length} bytes at offset ${offset}`)].map(
+        (note) => `${kind} '${name}': ${note}`,
+      ),
+    ),
+    ...(objects === null ? [] : [objects.changed, objects.conflicts, objects.lost].flatMap(problemLines)),
+    ...failures,
+    ...omitted.map((omission) => `Left out ${omission}.`),
+  ];
+}
+
+function problemLines({ count, first }: ObjectProblems): string[] {
+  const more = count > first.length ? [`and ${count - first.length} more`] : [];
+  return [...first.map(({ path, problem }) => `object:${path}: ${problem}`), ...more];
+}
+
+function conclusion(restore: SiteRestore, account: string | undefined): string[] {
+  const { dryRun, objects, failures } = restore;
+  const items = [...restore.volumes, ...restore.settings];
+  const amount = (state: string, counts: ObjectRestore['restored'] | undefined) => {
+    const kinds = Map.groupBy(
+      items.filter((item) => item.state === state),
+      ({ kind }) => kind,
+    );
+    const ofObjects = Object.entries({
+      bucket: counts?.buckets,
+      object: counts?.objects,
+      'old version': counts?.versions,
+    });
+    return [
+      ...Array.from(kinds, ([kind, { length }]) => plural(length, kind)),
+      ...ofObjects.flatMap(([noun, count]) => (count ? plural(count, noun) : [])),
+    ].join(', ');
+  };
+  const count = (state: string) => items.filter((item) => item.state === state).length;
+  const conflicts = count('conflict') + (objects?.conflicts.count ?? 0);
+  const failed = count('failed') + (objects?.lost.count ?? 0) + failures.length;
+  const done = amount(dryRun ? 'planned' : 'restored', objects?.restored) || 'nothing';
+  const present = amount('present', objects?.present);
+  const paused = account === undefined ? 'Restored schedules, lifecycle rules' : 'Lifecycle rules';
+  const confirm = `archipelago backup confirm${account === undefined ? '' : ` --account ${account}`}`;
+  return [
+    dryRun ? `Would restore ${done}. Nothing was changed.` : `Restored ${done}.`,
+    present && `Already present: ${present}.`,
+    !restore.ok &&
+      `${plural(conflicts, 'conflict')} and ${plural(failed, 'failure')}: resolve them, and repeat the command.`,
+    restore.needsConfirmation && !dryRun && `${paused} and expiry are paused. Check the result, then run: ${confirm}`,
+  ].flatMap((line) => line || []);
+}

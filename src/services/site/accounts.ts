@@ -1,0 +1,80 @@
+/** Restores accounts and their users. `registry/accounts.ts` explains the identity of an account. */
+import type { Output } from '../../api/admin.ts';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { MAX_SITE_BATCH, type RestoredSetting } from '../../api/site-state.ts';
+import { randomId } from '../../backup/target/format.ts';
+import { batchesOf, requireFeature } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { s3KeyMaskFor } from '../../objects/index.ts';
+import type { AccountOptions } from '../accounts/handlers.ts';
+import { AccountRemoval } from '../accounts/removal.ts';
+import { ensureS3Secret, newSecret } from '../accounts/users.ts';
+
+type AccountRequest = Input<'restoreAccounts'>['body']['accounts'][number];
+type AccountResult = Output<'restoreAccounts'>[number];
+
+export async function identifyAccounts(cluster: ClusterAccess, names: readonly string[]): Promise<void> {
+  const unidentified = names.filter((name) => cluster.registry.account(name) === null);
+  for (const batch of batchesOf(unidentified, MAX_SITE_BATCH))
+    await cluster.propose({
+      type: 'identifyAccounts',
+      accounts: batch.map((name) => ({ name, accountId: randomId() })),
+    });
+  await cluster.barrier();
+}
+
+export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayStarted }: AccountOptions) {
+  const { registry } = cluster;
+  const removal = new AccountRemoval(cluster, files);
+  async function restoreAccount({ name, accountId, reuse }: AccountRequest, dryRun: boolean): Promise<AccountResult> {
+    const result = {
+      kind: 'account',
+      name,
+      problem: null,
+      accountId: null,
+      isReserved: false,
+      isReused: false,
+    } as const;
+    const present = registry.account(name);
+    if (present?.accountId === accountId)
+      return { ...result, state: 'present', accountId, isReserved: present.reserved === true };
+    if (await removal.isVacant(name)) {
+      if (dryRun) return { ...result, state: 'planned', isReserved: true };
+      await removal.prepareVacant(name);
+      await cluster.propose({ type: 'reserveAccount', name, accountId, replaces: present?.accountId ?? null });
+      return { ...result, state: 'restored', accountId, isReserved: true };
+    }
+    if (reuse && !dryRun) await identifyAccounts(cluster, [name]);
+    const presentId = registry.account(name)?.accountId ?? null;
+    if (reuse && (dryRun || presentId !== null))
+      return { ...result, state: 'present', accountId: presentId, isReused: true };
+    const problem = `the name may belong to another tenant now; if it is the same one, add --reuse ${name}`;
+    return { ...result, state: 'conflict', problem };
+  }
+  return {
+    async restoreAccounts({ body: { accounts, dryRun } }) {
+      await cluster.barrier();
+      requireFeature(registry.level, 'siteBackups', 'the restore of an account');
+      const results: AccountResult[] = [];
+      for (const account of accounts) results.push(await restoreAccount(account, dryRun));
+      await cluster.barrier();
+      return results;
+    },
+    async restoreUsers({ body: { name, accountId, secrets, isLast, dryRun } }) {
+      await cluster.barrier();
+      const results = secrets.users.map((user): RestoredSetting => {
+        const state = registry.user(name, user.name) ? 'present' : dryRun ? 'planned' : 'restored';
+        return { kind: 'user', name: `${name}:${user.name}`, state, problem: null };
+      });
+      if (dryRun) return results;
+      const s3Secret = await ensureS3Secret(cluster);
+      const users = secrets.users.map(({ s3SecretKey, ...user }) =>
+        s3SecretKey === null ? user : { ...user, s3KeyMask: s3KeyMaskFor(s3Secret, user, s3SecretKey) },
+      );
+      const tokenSecret = secrets.tokenSecret ?? newSecret();
+      await cluster.propose({ type: 'addRestoredUsers', name, accountId, users, tokenSecret, isLast });
+      await gatewayStarted?.();
+      return results;
+    },
+  } satisfies Partial<AdminHandlers>;
+}

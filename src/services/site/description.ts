@@ -1,0 +1,112 @@
+/** Describes the registry for the catalog of a run. docs/reference/site-backups.md lists what is left out. */
+import { z } from 'zod';
+import { accountName } from '../../api/fields.ts';
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { MAX_SITE_BATCH, type SiteState } from '../../api/site-state.ts';
+import { ArchipelagoError, requireFeature, type VolumeId } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { s3KeysOf } from '../../objects/index.ts';
+import {
+  ACCOUNT_LABEL,
+  type Registry,
+  type Schedule,
+  scheduleDefinition,
+  type VolumeRecord,
+} from '../../registry/index.ts';
+import { AccountList, type AccountOptions } from '../accounts/handlers.ts';
+import { belongsToSite, describeVolume } from '../backups/descriptions.ts';
+import { covers, volumesOf } from '../schedules/selection.ts';
+import { identifyAccounts } from './accounts.ts';
+
+const INDEX_TIMEOUT_MS = 30_000;
+const ALL_VOLUMES = { labels: {}, all: true } as const;
+
+export function descriptionHandlers(cluster: ClusterAccess, { config, files }: AccountOptions) {
+  const { registry, clock } = cluster;
+  const accountList = new AccountList({ registry, clock, files });
+  async function allAccounts(): Promise<string[]> {
+    const listed = await accountList.list(INDEX_TIMEOUT_MS);
+    // While the index is unavailable, any account that has an id may have objects.
+    const isComplete = listed.some(({ containers }) => containers !== null);
+    const others = registry.accounts().filter(({ reserved }) => reserved || !isComplete);
+    return [...listed.map(({ account }) => account), ...others.map(({ name }) => name)];
+  }
+  return {
+    async describeSite({ body }) {
+      const schedule = await scopeOf(cluster, body.scheduleId);
+      const candidates = schedule ? accountsOf(registry, schedule) : await allAccounts();
+      // A label can have a value that no account can have.
+      const validName = accountName(z);
+      const names = [...new Set(candidates)].filter((name) => validName.safeParse(name).success).sort();
+      await identifyAccounts(cluster, names);
+      // No step waits from here on, so the users are those of the tenants with these ids.
+      return {
+        clusterId: config.clusterId,
+        at: cluster.now(),
+        accounts: names
+          .flatMap((name) => registry.account(name) ?? [])
+          .map(({ name, accountId }) => ({ name, accountId })),
+        schedules: (schedule ? [schedule] : [...registry.schedules.values()]).map(definitionOf),
+        trashRetentionMs: registry.trash().retentionMs,
+        hasObjects: registry.table() !== null,
+        counts: {
+          users: registry.users().length,
+          tokens: registry.tokens().length,
+          trashed: registry.trashed.totals().entries,
+        },
+        secrets: body.withSecrets && schedule === null ? secretsOf(registry) : null,
+      };
+    },
+    async describeSiteVolumes({ query }) {
+      const schedule = await scopeOf(cluster, query.scheduleId);
+      const page = registry.recordsById(query.after as VolumeId, MAX_SITE_BATCH);
+      const { covered = [], other = [] } = Object.groupBy(
+        page.filter((record) => belongsToSite(registry, record)),
+        (record) => (isCovered(schedule, record) ? 'covered' : 'other'),
+      );
+      return {
+        volumes: covered.map((record) => describeVolume(registry, record)),
+        otherIds: other.map(({ id }) => String(id)),
+        next: page.length < MAX_SITE_BATCH ? null : page.at(-1)!.id,
+      };
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+/** Returns null for the whole site. */
+async function scopeOf(cluster: ClusterAccess, scheduleId: string | undefined): Promise<Schedule | null> {
+  const { registry } = cluster;
+  await cluster.barrier();
+  requireFeature(registry.level, 'siteBackups', 'a catalog');
+  // The catalog would record the volumes that the registry lacks as removed.
+  if (registry.awaitsAdoption)
+    throw new ArchipelagoError('conflict', 'the site cannot be backed up, because its recovery is not finished', {
+      hint: 'run `archipelago gc adopt` first, or back up single volumes',
+    });
+  const schedule = scheduleId === undefined ? null : registry.schedules.get(scheduleId);
+  if (schedule === undefined) throw new ArchipelagoError('not-found', 'the schedule was removed');
+  return schedule;
+}
+
+/** A schedule with labels stores no snapshots: a restore derives the origins of its volumes from their clones. */
+function isCovered(schedule: Schedule | null, record: VolumeRecord): boolean {
+  return record.kind === 'snapshot' ? schedule === null : covers(schedule ?? ALL_VOLUMES, record);
+}
+
+function accountsOf(registry: Registry, schedule: Schedule): string[] {
+  return volumesOf(registry, schedule).flatMap(({ labels }) => labels[ACCOUNT_LABEL] ?? []);
+}
+
+/** A retention that a recovery has made doubtful must not apply after a restore either. */
+function definitionOf(schedule: Schedule): SiteState['schedules'][number] {
+  return scheduleDefinition.strip().parse({ ...schedule, ...(schedule.pruningSuspended && { paused: true }) });
+}
+
+function secretsOf(registry: Registry): SiteState['secrets'] {
+  const { s3Secret, tokenSecret } = registry;
+  const users = registry.users().map((user) => {
+    const { s3KeyMask: _, ...fields } = user;
+    return { ...fields, s3SecretKey: s3Secret && s3KeysOf(s3Secret, user).secretKey };
+  });
+  return { users, tokens: registry.tokens(), tokenSecret };
+}

@@ -1,0 +1,56 @@
+/** The handlers for site backups and restores. */
+import type { AdminHandlers } from '../../api/handlers.ts';
+import { onAbort, startJob } from '../../api/job.ts';
+import { parseScope } from '../../backup/site/scope.ts';
+import { randomId } from '../../backup/target/format.ts';
+import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { AccountOptions } from '../accounts/handlers.ts';
+import { targetOf } from '../backups/handlers.ts';
+import type { BackupProcesses } from '../backups/processes.ts';
+import { accountRestoreHandlers } from './accounts.ts';
+import { descriptionHandlers } from './description.ts';
+import { settingHandlers } from './settings.ts';
+
+export function siteHandlers(cluster: ClusterAccess, options: AccountOptions, backups: BackupProcesses) {
+  return {
+    ...descriptionHandlers(cluster, options),
+    ...accountRestoreHandlers(cluster, options),
+    ...settingHandlers(cluster, options.files, backups.keys.keyring),
+    ...sessionHandlers(),
+    createSiteBackup({ body }) {
+      const request = { ...body, target: targetOf(body) };
+      return startJob('site-backup', body.target, (job) => backups.run('createSite', request, job));
+    },
+    listBackupRuns: ({ query }, { signal }) => backups.run('listRuns', { target: targetOf(query) }, { signal }),
+    restoreSite({ body }) {
+      parseScope(body);
+      const request = { ...body, target: targetOf(body) };
+      return startJob('site-restore', body.target, (job) => backups.run('restoreSite', request, job));
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+/** A session is the job of an operation that runs in the CLI. The limit on jobs bounds their number. */
+function sessionHandlers() {
+  const open = new Map<string, (error: ErrorBody | null) => void>();
+  return {
+    async beginSiteSession({ body: { kind, target } }, { signal: connection }) {
+      const id = randomId();
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
+      open.set(id, (error) => (error === null ? resolve() : reject(ArchipelagoError.fromBody(error))));
+      const job = startJob(kind, target, ({ signal }) => {
+        onAbort(connection, () =>
+          reject(new ArchipelagoError('unavailable', 'the client disconnected before the end')),
+        );
+        onAbort(signal, () => reject(signal.reason));
+        return promise.finally(() => open.delete(id));
+      });
+      return { value: { id }, job };
+    },
+    async finishSiteSession({ id, body }) {
+      open.get(id)?.(body.error);
+      return { id };
+    },
+  } satisfies Partial<AdminHandlers>;
+}

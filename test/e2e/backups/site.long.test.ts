@@ -1,0 +1,186 @@
+/** Site backups and restores: tenants, secrets, interruptions and schedules. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { freePorts } from '../../../src/setup/local/ports.ts';
+import { cli } from '../../gateway/cli/run.ts';
+import { createToken } from '../support/admin-ports.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { reconfigure } from '../support/jobs.ts';
+import { LAUNCHER } from '../support/processes.ts';
+import { newTarget, startSite, statesOf } from '../support/site.ts';
+
+type Site = Awaited<ReturnType<typeof startSite>>;
+
+const PATIENT = { timeout: 90_000, interval: 200 };
+const DENIED = { $metadata: { httpStatusCode: 403 } };
+
+const readableBy = (Bucket: string, ...accounts: string[]) => {
+  const Principal = { AWS: accounts.map((account) => `arn:aws:iam::${account}:root`) };
+  const Statement = [{ Effect: 'Allow', Principal, Action: 's3:GetObject', Resource: `arn:aws:s3:::${Bucket}/*` }];
+  return { Bucket, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) };
+};
+
+/** Runs a backup command slowly, and kills it as soon as `count` has grown. */
+async function killAfter({ cluster }: Site, args: readonly string[], count: () => Promise<number>): Promise<void> {
+  const before = await count();
+  const options = ['--bandwidth', '1M', '--socket', cluster.nodes[0]!.adminSocket];
+  const child = spawn(LAUNCHER, ['backup', ...args, ...options], { stdio: 'ignore' });
+  const exit = once(child, 'exit');
+  onTestFinished(() => void child.kill('SIGKILL'));
+  await expect.poll(count, PATIENT).toBeGreaterThan(before);
+  child.kill('SIGKILL');
+  expect(await exit).toEqual([null, 'SIGKILL']);
+}
+
+daemonTest('restores a plain target without keys, and gives nothing to another tenant', async () => {
+  const target = newTarget('plain');
+  const [lost, next] = await Promise.all([startSite(target), startSite(target)]);
+  const [anna] = [await lost.addTenant('anna'), await lost.addTenant('bert'), await lost.addUser('carl')];
+  await anna.sdk.putBucketPolicy(readableBy('anna-files', 'bert', 'carl'));
+  await lost.fill('disk', { account: 'bert' });
+  await lost.api('snapshotVolume', { name: 'disk', body: { name: 'disk@1' } });
+  await lost.fill('taken');
+  const [first, second] = [await lost.backUp(), await lost.backUp()];
+  expect(first).toMatchObject({ status: 0, omitted: [expect.stringMatching(/^3 users: .* encrypted/)] });
+  expect(second.readBytes).toBe(0);
+  expect(second.transferredBytes).toBeLessThan(first.transferredBytes / 100);
+  await lost.cluster.json('backup', 'rm', first.run!.id, ...lost.from);
+
+  await next.backUp();
+  const stranger = await next.addUser('bert');
+  await next.fill('taken');
+  const taken = await next.hash('taken');
+  const restore = await next.restore('--all');
+  expect(restore.status).toBe(1);
+  expect(statesOf(restore)).toEqual({
+    anna: 'restored',
+    bert: 'conflict',
+    carl: 'restored',
+    disk: 'restored',
+    'disk@1': 'restored',
+    taken: 'conflict',
+  });
+  expect([await next.hash('taken'), await next.hash('disk@1')]).toEqual([taken, await lost.hash('disk')]);
+  expect(await next.api('listAccounts')).toContainEqual(
+    expect.objectContaining({ account: 'bert', volumes: 0, objects: 0 }),
+  );
+  await expect(stranger.read('anna-files', 'note')).rejects.toMatchObject(DENIED);
+  await expect(next.addUser('carl')).rejects.toMatchObject({ code: 'exists' });
+  expect(await (await next.addUser('anna', true)).read('anna-files', 'note')).toBe('of anna');
+  expect(await (await next.addUser('carl', true)).read('anna-files', 'note')).toBe('of anna');
+  expect(statesOf(await next.restore('--all', '--reuse', 'bert'))).toMatchObject({ anna: 'present', disk: 'present' });
+  expect(await stranger.read('bert-files', 'note')).toBe('of bert');
+});
+
+daemonTest('restores an object, a bucket and an account, with keys and grants only on request', async () => {
+  const target = newTarget('encrypted');
+  const site = await startSite(target);
+  const { api, cluster, restore } = site;
+  await api('initBackupTarget', { body: target });
+  const [anna, bert] = [await site.addTenant('anna'), await site.addUser('bert')];
+  await anna.sdk.putBucketPolicy(readableBy('anna-files', 'bert'));
+  await site.fill('disk', { account: 'anna' });
+  await api('createSiteBackup', { body: target });
+  const [note, path] = [{ Bucket: 'anna-files', Key: 'note' }, 'object:/anna/anna-files'];
+
+  await anna.sdk.putObject({ ...note, Body: 'newer' });
+  expect(await restore(`${path}/note`)).toMatchObject({ status: 1, objects: { conflicts: { count: 1 } } });
+  await restore(`${path}/note`, `${path}/old`);
+  expect([await anna.read('anna-files', 'note'), await anna.read('anna-files', 'old')]).toEqual(['newer', 'of anna']);
+  await expect(restore(`${path}/other`)).rejects.toMatchObject({ code: 'not-found' });
+
+  for (const Key of ['note', 'old']) await anna.sdk.deleteObject({ ...note, Key });
+  await anna.sdk.deleteBucket(note);
+  expect(await restore(path)).toMatchObject({ status: 0, omitted: [expect.stringContaining('--with-access')] });
+  expect(await anna.read('anna-files', 'note')).toBe('of anna');
+  await expect(bert.read('anna-files', 'note')).rejects.toMatchObject(DENIED);
+
+  const purge = async () => {
+    for (let resume = false; !(await api('purgeAccount', { account: 'anna', body: { resume } })).done; ) resume = true;
+  };
+  await cluster.json('volume', 'rm', 'disk', '--permanent');
+  await purge();
+  await site.addUser('anna');
+  await expect(restore('--account', 'anna')).rejects.toMatchObject({ code: 'conflict' });
+  await purge();
+  expect(statesOf(await restore('--account', 'anna'))).toEqual({ anna: 'restored', disk: 'restored' });
+  await expect(anna.read('anna-files', 'note')).rejects.toMatchObject(DENIED);
+  await purge();
+  await restore('object:/anna', '--with-access');
+  for (const { read } of [anna, bert]) expect(await read('anna-files', 'note')).toBe('of anna');
+  await api('rotateS3Secret');
+  await expect(anna.read('anna-files', 'note')).rejects.toMatchObject(DENIED);
+});
+
+daemonTest('restores what a killed or failed run has finished, and resumes a killed restore', async () => {
+  const target = newTarget('plain');
+  const [lost, next] = await Promise.all([startSite(target), startSite(target)]);
+  const names = ['a', 'b', 'c', 'd'];
+  for (const name of names) await lost.fill(name, { account: 'anna' });
+  await lost.api('labelVolume', { name: 'b', body: { tier: 'gold' } });
+  const bases = async () => (await lost.snapshots('b')).length;
+  await killAfter(lost, ['create', '--all', '--to', target.target, '--parallel', '1'], bases);
+  const partial = await next.restore('--all');
+  expect(statesOf(partial)).toMatchObject({ anna: 'restored', a: 'restored' });
+  expect(partial.failures).toContain("volume 'd' has no finished backup");
+
+  await lost.backUp();
+  await lost.api('labelVolume', { name: 'd', body: { 'archipelago/doubtful': 'a test' } });
+  expect(await lost.backUp()).toMatchObject({ status: 1, run: { isComplete: false }, failures: [{ volume: 'd' }] });
+  await lost.api('labelVolume', { name: 'd', body: { 'archipelago/doubtful': null } });
+  expect((await next.restore('--all', '--label', 'tier=gold')).volumes).toMatchObject([{ name: 'b' }]);
+  const imports = async () => (await next.api('listJobs')).jobs.filter(({ kind }) => kind === 'restore').length;
+  for (let kill = 0; kill < 2; kill++) await killAfter(next, ['restore', '--all', ...next.from], imports);
+  const { status, volumes } = await next.restore('--all');
+  expect([status, volumes.at(-1)!.warnings]).toEqual([0, [expect.stringContaining('the older one')]]);
+  for (const name of names) expect(await next.hash(name)).toBe(await lost.hash(name));
+  expect((await next.api('listVolumes')).map(({ name }) => name)).toEqual(names);
+});
+
+daemonTest('restores through a node, and the confirmed schedule adopts its backups', async () => {
+  const target = newTarget('encrypted');
+  const [lost, next] = await Promise.all([startSite(target), startSite(target)]);
+  const runSchedule = async ({ api }: Site) => {
+    const { runningSince } = await api('runSchedule', { name: 'all' });
+    const lastRun = async () => (await api('scheduleInfo', { name: 'all' })).lastRun;
+    await expect.poll(lastRun, PATIENT).toMatchObject({ startedAt: runningSince });
+    expect((await lastRun())!.failures).toEqual([]);
+    return readdirSync(join(target.target, 'manifests')).length;
+  };
+  await lost.api('initBackupTarget', { body: target });
+  const anna = await lost.addTenant('anna');
+  await lost.fill('disk');
+  await lost.api('snapshotVolume', { name: 'disk', body: { name: 'disk@1' } });
+  await lost.api('setTrashRetention', { body: { retentionMs: 60_000 } });
+  const token = await createToken(lost.cluster, 'reader', 'reader');
+  await lost.api('createSchedule', { body: { ...target, name: 'all', all: true, cron: '0 0 1 1 *', keep: 1 } });
+  await runSchedule(lost);
+  const manifests = await runSchedule(lost);
+
+  const address = `127.0.0.1:${(await freePorts(1, '127.0.0.1'))[0]}`;
+  await reconfigure(next.cluster, () => `[http]\nlisten = "${address}"`);
+  const env = {
+    ARCHIPELAGO_URL: `http://${address}`,
+    ARCHIPELAGO_TOKEN: await createToken(next.cluster, 'admin', 'admin'),
+  };
+  const { stdout } = await cli(['backup', 'restore', '--all', ...next.from], { env });
+  expect(stdout).toMatch(/trash retention .* restored\n.*archipelago backup confirm\n$/s);
+  expect((await fetch(`http://${address}/v1/whoami`, { headers: { authorization: `Bearer ${token}` } })).status).toBe(
+    200,
+  );
+  const log = readFileSync(join(next.cluster.directory, 'n1', 'node.log'), 'utf8');
+  expect([log.includes('/v1/site/users'), log.includes(anna.user.s3.secretKey)]).toEqual([true, false]);
+  await next.api('removeToken', { name: 'reader' });
+  await next.api('removeUser', { account: 'anna', user: 'admin' });
+  expect(statesOf(await next.restore('--all'))).toMatchObject({ reader: 'skipped', 'anna:admin': 'skipped' });
+
+  await expect(next.api('runSchedule', { name: 'all' })).rejects.toThrow('paused');
+  expect(await next.api('confirmSiteRestore')).toMatchObject({ schedules: ['all'] });
+  expect(await runSchedule(next)).toBeLessThanOrEqual(manifests);
+  const { clusterId } = await next.api('whoAmI');
+  expect(await next.cluster.json('backup', 'runs', ...next.from)).toMatchObject([{ clusterId, isComplete: true }]);
+  expect(await next.cluster.json('backup', 'ls', ...next.from)).toMatchObject([{ clusterId }]);
+});
