@@ -3,6 +3,7 @@ import type { Input } from '../../api/handlers.ts';
 import { TransferJob, type TransferProgress } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import { reportOutages } from '../outages.ts';
 import { hasCode } from '../target/errors.ts';
 
 const FINISH = { timeoutMs: 5000 };
@@ -34,7 +35,8 @@ export async function asJob<Result extends { ok: boolean }>(
   };
   let error: ErrorBody | null = null;
   try {
-    const result = await work({ ...context, signal, onProgress });
+    const inner = { ...context, signal, onProgress };
+    const result = await reportOutages(work(inner), job, inner);
     if (!result.ok) error = PARTLY_FAILED;
     return result;
   } catch (cause) {

@@ -81,6 +81,8 @@ export class Bucket {
       return new ArchipelagoError('forbidden', `there are no S3 credentials for ${this.name}`, {
         hint: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE',
       });
+    if (code === 'ERR_INVALID_CHAR')
+      return new ArchipelagoError('forbidden', 'the S3 access key or session token contains an invalid character');
     if (name === 'NoSuchBucket')
       return new ArchipelagoError('not-found', `there is no bucket '${this.location.bucket}' at ${this.endpoint}`, {
         hint: 'create the bucket first',
