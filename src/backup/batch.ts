@@ -1,11 +1,11 @@
 /** Backs up many volumes in one process. */
 import type { CreatedBackup } from '../api/backup-views.ts';
-import type { TransferProgress } from '../api/transfer-job.ts';
 import { ArchipelagoError, type ErrorBody, forEachBounded } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import type { ClusterContext } from './context.ts';
 import { type BackupRequest, createBackup } from './create.ts';
+import { stepsOf } from './steps.ts';
 import { notATarget } from './target/errors.ts';
 
 /** The volumes that one process backs up at a time, by default. */
@@ -29,16 +29,10 @@ export async function backUpVolumes(request: BatchRequest, context: ClusterConte
   const { target, chunks = new ChunkIndex(target) } = context;
   options.targetKey ??= await targetKeyOf(target);
   const result: BatchResult = { backups: [], failures: [] };
-  let doneBytes = 0;
+  const step = stepsOf({ ...context, chunks });
   await forEachBounded(volumes, parallel, async (volume) => {
-    let ownBytes = 0;
-    const onProgress = (progress: TransferProgress) => {
-      doneBytes += progress.doneBytes - ownBytes;
-      ownBytes = progress.doneBytes;
-      context.onProgress?.({ ...progress, doneBytes, totalBytes: null });
-    };
     try {
-      result.backups.push(await createBackup({ ...options, volume }, { ...context, chunks, onProgress }));
+      result.backups.push(await createBackup({ ...options, volume }, step()));
     } catch (error) {
       context.signal.throwIfAborted();
       // Each remaining volume would wait for the target again.

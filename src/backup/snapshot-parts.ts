@@ -1,5 +1,5 @@
 /** Stores named snapshots as parts of a site backup. A snapshot never changes, so later runs reuse its part. */
-import type { TransferProgress } from '../api/transfer-job.ts';
+
 import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
 import { type BatchResult, PARALLEL_VOLUMES } from './batch.ts';
@@ -8,6 +8,7 @@ import { findMissingChunks } from './completeness.ts';
 import type { ClusterContext } from './context.ts';
 import { type BackupRequest, createBackup } from './create.ts';
 import { type Header, readManifest } from './manifest.ts';
+import { stepsOf } from './steps.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
 
 export interface SnapshotPartsRequest
@@ -33,12 +34,14 @@ export async function backUpSnapshots(request: SnapshotPartsRequest, outer: Clus
   const own = request.reusable.filter((header) => header.part === 'snapshot' && header.clusterId === clusterId);
   const stored = new Map(own.map((header) => [header.snapshotId, header]));
   const count = [...stored.values()].reduce((sum, part) => sum + part.dataBytes / part.chunkSize, 0);
-  const chunks = outer.chunks ?? new ChunkIndex(target, count);
+  const chunks = outer.chunks ?? new ChunkIndex(target);
+  chunks.expect(count);
+  const step = stepsOf({ ...outer, chunks });
   const targetKey = request.targetKey ?? (await targetKeyOf(target));
   const result: SnapshotParts = { parts: new Map(), failures: [], readBytes: 0, transferredBytes: 0 };
   const report = () => {
     signal.throwIfAborted();
-    outer.onProgress?.({ doneBytes: result.readBytes, totalBytes: null });
+    step().onProgress?.({ doneBytes: 0, totalBytes: null });
   };
   const find = async (ids: string) => (await client.request('listVolumes', { query: { ids, fields: 'createdAt' } }))[0];
 
@@ -47,14 +50,9 @@ export async function backUpSnapshots(request: SnapshotPartsRequest, outer: Clus
     // A cluster whose disks were rolled back uses the same ids again, but at another time.
     const isSame = part !== undefined && part.snapshotAt === (await find(id))?.createdAt;
     if (isSame && (await isIntact(part.id, { ...outer, chunks }, report))) return part.id;
-    let ownBytes = 0;
-    const onProgress = ({ doneBytes }: TransferProgress) => {
-      result.readBytes += doneBytes - ownBytes;
-      ownBytes = doneBytes;
-      report();
-    };
     const options = { volume: `id:${id}`, part: 'snapshot', run, schedule, full, chunkSize, targetKey } as const;
-    const backup = await createBackup(options, { ...outer, chunks, onProgress });
+    const backup = await createBackup(options, step());
+    result.readBytes += backup.readBytes;
     result.transferredBytes += backup.transferredBytes;
     return backup.id;
   }

@@ -43,14 +43,10 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/monitoring.md': onHosts('Current load', 'Prometheus', 'Events and logs'),
   'docs/guides/upgrading.md': { ...onHosts('Rolling upgrade'), 'Upgrading with npm': NPM_INSTALL },
   'docs/guides/troubleshooting.md': onHosts('Running doctor', 'Scrub'),
-  'docs/guides/disaster-recovery.md': onHosts(
-    'Backup',
-    'Lost majority',
-    'Lost cluster',
-    'Adoption',
-    'Damaged map',
-    'Damaged object index',
-  ),
+  'docs/guides/disaster-recovery.md': {
+    ...onHosts('Backup', 'Lost majority', 'Lost cluster', 'Adoption', 'Damaged map', 'Damaged object index'),
+    'Restore a site': { test: 'e2e/backups/site.system.test.ts' },
+  },
   'docs/guides/stores.md': {
     ...onHosts('Ceph'),
     NFS: { test: 'nfs/network.ts' },

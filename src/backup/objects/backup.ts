@@ -88,7 +88,7 @@ class SeriesWriter {
         return { ...header, size: data.nextIndex * CHUNK_BYTES };
       },
       reread: () => Promise.reject(new ChunkLost()),
-      confirm: async () => undefined,
+      confirm: async () => this.request.confirmPart?.(),
     };
     // The writer would count the padding of the chunks.
     const onProgress = () => context.onProgress?.({ doneBytes: result.readBytes, totalBytes: null });

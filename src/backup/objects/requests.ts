@@ -4,6 +4,8 @@ import type { ChunkHashes, Header } from '../manifest.ts';
 export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
   /** Parts whose data need not be read again, the newest run first. Missing and damaged ones are ignored. */
   readonly previous: readonly string[];
+  /** The last step before a new part becomes visible. */
+  confirmPart?(): Promise<void>;
   /** Smaller parts than those of `PART_WEIGHT`, for tests. */
   readonly partWeight?: number | undefined;
 }

@@ -7,7 +7,7 @@ import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
 import { ChunkReader } from '../chunk-reader.ts';
 import type { TargetContext } from '../context.ts';
 import { chunkLength, type Header, readManifest } from '../manifest.ts';
-import { noSuchBackup } from '../target/errors.ts';
+import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { parseVersioned, randomId } from '../target/format.ts';
 import { BackupWriter } from '../writer.ts';
 
@@ -99,4 +99,12 @@ export async function readCatalog(id: string, context: TargetContext): Promise<C
   if (catalog.clusterId !== header.clusterId) throw damaged('it belongs to another cluster');
   // Any writer of a plain target could otherwise plant an admin token.
   return target.isEncrypted ? catalog : { ...catalog, secrets: null };
+}
+
+/** Returns null for a damaged, newer or removed catalog, none of which must stop a run. */
+export function readIfIntact(id: string, context: TargetContext): Promise<Catalog | null> {
+  return readCatalog(id, context).catch((error: unknown) => {
+    if (isUnreadable(error) || hasCode(error, 'not-found')) return null;
+    throw error;
+  });
 }

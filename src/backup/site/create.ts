@@ -6,10 +6,10 @@ import { ChunkIndex } from '../chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
 import { prepareForBackup } from '../identity.ts';
 import { ownStoreWarnings } from '../own-store.ts';
+import { stepsOf } from '../steps.ts';
 import { randomId } from '../target/format.ts';
 import { omissionAtLevel, omissionsOfBackup } from './omissions.ts';
 import { beginRun, finishRun, nameFailures } from './run.ts';
-import { stepsOf } from './steps.ts';
 
 export async function createSiteBackup(
   { full, chunkSize, parallel }: SiteBackupRequest,

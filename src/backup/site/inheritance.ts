@@ -5,9 +5,8 @@
  */
 import type { TargetContext } from '../context.ts';
 import type { Header } from '../manifest.ts';
-import { hasCode, isUnreadable } from '../target/errors.ts';
 import { listNames, MANIFESTS } from '../target/format.ts';
-import { type Catalog, partsOf, readCatalog, writeCatalog } from './catalog.ts';
+import { type Catalog, partsOf, readIfIntact, writeCatalog } from './catalog.ts';
 import { objectPartsOf, runsOf, snapshotPartsOf } from './runs.ts';
 
 /** `own` names no parts. `headers` are the manifests that the run may inherit. */
@@ -60,12 +59,4 @@ async function inherit(own: Catalog, headers: readonly Header[], context: Target
   );
   const snapshotParts = Array.from(parts.values(), ({ id }) => id);
   return { catalog: { ...own, snapshotParts, objects, unfinishedParts }, sources };
-}
-
-/** Damage in an old run must not stop new ones. */
-function readIfIntact(id: string, context: TargetContext): Promise<Catalog | null> {
-  return readCatalog(id, context).catch((error: unknown) => {
-    if (isUnreadable(error) || hasCode(error, 'not-found')) return null;
-    throw error;
-  });
 }

@@ -10,6 +10,7 @@ import type { ClusterContext } from '../context.ts';
 import type { DiskObject } from '../objects/requests.ts';
 import { restoreObjects } from '../objects/restore.ts';
 import { withRestoreLease } from '../restore-leases.ts';
+import { stepsOf } from '../steps.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {
   accountOf,
@@ -24,7 +25,6 @@ import { runIdOf } from './runs.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
 import { chooseSource, type RestoreSource } from './source.ts';
-import { stepsOf } from './steps.ts';
 
 type Tenant = Output<'restoreAccounts'>[number];
 

@@ -2,7 +2,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { ObjectBackup } from '../../api/object-backups.ts';
 import type { RunView, SiteBackup } from '../../api/site-backups.ts';
-import { ArchipelagoError, plural } from '../../base/index.ts';
+import { ArchipelagoError, plural, SerialQueue } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { BackupRequest } from '../create.ts';
 import { listHeaders } from '../list.ts';
@@ -10,7 +10,7 @@ import { type Header, readHeader } from '../manifest.ts';
 import { backupObjects } from '../objects/backup.ts';
 import { backUpSnapshots } from '../snapshot-parts.ts';
 import { MANIFESTS, randomId } from '../target/format.ts';
-import { type Catalog, readCatalog, writeCatalog } from './catalog.ts';
+import { type Catalog, readIfIntact, writeCatalog } from './catalog.ts';
 import { announceRun } from './inheritance.ts';
 import { backedUpIds, objectPartsOf, type Run, runIdOf, runsOf, scheduledRunId, snapshotPartsOf } from './runs.ts';
 
@@ -24,11 +24,7 @@ interface StepResult extends Pick<SiteBackup, 'failures' | 'readBytes' | 'transf
 /** Writes the first catalog, so that a run that is cut short has its accounts, and stores the named snapshots. */
 export async function beginRun(request: RunRequest, context: ClusterContext): Promise<StepResult> {
   const fields = fieldsOf(request);
-  const { headers } = await listHeaders(context);
-  const run = runsOf(headers).find(({ view }) => view.id === fields.run);
-  const { catalog, transferredBytes } = run
-    ? { catalog: await readCatalog(run.catalogs.at(-1)!.id, context), transferredBytes: 0 }
-    : await startRun(request, headers, context);
+  const { headers, catalog, transferredBytes } = await openRun(request, context);
   const ids = catalog.volumes.flatMap(({ id, kind }) => (kind === 'snapshot' ? id : []));
   if (ids.length === 0) return { catalog, failures: [], readBytes: 0, transferredBytes };
   const { full, chunkSize, targetKey } = request;
@@ -43,11 +39,33 @@ export async function beginRun(request: RunRequest, context: ClusterContext): Pr
   };
 }
 
-async function startRun(request: RunRequest, headers: readonly Header[], context: ClusterContext) {
+/** Reads the run's newest catalog. Writes a first one if there is none, or in the place of a damaged one. */
+async function openRun(request: RunRequest, context: ClusterContext) {
+  const fields = fieldsOf(request);
+  const find = async () => {
+    const { headers } = await listHeaders(context);
+    return { headers, run: runsOf(headers).find(({ view }) => view.id === fields.run) };
+  };
+  const before = await find();
+  const newest = before.run?.catalogs.at(-1);
+  const catalog = newest && (await readIfIntact(newest.id, context));
+  if (before.run && catalog) return { ...before, run: before.run, catalog, transferredBytes: 0 };
   const own = await describeSite(request, context);
-  const summary = summarize(request, own, request.schedule?.run ?? own.at);
-  return announceRun(own, { ...fieldsOf(request), catalog: summary }, request.isWholeSite ? headers : [], context);
+  const summary = summarize(request, own, before.run?.view.startedAt ?? request.schedule?.run ?? own.at);
+  const announced = await announceRun(
+    own,
+    { ...fields, catalog: summary },
+    request.isWholeSite ? before.headers : [],
+    context,
+  );
+  if (newest) await context.target.remove(`${MANIFESTS}/${newest.id}`);
+  const { headers, run } = await find();
+  if (run === undefined) throw runRemoved(fields.run);
+  return { headers, run, ...announced };
 }
+
+const runRemoved = (id: string) =>
+  new ArchipelagoError('conflict', `run ${id} was removed from the target before its end`);
 
 /** Stores the objects and the final catalog. If the objects fail, the catalog keeps those of the previous run. */
 export async function finishRun(
@@ -56,12 +74,9 @@ export async function finishRun(
 ): Promise<StepResult & { run: RunView; objects: ObjectBackup | null }> {
   const { target } = context;
   const fields = fieldsOf(request);
-  const { headers } = await listHeaders(context);
-  const run = runsOf(headers).find(({ view }) => view.id === fields.run);
-  const removed = () =>
-    new ArchipelagoError('conflict', `run ${fields.run} was removed from ${target.name} before its end`);
-  if (run === undefined) throw removed();
-  const earlier = await readCatalog(run.catalogs.at(-1)!.id, context);
+  if (!runsOf((await listHeaders(context)).headers).some(({ view }) => view.id === fields.run))
+    throw runRemoved(fields.run);
+  const { headers, run, catalog: earlier } = await openRun(request, context);
   const { objects, stored, failures } = await storeObjects(request, run, earlier, context);
   const backedUp = backedUpIds(run.manifests);
   const now = narrow(
@@ -80,7 +95,7 @@ export async function finishRun(
   // Without the first catalog, nothing has protected the parts.
   if ((await readHeader(target, run.catalogs[0]!.id)) === null) {
     await target.remove(`${MANIFESTS}/${header.id}`);
-    throw removed();
+    throw runRemoved(fields.run);
   }
   return {
     run: { ...run.view, ...summary },
@@ -102,7 +117,14 @@ async function storeObjects(request: RunRequest, run: Run, earlier: Catalog, con
   const known = new Set([...objectPartsOf(run), ...earlier.unfinishedParts, ...(earlier.objects?.parts ?? [])]);
   try {
     const { at, accounts } = await context.client.request('describeSite', { body: {} }, { signal: context.signal });
-    const objects = await backupObjects({ ...fieldsOf(request), previous: request.full ? [] : [...known] }, context);
+    const objects = await backupObjects(
+      {
+        ...fieldsOf(request),
+        previous: request.full ? [] : [...known],
+        confirmPart: guardTenants(run, earlier, context),
+      },
+      context,
+    );
     const failures = objects.damaged.count === 0 ? [] : [failure(damageError(objects.damaged))];
     // The parts may have data of any tenant of a name that had none at the start, so it gets an id that matches none.
     const names = new Set(accounts.map(({ name }) => name));
@@ -112,6 +134,28 @@ async function storeObjects(request: RunRequest, run: Run, earlier: Catalog, con
     context.signal.throwIfAborted();
     return { ...unchanged, failures: [failure(error)] };
   }
+}
+
+/**
+ * If the run is cut short, its parts return to the tenants of its first catalog. So before a part appears, an amended
+ * catalog drops the names that have changed hands.
+ */
+function guardTenants({ view, catalogs }: Run, first: Catalog, context: ClusterContext): () => Promise<void> {
+  const { run, schedule, catalog: summary } = catalogs.at(-1)!;
+  const queue = new SerialQueue();
+  let catalog = first;
+  return () =>
+    queue.run(async () => {
+      if (view.finishedAt !== null) return;
+      const now = await context.client.request('describeSite', { body: {} }, { signal: context.signal });
+      const ids = new Set(now.accounts.map(({ accountId }) => accountId));
+      const accounts = catalog.accounts.filter(({ accountId }) => ids.has(accountId));
+      if (accounts.length === catalog.accounts.length) return;
+      // It must follow the previous catalog, but precede every part in a restore with `--at`.
+      const amended = { ...catalog, accounts, at: new Date(Date.parse(catalog.at) + 1).toISOString() };
+      await writeCatalog(amended, { run, schedule, catalog: summary }, context);
+      catalog = amended;
+    });
 }
 
 function damageError({ count, first: [first] }: ObjectBackup['damaged']): ArchipelagoError {

@@ -1,9 +1,8 @@
 /** Lists an operation that runs in the CLI as a job of the node, which shows its progress and can cancel it. */
 import type { Input } from '../../api/handlers.ts';
-import { TransferJob, type TransferProgress } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
-import { reportOutages } from '../outages.ts';
+import { inJob } from '../session.ts';
 import { hasCode } from '../target/errors.ts';
 
 const FINISH = { timeoutMs: 5000 };
@@ -18,7 +17,7 @@ export async function asJob<Result extends { ok: boolean }>(
   context: ClusterContext,
   work: (context: ClusterContext) => Promise<Result>,
 ): Promise<Result> {
-  const { client, clock, target } = context;
+  const { client, target } = context;
   const session = await client
     .open('beginSiteSession', { body: { kind, target: target.name } })
     .catch((error: unknown) => {
@@ -27,26 +26,18 @@ export async function asJob<Result extends { ok: boolean }>(
       throw error;
     });
   if (session === null) return work(context);
-  const job = new TransferJob(client, clock, session);
-  const signal = AbortSignal.any([context.signal, session.lost]);
-  const onProgress = (progress: TransferProgress) => {
-    job.update(progress);
-    context.onProgress?.(progress);
-  };
-  let error: ErrorBody | null = null;
-  try {
-    const inner = { ...context, signal, onProgress };
-    const result = await reportOutages(work(inner), job, inner);
-    if (!result.ok) error = PARTLY_FAILED;
+  // The result does not depend on the job's record.
+  const finish = (error: ErrorBody | null) =>
+    Promise.allSettled([client.request('finishSiteSession', { id: session.value.id, body: { error } }, FINISH)]);
+  // The node ends the session in response to `finish`, which must not replace the cause of a failure.
+  let failure: unknown;
+  return inJob(session, context, async (inner) => {
+    const result = await work(inner).catch(async (error: unknown) => {
+      failure = inner.signal.reason ?? error;
+      await finish(ArchipelagoError.from(failure, kind).toBody());
+      throw failure;
+    });
+    await finish(result.ok ? null : PARTLY_FAILED);
     return result;
-  } catch (cause) {
-    error = ArchipelagoError.from(cause, kind).toBody();
-    signal.throwIfAborted();
-    throw cause;
-  } finally {
-    job.stop();
-    // The result does not depend on the job's record.
-    await Promise.allSettled([client.request('finishSiteSession', { id: session.value.id, body: { error } }, FINISH)]);
-    session.close();
-  }
+  }).catch((error: unknown) => Promise.reject(failure ?? error));
 }

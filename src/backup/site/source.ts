@@ -3,8 +3,9 @@ import type { SiteRestoreRequest } from '../../api/site-backups.ts';
 import { ArchipelagoError, plural } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
 import { listHeaders } from '../list.ts';
-import type { Header } from '../manifest.ts';
-import { hasCode } from '../target/errors.ts';
+import { type Header, readHeader } from '../manifest.ts';
+import { hasCode, isUnreadable } from '../target/errors.ts';
+import { MANIFESTS } from '../target/format.ts';
 import { type Catalog, readCatalog } from './catalog.ts';
 import { backedUpIds, type Run, runIdOf, runsOf } from './runs.ts';
 
@@ -29,7 +30,7 @@ export async function chooseSource(
   context: TargetContext,
 ): Promise<RestoreSource> {
   const listing = await listHeaders(context);
-  const warnings = listing.unreadable.map(({ problem }) => `an older backup may take the place of another: ${problem}`);
+  const warnings = listing.unreadable.map(({ problem }) => problem);
   const { headers, run } = limitInTime(listing.headers, request);
   const candidates = (run?.manifests ?? headers).filter(({ clusterId }) => clusterId.startsWith(request.cluster ?? ''));
   if (candidates.length === 0) {
@@ -47,6 +48,10 @@ export async function chooseSource(
     runs.unshift(cataloged);
     if (isWholeSite) break;
   }
+  const site = runs.find(({ view }) => view.isWholeSite);
+  const lacksNothing = run?.view.isWholeSite && run.view.isComplete && run.view.backups >= run.view.volumes;
+  if (!request.acceptLoss && !lacksNothing)
+    for (const { id } of listing.unreadable) await refuseUnknown(id, site, context);
   // A short run with labels can lie within a run of the whole site.
   runs.sort((a, b) => Date.parse(a.catalog.at) - Date.parse(b.catalog.at));
   return { clusterId, headers, runs, warnings };
@@ -60,14 +65,33 @@ function limitInTime(headers: readonly Header[], { at, run: id }: SiteRestoreReq
   return { run, headers: headers.filter((header) => Date.parse(header.createdAt) <= endMs || runIdOf(header) === id) };
 }
 
+/** A new cluster may have one empty volume, which `archipelago up` creates. */
+function hasData(manifests: readonly Header[]): boolean {
+  return (
+    manifests.some(({ part, dataBytes }) => part !== 'catalog' && dataBytes > 0) ||
+    runsOf(manifests).some(({ view }) => view.accounts > 0 || view.volumes > 1)
+  );
+}
+
+/** A manifest without a readable header may be the newest catalog or backup, unless its file predates the run. */
+async function refuseUnknown(id: string, site: Run | undefined, { target }: TargetContext): Promise<void> {
+  try {
+    // An unfinished backup has a header, and counts as none.
+    await readHeader(target, id);
+  } catch (error) {
+    if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
+    const file = await target.stat(`${MANIFESTS}/${id}`);
+    if (site && file && file.modifiedAtMs < Date.parse(site.view.startedAt)) return;
+    throw new ArchipelagoError(error.code, `${error.message}; it may be the newest catalog or backup`, {
+      hint: 'add --i-accept-loss to use older ones in its place, or choose a complete run with --run',
+    });
+  }
+}
+
 /** The newest cluster is not the default: it may be the replacement of the lost one, or a neighbor. */
 function chooseCluster(headers: readonly Header[], preferred: string | null, warnings: string[]): string {
   const clusters = [...Map.groupBy(headers, ({ clusterId }) => clusterId)];
-  const withData = clusters.filter(
-    ([, manifests]) =>
-      manifests.some(({ part }) => part !== 'catalog') ||
-      runsOf(manifests).some(({ view }) => view.accounts + view.volumes > 0),
-  );
+  const withData = clusters.filter(([, manifests]) => hasData(manifests));
   const candidates = withData.length > 0 ? withData : clusters;
   const [chosen] = (candidates.length === 1 ? candidates[0] : candidates.find(([id]) => id === preferred)) ?? [];
   const describe = ([id, manifests]: [string, Header[]]) =>

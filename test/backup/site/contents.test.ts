@@ -81,6 +81,19 @@ it('passes over a damaged catalog only with consent', async () => {
   expect(await contents({ acceptLoss: true })).toMatchObject({ backups: { v1 }, site: { view: { finishedAt: null } } });
 });
 
+it('passes over an unreadable manifest only if it cannot be the newest one, or with consent', async () => {
+  const { files, run, contents } = siteTarget();
+  await run(1);
+  const key = `manifests/${await run(2)}`;
+  files.files.set(key, Buffer.from('damaged'));
+  files.modifiedAtMs.set(key, Date.parse(at(3)));
+  await expect(contents()).rejects.toThrow('may be the newest');
+  for (const request of [{ acceptLoss: true }, { run: idOf(1) }])
+    expect((await contents(request)).warnings).toHaveLength(1);
+  await run(4);
+  expect((await contents()).site?.view.id).toBe(idOf(4));
+});
+
 it('refuses invalid and newer catalogs, and ignores secrets in a plain target', async () => {
   const { context } = siteTarget();
   const read = async (fields: object) => {

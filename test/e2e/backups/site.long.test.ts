@@ -1,9 +1,10 @@
 /** Site backups and restores: tenants, secrets, interruptions and schedules. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { beginRun, finishRun } from '../../../src/backup/site/run.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
 import { cli } from '../../gateway/cli/run.ts';
 import { createToken } from '../support/admin-ports.ts';
@@ -61,6 +62,7 @@ daemonTest('restores a plain target without keys, and gives nothing to another t
     carl: 'restored',
     disk: 'restored',
     'disk@1': 'restored',
+    first: 'present',
     taken: 'conflict',
   });
   expect([await next.hash('taken'), await next.hash('disk@1')]).toEqual([taken, await lost.hash('disk')]);
@@ -137,7 +139,25 @@ daemonTest('restores what a killed or failed run has finished, and resumes a kil
   const { status, volumes } = await next.restore('--all');
   expect([status, volumes.at(-1)!.warnings]).toEqual([0, [expect.stringContaining('the older one')]]);
   for (const name of names) expect(await next.hash(name)).toBe(await lost.hash(name));
-  expect((await next.api('listVolumes')).map(({ name }) => name)).toEqual(names);
+  expect((await next.api('listVolumes')).map(({ name }) => name)).toEqual([...names, 'first']);
+});
+
+daemonTest('replaces a damaged first catalog, and amends it when a name changes hands', async () => {
+  const site = await startSite(newTarget('plain'));
+  const { api, context, path } = site;
+  const request = { id: '0123456789abcdef', schedule: null, isWholeSite: true };
+  await site.addUser('anna');
+  await site.addTenant('bert');
+  await context.target.identity.initialize();
+  await beginRun(request, context);
+  for (const shard of readdirSync(join(path, 'chunks'))) rmSync(join(path, 'chunks', shard), { recursive: true });
+  await beginRun(request, context);
+  await api('removeUser', { account: 'anna', user: 'admin' });
+  await site.addTenant('anna');
+  const { run } = await finishRun(request, context);
+  const at = new Date(Date.parse(run.finishedAt!) - 1).toISOString();
+  const cutShort = await site.restore('--all', '--dry-run', '--at', at);
+  expect([statesOf(cutShort), cutShort.objects?.present.objects]).toEqual([{ bert: 'present' }, 1]);
 });
 
 daemonTest('restores through a node, and the confirmed schedule adopts its backups', async () => {
@@ -182,5 +202,5 @@ daemonTest('restores through a node, and the confirmed schedule adopts its backu
   expect(await runSchedule(next)).toBeLessThanOrEqual(manifests);
   const { clusterId } = await next.api('whoAmI');
   expect(await next.cluster.json('backup', 'runs', ...next.from)).toMatchObject([{ clusterId, isComplete: true }]);
-  expect(await next.cluster.json('backup', 'ls', ...next.from)).toMatchObject([{ clusterId }]);
+  expect(await next.cluster.json('backup', 'ls', 'disk', ...next.from)).toMatchObject([{ clusterId }]);
 });

@@ -21,7 +21,7 @@ daemonTest('restores a site with its keys, into a cluster that has users already
     }
     const line = command.replace('/mnt/backup/site', target.target).replace('/root/backup.key', target.keyFile!);
     await (host === 1 ? lost : next).cluster.json(...line.split(' ').slice(1));
-    if (command.endsWith('--dry-run')) expect(await next.api('listVolumes')).toEqual([]);
+    if (command.endsWith('--dry-run')) expect(await next.api('listVolumes')).toMatchObject([{ name: 'first' }]);
   }
 
   expect(await next.api('listSchedules')).toMatchObject([{ paused: false }]);

@@ -87,6 +87,14 @@ export const WORKER_FAULTS: readonly Fault[] = [
     },
   },
   {
+    name: 'a site restore',
+    findings: { 'restore-unconfirmed': 'warning' },
+    async cause(cluster) {
+      await cluster.admin('n1').request('beginSiteRestore', { body: { schedules: [], trashRetentionMs: 0 } });
+      return () => cluster.json('backup', 'confirm');
+    },
+  },
+  {
     name: 'a recovery without the log of a volume',
     findings: { 'volumes-doubtful': 'warning', 'recovery-unfinished': 'warning', 'scrub-stalled': 'warning' },
     affects: 'unlogged',

@@ -1,5 +1,5 @@
 /** The progress of an operation that consists of several transfers. */
-import type { TargetContext } from '../context.ts';
+import type { TargetContext } from './context.ts';
 
 /** Returns a function that makes the context of one transfer. Its progress adds to that of the others. */
 export function stepsOf<Context extends TargetContext>(context: Context): () => Context {
