@@ -6,6 +6,7 @@ import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '..
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import { type Retrier, TransientError } from './retries.ts';
+import { TARGET_FILE } from './target-file.ts';
 import type { FileEntry, FileStatus, Transport } from './transport.ts';
 
 /** The errors of a network file system without its server, and of a host that is short of resources. */
@@ -13,6 +14,8 @@ const TRANSIENT_ERRORS = [
   ...(['ESTALE', 'ETIMEDOUT', 'ENOTCONN', 'ECONNABORTED', 'ECONNRESET', 'ECONNREFUSED', 'EHOSTDOWN'] as const),
   ...(['EHOSTUNREACH', 'ENETDOWN', 'ENETUNREACH', 'EAGAIN', 'EINTR', 'EMFILE', 'ENFILE', 'ENOMEM'] as const),
 ] as const;
+/** A mount point may have other files. */
+const OWN_ENTRIES = [TARGET_FILE, MANIFESTS, INCOMPLETE];
 /** Opening a named pipe would block. */
 const READ_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK;
 
@@ -54,7 +57,7 @@ export class DirectoryTarget implements Transport {
 
   private readOnce(key: string, maxBytes: number): Promise<Buffer | null> {
     return this.attempt('reading', key, async (path) => {
-      const file = await this.unlessMissing(open(path, READ_FLAGS));
+      const file = await this.unlessMissing(() => open(path, READ_FLAGS));
       if (file === null) return null;
       this.hasFiles = true;
       try {
@@ -75,7 +78,7 @@ export class DirectoryTarget implements Transport {
   /** NFS revalidates a file when it is opened, but not for a plain stat. */
   stat(key: string): Promise<FileStatus | null> {
     return this.guard('examining', key, async (path) => {
-      const file = await this.unlessMissing(open(path, READ_FLAGS));
+      const file = await this.unlessMissing(() => open(path, READ_FLAGS));
       return file && statusOf(await file.stat().finally(() => file.close()));
     });
   }
@@ -100,7 +103,7 @@ export class DirectoryTarget implements Transport {
   }
 
   async remove(key: string): Promise<void> {
-    await this.guard('removing', key, (path) => this.unlessMissing(unlink(path)));
+    await this.guard('removing', key, (path) => this.unlessMissing(() => unlink(path)));
   }
 
   retainsRemovedFiles(): boolean {
@@ -109,7 +112,7 @@ export class DirectoryTarget implements Transport {
 
   async *list(directory: string, namePrefix = ''): AsyncIterable<FileEntry> {
     const entries = await this.guard('listing', directory, (path) =>
-      this.unlessMissing(readdir(path, { withFileTypes: true })),
+      this.unlessMissing(() => readdir(path, { withFileTypes: true })),
     );
     if (entries === null && directory === MANIFESTS) await this.refuseLostManifests();
     for (const entry of entries ?? []) {
@@ -121,13 +124,13 @@ export class DirectoryTarget implements Transport {
   }
 
   async sync(directory: string): Promise<void> {
-    await this.guard('syncing', directory, (path) => this.unlessMissing(syncIfSupported(path)));
+    await this.guard('syncing', directory, (path) => this.unlessMissing(() => syncIfSupported(path)));
   }
 
   /** If a missing directory of manifests counted as empty, a prune would delete all chunks. */
   private async refuseLostManifests(): Promise<void> {
     // In this order: the first backup creates the directory before it writes a chunk.
-    const shards = await this.guard('listing', CHUNKS, (path) => this.unlessMissing(readdir(path)));
+    const shards = await this.guard('listing', CHUNKS, (path) => this.unlessMissing(() => readdir(path)));
     if (!shards?.length || (await this.statListed(MANIFESTS)) !== null) return;
     throw new ArchipelagoError('corrupt', `${this.name} has chunks, but no directory '${MANIFESTS}'`, {
       hint: 'put the directory back; if the target has no backups, create an empty one',
@@ -135,7 +138,7 @@ export class DirectoryTarget implements Transport {
   }
 
   private async statListed(key: string): Promise<FileStatus | null> {
-    const stats = await this.guard('examining', key, (path) => this.unlessMissing(stat(path)));
+    const stats = await this.guard('examining', key, (path) => this.unlessMissing(() => stat(path)));
     return stats && statusOf(stats);
   }
 
@@ -153,6 +156,7 @@ export class DirectoryTarget implements Transport {
   }
 
   private async createDirectory(path: string): Promise<void> {
+    await this.refuseUnmounted();
     await mkdir(path, 0o700);
     try {
       await this.inheritOwner(path, (uid, gid) => lchown(path, uid, gid));
@@ -181,12 +185,18 @@ export class DirectoryTarget implements Transport {
   }
 
   /** Resolves to null for a missing file in an existing target. */
-  private unlessMissing<Result>(call: Promise<Result>): Promise<Result | null> {
-    return call.catch(async (error: NodeJS.ErrnoException) => {
-      if (!isSystemError(error, 'ENOENT')) throw error;
+  private async unlessMissing<Result>(call: () => Promise<Result>): Promise<Result | null> {
+    for (let isRepeated = false; ; isRepeated = true) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!isSystemError(error, 'ENOENT')) throw error;
+      }
       await stat(this.name);
-      return null;
-    });
+      await this.refuseUnmounted();
+      // The file system may have been mounted again between the first call and that check.
+      if (isRepeated || !this.hasFiles) return null;
+    }
   }
 
   private guard<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
@@ -196,8 +206,9 @@ export class DirectoryTarget implements Transport {
 
   /** An empty mount point must neither receive files nor count as a target without any. */
   private async refuseUnmounted(): Promise<void> {
+    if (!this.hasFiles) return;
     const [listing] = await Promise.allSettled([readdir(this.name)]);
-    if (listing.status === 'fulfilled' && listing.value.length > 0) return;
+    if (listing.status === 'fulfilled' && listing.value.some((name) => OWN_ENTRIES.includes(name))) return;
     throw new TransientError('busy', `the target directory ${this.name} has become empty or unreadable`, {
       hint: 'mount its file system again',
     });
@@ -208,7 +219,11 @@ export class DirectoryTarget implements Transport {
     try {
       if (!this.wasInterrupted) return await call(path);
       await this.refuseUnmounted();
-      return await call(path).finally(() => this.refuseUnmounted());
+      try {
+        return await call(path);
+      } finally {
+        await this.refuseUnmounted();
+      }
     } catch (cause) {
       const { path: failedPath } = cause as NodeJS.ErrnoException;
       if (isSystemError(cause, 'ENOENT') && failedPath === this.name)
