@@ -195,7 +195,8 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       await client.write('sealed', 2, 104);
       await client.seal('sealed');
     },
-    damaged: (client) => client.write('sealed', 2 * REGION_BLOCKS + 1, 105),
+    // Only a write to a cold region reads the seal.
+    damaged: (client) => client.write('sealed', REGION_BLOCKS + 1, 105),
   },
   'a volume in the trash': {
     async checkpointed(client) {
