@@ -6,8 +6,9 @@
  * tags of 0.4.0 are entirely random.
  */
 import { promisify } from 'node:util';
-import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
+import { constants, zstdCompress, zstdCompressSync, zstdDecompress } from 'node:zlib';
 import { MAX_BLOCK_BYTES } from '../base/index.ts';
+import { freeBuffer } from './buffers.ts';
 import { hasCode } from './target/errors.ts';
 import { CHUNKS, readTargetId } from './target/format.ts';
 import type { Target } from './target/target.ts';
@@ -17,6 +18,8 @@ const HASH_LENGTH = 64;
 const WRITER_DIGITS = 7;
 const SIZE_DIGITS = 7;
 const COMPRESSION = { [constants.ZSTD_c_compressionLevel]: 3 };
+const SAMPLE_BYTES = 4096;
+const MAX_INLINE_BYTES = 1024 ** 2;
 
 export interface ChunkFile {
   readonly name: string;
@@ -42,16 +45,26 @@ export function recordedSize(name: string): number | null {
   return sizeBytes <= maxFileBytes(MAX_BLOCK_BYTES) ? sizeBytes : null;
 }
 
+const compressionOf = (data: Uint8Array) => ({ params: COMPRESSION, chunkSize: maxFileBytes(data.length) });
+
 export function compressChunk(data: Uint8Array): Promise<Buffer> {
-  return promisify(zstdCompress)(data, { params: COMPRESSION, chunkSize: maxFileBytes(data.length) });
+  return promisify(zstdCompress)(data, compressionOf(data));
+}
+
+/** For incompressible data, the streaming compressor of the thread pool takes six times the CPU time of a call. */
+function isCheapToCompress(data: Uint8Array): boolean {
+  const sample = data.subarray(data.length >> 1).subarray(0, SAMPLE_BYTES);
+  return data.length <= MAX_INLINE_BYTES && zstdCompressSync(sample).length > sample.length;
 }
 
 /** `id` must be random, and must not be used twice for one hash. */
 export async function writeChunk(target: Target, hash: string, id: string, data: Uint8Array) {
-  const content = await compressChunk(data);
+  const content = isCheapToCompress(data) ? zstdCompressSync(data, compressionOf(data)) : await compressChunk(data);
   const sizeBytes = target.storedSize(content.length);
   const name = `${hash}.${writerOf(id)}${hash.slice(-2)}${sizeBytes.toString(16).padStart(SIZE_DIGITS, '0')}`;
   await target.write(chunkKey(name), content);
+  // The socket of a plain target may still refer to the content.
+  if (target.isEncrypted) freeBuffer(content);
   return { name, sizeBytes };
 }
 
@@ -78,6 +91,7 @@ export async function readChunk(target: Target, name: string, expectedBytes = 10
   // Every failure means that the file is not a valid frame of a permitted size.
   const data = await promisify(zstdDecompress)(content, options).catch(() => null);
   if (data === null) return { fileBytes, problem: `${key} is damaged: it cannot be decompressed` };
+  freeBuffer(content);
   if ((await target.hash(data)) !== hashOf(name))
     return { fileBytes, problem: `${key} is damaged: it fails its checksum` };
   return { fileBytes, data };

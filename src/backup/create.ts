@@ -2,6 +2,7 @@
 import type { BackupView, CreatedBackup } from '../api/backup-views.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
+import { freeBuffer } from './buffers.ts';
 import type { ClusterContext } from './context.ts';
 import { prepareForBackup } from './identity.ts';
 import { viewOf } from './manifest.ts';
@@ -39,6 +40,7 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
       ...plan,
       header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule, run, part },
       read: (offset, length) => context.disk.read(offset, length),
+      release: freeBuffer,
       async confirm() {
         // If the snapshot still exists, garbage collection has deleted none of the blocks that were read.
         await client.request('volumeUri', { name: `id:${snapshot.id}` });

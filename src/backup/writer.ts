@@ -22,6 +22,8 @@ export interface BackupSource extends Pick<StreamSource, 'confirm'> {
   /** The indexes of the chunks to read. */
   readonly changed: readonly number[];
   read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array>;
+  /** Receives a result of `read` that is no longer in use. */
+  release?(data: Uint8Array): void;
 }
 
 /** Chunks whose number and content are not known in advance. */
@@ -99,7 +101,11 @@ export class BackupWriter {
       produce: async (sink) => {
         for (const [index, hash] of unchanged) sink.inherit(index, hash);
         this.index.expect(changed.length);
-        await this.forEachChunk(header, changed, async (index) => sink.put(index, await read(index)));
+        await this.forEachChunk(header, changed, async (index) => {
+          const data = await read(index);
+          await sink.put(index, data);
+          source.release?.(data);
+        });
         return header;
       },
       reread: read,

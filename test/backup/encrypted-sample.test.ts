@@ -33,11 +33,12 @@ it('restores the sample', async () => {
 
 it('decrypts it, and a longer new file, with the script of the specification', async () => {
   const { root, keyFile } = unpack();
-  await withTarget(root, { clock: systemClock, keyFile }, (target) => target.write('manifests/long', IMAGE));
+  const long = Buffer.alloc(600_000, IMAGE);
+  await withTarget(root, { clock: systemClock, keyFile }, (target) => target.write('manifests/long', long));
   const page = readFileSync(join(import.meta.dirname, '../../docs/reference/backup-format.md'), 'utf8');
   writeFileSync(join(root, 'decrypt.mjs'), /```js\n(.*?)```/s.exec(page)![1]!);
   execFileSync(process.execPath, ['decrypt.mjs', keyFile, 'plain'], { cwd: root });
   const [chunk] = globSync(`${root}/plain/chunks/*/*`);
   expect(zstdDecompressSync(readFileSync(chunk!)).equals(IMAGE.subarray(0, 64 << 10))).toBe(true);
-  expect(readFileSync(`${root}/plain/manifests/long`).equals(IMAGE)).toBe(true);
+  expect(readFileSync(`${root}/plain/manifests/long`).equals(long)).toBe(true);
 });

@@ -35,7 +35,8 @@ export class MemoryFiles {
       stat: (key) => gate().then(() => statusOf(key)),
       canonicalName: async () => 'memory',
       prepare: async () => undefined,
-      read: (key, maxBytes) => gate().then(() => files.get(key)?.subarray(0, maxBytes) ?? null),
+      read: (key, maxBytes) =>
+        gate().then(() => (files.has(key) ? Buffer.from(files.get(key)!.subarray(0, maxBytes)) : null)),
       write: (key, content) => gate().then(() => this.change(key, Buffer.from(content))),
       remove: (key) => gate().then(() => this.change(key, undefined)),
       async *list(directory, namePrefix = '') {

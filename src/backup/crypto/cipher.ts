@@ -2,7 +2,15 @@
  * Authenticated encryption of one file. Each file has its own key, which depends on a random salt, the length and the
  * name. Its segments are authenticated separately, so a reader can stop early.
  */
-import { createCipheriv, createDecipheriv, createHmac, randomFillSync } from 'node:crypto';
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHmac,
+  createSecretKey,
+  type KeyObject,
+  randomFillSync,
+} from 'node:crypto';
+import { freeBuffer } from '../buffers.ts';
 
 export const CIPHER = 'aes-256-gcm';
 const MAGIC = Buffer.from('ARC2');
@@ -12,7 +20,7 @@ const SALT_OFFSET = 8;
 const TAG_BYTES = 16;
 /** Short, because a listing reads only the header of each manifest. */
 const FIRST_SEGMENT_BYTES = 4096;
-const SEGMENT_BYTES = 64 * 1024;
+const SEGMENT_BYTES = 256 * 1024;
 
 const segmentCount = (bytes: number) => 1 + Math.ceil((bytes - FIRST_SEGMENT_BYTES) / SEGMENT_BYTES);
 const segmentStart = (index: number) => (index === 0 ? 0 : FIRST_SEGMENT_BYTES + (index - 1) * SEGMENT_BYTES);
@@ -24,14 +32,14 @@ export const prefixSize = (maxBytes: number) => encryptedSize(segmentStart(segme
 
 export const looksEncrypted = (file: Buffer) => MAGIC.equals(file.subarray(0, MAGIC.length));
 
-export function encrypt(key: Buffer, name: string, content: Uint8Array): Buffer {
+export function encrypt(key: KeyObject, name: string, content: Uint8Array): Buffer {
   const file = Buffer.allocUnsafe(encryptedSize(content.length));
   file.writeUInt32BE(content.length, MAGIC.copy(file));
   randomFillSync(file, SALT_OFFSET, HEADER_BYTES - SALT_OFFSET);
   const fileKey = deriveFileKey(key, file, name);
   for (let index = 0, offset = HEADER_BYTES; offset < file.length; index++) {
     const cipher = createCipheriv(CIPHER, fileKey, nonceOf(index));
-    offset += cipher.update(content.subarray(segmentStart(index), segmentStart(index + 1))).copy(file, offset);
+    offset += move(cipher.update(content.subarray(segmentStart(index), segmentStart(index + 1))), file, offset);
     cipher.final();
     offset += cipher.getAuthTag().copy(file, offset);
   }
@@ -42,7 +50,7 @@ export function encrypt(key: Buffer, name: string, content: Uint8Array): Buffer 
  * Returns at most the first `maxBytes` of the content, given at most the first `prefixSize(maxBytes)` of the file.
  * Returns null if they fail their authentication.
  */
-export function decrypt(key: Buffer, name: string, file: Buffer, maxBytes: number): Buffer | null {
+export function decrypt(key: KeyObject, name: string, file: Buffer, maxBytes: number): Buffer | null {
   if (file.length < HEADER_BYTES) return null;
   const contentBytes = file.readUInt32BE(MAGIC.length);
   if (file.length !== Math.min(encryptedSize(contentBytes), prefixSize(maxBytes))) return null;
@@ -52,7 +60,7 @@ export function decrypt(key: Buffer, name: string, file: Buffer, maxBytes: numbe
     const end = encryptedSize(Math.min(contentBytes, segmentStart(index + 1)));
     const decipher = createDecipheriv(CIPHER, fileKey, nonceOf(index), { authTagLength: TAG_BYTES });
     decipher.setAuthTag(file.subarray(end - TAG_BYTES, end));
-    decipher.update(file.subarray(offset, end - TAG_BYTES)).copy(content, segmentStart(index));
+    move(decipher.update(file.subarray(offset, end - TAG_BYTES)), content, segmentStart(index));
     try {
       decipher.final();
     } catch {
@@ -64,8 +72,15 @@ export function decrypt(key: Buffer, name: string, file: Buffer, maxBytes: numbe
   return content;
 }
 
-function deriveFileKey(key: Buffer, file: Buffer, name: string): Buffer {
-  return createHmac('sha256', key).update(file.subarray(0, HEADER_BYTES)).update(name).digest();
+/** Returns the number of bytes. */
+function move(output: Buffer, destination: Buffer, offset: number): number {
+  const bytes = output.copy(destination, offset);
+  freeBuffer(output);
+  return bytes;
+}
+
+function deriveFileKey(key: KeyObject, file: Buffer, name: string): KeyObject {
+  return createSecretKey(createHmac('sha256', key).update(file.subarray(0, HEADER_BYTES)).update(name).digest());
 }
 
 function nonceOf(segment: number): Buffer {

@@ -1,5 +1,5 @@
 /** The random key of an encrypted target. It never changes; the user's key only wraps it. */
-import { createHmac, randomBytes, scrypt, subtle, type webcrypto } from 'node:crypto';
+import { createHmac, createSecretKey, type KeyObject, randomBytes, scrypt } from 'node:crypto';
 import { decrypt, encrypt } from './cipher.ts';
 
 const KEY_BYTES = 32;
@@ -15,8 +15,8 @@ export class MasterKey {
   readonly id: string;
   // Unlike `private` fields, these appear in no log and no JSON.
   readonly #secret: Buffer;
-  readonly #fileKey: Buffer;
-  #nameKey: Promise<webcrypto.CryptoKey> | undefined;
+  readonly #fileKey: KeyObject;
+  readonly #nameKey: KeyObject;
 
   /** Returns null unless `key` is a result of `export`. */
   static parse(key: Buffer): MasterKey | null {
@@ -33,7 +33,8 @@ export class MasterKey {
 
   constructor(secret: Buffer = randomBytes(KEY_BYTES)) {
     this.#secret = secret;
-    this.#fileKey = this.derive('files');
+    this.#fileKey = createSecretKey(this.derive('files'));
+    this.#nameKey = createSecretKey(this.derive('names'));
     this.id = this.derive('id').toString('hex', 0, 8);
   }
 
@@ -47,10 +48,9 @@ export class MasterKey {
     return Buffer.from(EXPORT_PREFIX + this.#secret.toString('hex'));
   }
 
-  /** Computes a chunk's name in the thread pool. */
-  async hash(data: Uint8Array): Promise<string> {
-    this.#nameKey ??= subtle.importKey('raw', this.derive('names'), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign']);
-    return Buffer.from(await subtle.sign('HMAC', await this.#nameKey, data as Uint8Array<ArrayBuffer>)).toString('hex');
+  /** Returns a chunk's name. The thread pool would need a copy of the data, which costs almost as much as the hash. */
+  hash(data: Uint8Array): string {
+    return createHmac('sha256', this.#nameKey).update(data).digest('hex');
   }
 
   encrypt(name: string, content: Uint8Array): Buffer {
@@ -66,8 +66,10 @@ export class MasterKey {
   }
 }
 
-function stretch(key: Buffer, salt: Buffer): Promise<Buffer> {
+function stretch(key: Buffer, salt: Buffer): Promise<KeyObject> {
   return new Promise((resolve, reject) => {
-    scrypt(key, salt, KEY_BYTES, SCRYPT, (error, derived) => (error ? reject(error) : resolve(derived)));
+    scrypt(key, salt, KEY_BYTES, SCRYPT, (error, derived) =>
+      error ? reject(error) : resolve(createSecretKey(derived)),
+    );
   });
 }

@@ -34,7 +34,10 @@ export interface Transport {
   hostId?(): string | undefined;
   /** Creates the target's directory with these subdirectories. A bucket must exist already. */
   prepare(directories: readonly string[]): Promise<void>;
-  /** Returns at most the first `maxBytes`, or null if there is no such file. Throws if the target is missing. */
+  /**
+   * Returns at most the first `maxBytes` in a buffer that the caller may free, or null if there is no such file. Throws
+   * if the target is missing.
+   */
   read(key: string, maxBytes: number): Promise<Buffer | null>;
   /** Returns null if there is no such file. Bypasses the attribute cache of a network file system. */
   stat(key: string): Promise<FileStatus | null>;

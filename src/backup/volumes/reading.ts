@@ -1,5 +1,6 @@
 /** Reads the data of backups. */
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { freeBuffer } from '../buffers.ts';
 import { ChunkReader } from '../chunk-reader.ts';
 import { parallelChunks, type TargetContext } from '../context.ts';
 import { type ChunkHashes, chunkLength, type Geometry, type Manifest, readHeader, readManifest } from '../manifest.ts';
@@ -20,7 +21,7 @@ export async function requireManifest(target: Target, id: string): Promise<Manif
 
 /**
  * Passes each chunk to `write` after verifying it, in any order. A chunk without an intact file goes to `onLoss`, or
- * else fails the call. An unavailable target always fails it.
+ * else fails the call. An unavailable target always fails it. The data is valid until `write` resolves.
  */
 export async function readBackup(
   { header, table }: StoredDisk,
@@ -35,7 +36,7 @@ export async function readBackup(
     const offset = index * header.chunkSize;
     const length = chunkLength(header, index);
     const data = await reader.read(hash, header.id === undefined ? header.chunkSize : length);
-    if (typeof data !== 'string') return write(offset, data.subarray(0, length));
+    if (typeof data !== 'string') return write(offset, data.subarray(0, length)).then(() => freeBuffer(data));
     await expectPresent(target, header.id);
     const problem = `${data} (offset ${offset})`;
     if (onLoss !== undefined) return onLoss(index, problem);

@@ -1,10 +1,10 @@
-import { randomBytes } from 'node:crypto';
+import { createSecretKey, randomBytes } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { decrypt, encrypt, encryptedSize, prefixSize } from '../../../src/backup/crypto/cipher.ts';
 
-const KEY = Buffer.alloc(32, 1);
-const SEGMENT = 65_536;
-const LENGTHS = [1, 4095, 4096, 4097, 4096 + SEGMENT, 4097 + SEGMENT, 300_000];
+const KEY = createSecretKey(Buffer.alloc(32, 1));
+const SEGMENT = 256 * 1024;
+const LENGTHS = [1, 4095, 4096, 4097, 4096 + SEGMENT, 4097 + SEGMENT, 600_000];
 
 const read = (file: Buffer, maxBytes = 1 << 20) => decrypt(KEY, 'a', file.subarray(0, prefixSize(maxBytes)), maxBytes);
 
@@ -20,7 +20,7 @@ it.each(LENGTHS)('decrypts every prefix of %i bytes, and detects another length'
 it('binds a file to its key and name, and never repeats a key stream', () => {
   const file = encrypt(KEY, 'a', Buffer.alloc(10_000));
   expect(decrypt(KEY, 'b', file, 10_000)).toBeNull();
-  expect(decrypt(Buffer.alloc(32, 2), 'a', file, 10_000)).toBeNull();
+  expect(decrypt(createSecretKey(Buffer.alloc(32, 2)), 'a', file, 10_000)).toBeNull();
   const start = file.subarray(32, 48);
   expect(file.lastIndexOf(start)).toBe(32);
   expect(encrypt(KEY, 'a', Buffer.alloc(10_000)).includes(start)).toBe(false);

@@ -1,6 +1,7 @@
 /** Runs an operation on a backup target in this process, or with ARCHIPELAGO_URL on the node. */
 import type { TargetFields } from '../../../api/backups.ts';
 import { currentContext, isRemote } from '../../../api/locate.ts';
+import { relaxGarbageCollection } from '../../../backup/buffers.ts';
 import type { TargetContext } from '../../../backup/context.ts';
 import { trackProgress } from '../../../backup/progress.ts';
 import { printDiagnostic } from '../../../terminal/output.ts';
@@ -10,6 +11,8 @@ import type { CommandContext } from '../leaf.ts';
 import { interruptible, progressOf } from '../progress.ts';
 import { progressForm } from '../transfer-commands.ts';
 import { accessOf, type TargetFlags } from './options.ts';
+
+const LONG_TRANSFER_BYTES = 16 * 1024 ** 2;
 
 interface TargetOperation<Result> {
   /** The title of the progress bar. */
@@ -38,7 +41,10 @@ export async function runOnTarget<Result>(
   const { withTarget } = await import('../../../backup/target/target.ts');
   const onWarning = (message: string) => warn([message]);
   const { update, stop } = progressOf(title, clock, progressForm(options, call.asJson));
-  const progress = trackProgress((now) => update(now.doneBytes, now.totalBytes, now.waiting));
+  const progress = trackProgress((now) => {
+    if (now.doneBytes > LONG_TRANSFER_BYTES) relaxGarbageCollection();
+    update(now.doneBytes, now.totalBytes, now.waiting);
+  });
   return interruptible(noun, (signal) =>
     withTarget(location, { ...access, ...progress.transport, clock, signal }, (target) =>
       local({ ...progress.context, target, clock, signal, onWarning }),

@@ -1,0 +1,23 @@
+/** Chunks pass through several large buffers. Left to V8, they cause a full garbage collection every 30 MiB. */
+
+/** Smaller buffers may be slices of Node's pool. */
+const MIN_FREED_BYTES = Buffer.poolSize + 1;
+
+/** Frees the memory behind a buffer that the caller owns. No pending I/O may refer to it. */
+export function freeBuffer({ buffer }: Uint8Array): void {
+  if (buffer.byteLength >= MIN_FREED_BYTES) (buffer as ArrayBuffer).transfer(0);
+}
+
+/** Another version of V8 may lack the flag, and would print an error. */
+let canRelax = process.versions.v8.startsWith('13.');
+
+/**
+ * Makes V8 collect when the heap and the buffers together have doubled. By default, the chunks in flight alone exceed
+ * its fixed allowance for buffers. Modules that are loaded afterwards miss the compile cache.
+ */
+export function relaxGarbageCollection(): void {
+  if (!canRelax) return;
+  canRelax = false;
+  const { setFlagsFromString } = process.getBuiltinModule('node:v8');
+  setFlagsFromString('--external-memory-accounted-in-global-limit --heap-growing-percent=100');
+}
