@@ -11,6 +11,7 @@ export const NODE_JOBS: JobLoaders = {
   'space-scan': async () => (await import('../../services/usage/job.ts')).serveSpaceScan,
   backup: async () => (await import('../../services/backups/job.ts')).serveBackup,
   'object-transfer': async () => (await import('../../services/backups/object-job.ts')).serveObjectTransfer,
+  'backup-worker': async () => (await import('../../services/schedules/backups/job.ts')).serveBackupWorker,
   adoption: async () => (await import('../../recovery/adoption-job.ts')).serveAdoption,
 };
 

@@ -34,9 +34,8 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   list: (_, context) => listBackups(context),
   create: createBackup,
   verify: (call, context) => verifyBackups(call.ids, context),
-  // Only a schedule's retention sets `skipsInUse`. It keeps each volume's newest backup, so it has no base to release.
   remove: (call, context) =>
-    removeWithParts(call.ids, context, call.skipsInUse ? call : { onRemoved: (ids) => releaseBases(ids, context) }),
+    removeWithParts(call.ids, context, { onRemoved: (ids) => releaseBases(ids, context) }),
   restore: restoreBackup,
   restoreGroup,
   createSite: createSiteBackup,
@@ -49,8 +48,7 @@ export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job
   // A query keeps its priority, because it has a short timeout.
   if (classOf(operation) === 'transfer') job.lowerCpuPriority();
   const progress = trackProgress((now) => job.notifyProgress('progressed', now));
-  // A target with an id is that of a schedule, so its endpoint has worked before.
-  const patience = classOf(operation) === 'query' ? QUERY_PATIENCE : { isUnattended: call.target.id !== undefined };
+  const patience = classOf(operation) === 'query' ? QUERY_PATIENCE : {};
   return withNodeTarget<unknown>(call, { ...patience, ...progress.transport, clock, signal }, (context) =>
     OPERATIONS[operation](call as never, { ...context, ...progress.context }),
   );

@@ -9,7 +9,6 @@ import type { SiteBackup, SiteBackupRequest, SiteRestore, SiteRestoreRequest } f
 import type { TransferProgress } from '../../api/transfer-job.ts';
 import type { BackupRequest } from '../../backup/create.ts';
 import type { VolumeSelection } from '../../backup/identity.ts';
-import type { RemovalOptions } from '../../backup/remove.ts';
 import type { GroupRestoreRequest, RestoreRequest } from '../../backup/restore.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 
@@ -57,7 +56,7 @@ export interface BackupOperations {
   list: { call: TargetCall; result: BackupList };
   create: { call: TargetCall & BackupRequest; result: CreatedBackup };
   verify: { call: TargetCall & { ids: readonly string[] }; result: BackupVerification };
-  remove: { call: TargetCall & RemovalOptions & { ids: readonly string[] }; result: BackupRemoval };
+  remove: { call: TargetCall & { ids: readonly string[] }; result: BackupRemoval };
   restore: { call: TargetCall & RestoreRequest; result: RestoredVolume };
   restoreGroup: { call: TargetCall & GroupRestoreRequest; result: RestoredVolume[] };
   createSite: { call: TargetCall & SiteBackupRequest; result: SiteBackup };

@@ -5,9 +5,9 @@ import { ArchipelagoError, type Log, pause, type Timer } from '../../base/index.
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { JobTable } from '../../gateway/admin/job-table.ts';
+import type { RaftNode } from '../../raft/index.ts';
 import type { RegistryChange, RunOutcome, Schedule } from '../../registry/index.ts';
-import type { BackupProcesses } from '../backups/processes.ts';
-import { runBackups } from './backup-run.ts';
+import { runBackups } from './backups/run.ts';
 import { dueMs } from './cron.ts';
 import { repeatMs, repeatRun } from './repeat.ts';
 import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, targetChanged } from './run.ts';
@@ -20,7 +20,7 @@ const RETRY_MS = 500;
 export interface ScheduleWorkerOptions {
   readonly cluster: ClusterAccess;
   readonly jobs: Pick<JobTable, 'add'>;
-  readonly backupProcesses: BackupProcesses;
+  readonly raft: () => Pick<RaftNode, 'status'>;
   readonly log: Log;
 }
 
@@ -110,7 +110,7 @@ export class ScheduleWorker implements LeaderWorker {
   }
 
   private async perform(schedule: Schedule, job: JobControl): Promise<RunOutcome> {
-    const { cluster, backupProcesses, log } = this.options;
+    const { cluster, log } = this.options;
     const { tenure } = this;
     const run = new ScheduledRun(cluster, schedule, job, log);
     const { target } = schedule;
@@ -118,7 +118,7 @@ export class ScheduleWorker implements LeaderWorker {
     try {
       tenure?.admitRun();
       if (isPausedBackup(schedule)) throw schedulePaused();
-      await (target === null ? runSnapshots(run) : runBackups(run, target, backupProcesses));
+      await (target === null ? runSnapshots(run) : runBackups(run, this.options.raft().status().term));
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
       if (job.signal.aborted && job.signal.reason.code !== 'cancelled') throw job.signal.reason;

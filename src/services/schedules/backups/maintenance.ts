@@ -1,0 +1,74 @@
+/** Verifies a target and applies a schedule's retention, in this order: the last good backup must stay. */
+import type { BackupVerification } from '../../../api/backup-views.ts';
+import { listHeaders } from '../../../backup/list.ts';
+import type { Header } from '../../../backup/manifest.ts';
+import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention.ts';
+import { verifyBackups } from '../../../backup/verify.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
+import { explainFailure } from '../../backups/target-checks.ts';
+import { keptRuns } from '../retention.ts';
+import { expiredBackups, ownHistory } from './expiry.ts';
+import type { WorkerContext } from './methods.ts';
+
+/** Keeps the outcome within the size of a registry command. */
+const MAX_NAMED_VOLUMES = 10;
+
+interface MaintenanceRequest {
+  readonly share: Share | null;
+  readonly isFull: boolean;
+  readonly keepsInterrupted: boolean;
+}
+
+export async function maintain(request: MaintenanceRequest, context: WorkerContext): Promise<Maintenance> {
+  const { share, isFull, keepsInterrupted } = request;
+  // A backup that appears after this listing has no verdict, and must not displace one that has.
+  const { headers } = await listHeaders(context);
+  const verified = share && (await verifyBackups([], context, share));
+  const intactIds = new Set((verified?.backups.filter(({ ok }) => ok) ?? headers).map(({ id }) => id));
+  // This includes the backups that were removed meanwhile.
+  const damagedIds = new Set(headers.map(({ id }) => id).filter((id) => !intactIds.has(id)));
+  const facts = await context.retentionFacts();
+  const { schedule, startedAt } = facts;
+  const keep = (starts: Iterable<string>) => keptRuns(starts, schedule);
+  const expired = [
+    ...expiredBackups({ backups: headers.filter(({ part }) => part === undefined), damagedIds, isFull }, facts),
+    ...expiredCatalogs(ownHistory(headers, facts), { scheduleId: schedule.scheduleId, startedAt }, keep, damagedIds),
+  ];
+  const ids = schedule.pruningSuspended || schedule.paused ? [] : expired;
+  const errors: unknown[] = [];
+  const removal =
+    ids.length === 0 && !isFull
+      ? undefined
+      : await removeWithParts(ids, context, { skipsInUse: true, keepsInterrupted }).catch(
+          // The result of the verification must still reach the leader.
+          (error: unknown) => void errors.push(error),
+        );
+  // The target would fill up, or new backups would inherit damage, unnoticed.
+  for (const warning of [...(verified?.warnings ?? []), ...(removal?.warnings ?? [])])
+    errors.push(new ArchipelagoError('corrupt', warning));
+  const removed = new Set(removal?.removed);
+  return {
+    pruned: headers.filter(({ id, part }) => part === undefined && removed.has(id)).length,
+    freedBytes: removal?.freedBytes ?? 0,
+    isSuspended: schedule.pruningSuspended === true && expired.length > 0,
+    verification: verified && summarize(verified, headers, removed),
+    errors: errors.map((error) => explainFailure(error, context.call).toBody()),
+  };
+}
+
+function summarize({ backups, chunks }: BackupVerification, headers: readonly Header[], removed: ReadonlySet<string>) {
+  const damaged = backups.filter(({ id, ok }) => !ok && !removed.has(id));
+  const ids = new Set(damaged.map(({ id }) => id));
+  const names = headers.flatMap(({ id, part, volume }) =>
+    ids.has(id) && (part ?? 'snapshot') === 'snapshot' ? volume : [],
+  );
+  // Backups share chunks, and a verdict names only its first ones, so this is a lower bound.
+  const named = new Set(damaged.flatMap(({ damagedChunks, problems }) => (damagedChunks > 0 ? problems : [])));
+  return {
+    chunks,
+    damagedChunks: damaged.reduce((most, each) => Math.max(most, each.damagedChunks), named.size),
+    damagedBackups: damaged.length,
+    damagedVolumes: [...new Set(names)].sort().slice(0, MAX_NAMED_VOLUMES),
+  };
+}

@@ -1,0 +1,56 @@
+/** The tasks of a backup worker. Each manifest names its schedule and run, so the target records what is done. */
+import { targetKeyOf } from '../../../backup/bases.ts';
+import { backUpGroup } from '../../../backup/batch.ts';
+import { listHeaders } from '../../../backup/list.ts';
+import { beginRun, finishRun } from '../../../backup/site/run.ts';
+import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
+import { latestStartOf } from '../../../registry/index.ts';
+import { explainFailure } from '../../backups/target-checks.ts';
+import { completeGroups } from './expiry.ts';
+import { maintain } from './maintenance.ts';
+import type { WorkerContext } from './methods.ts';
+
+type Tasks = {
+  [Kind in TaskKind]: (
+    input: BackupTasks[Kind]['input'],
+    context: WorkerContext,
+  ) => Promise<BackupTasks[Kind]['output']>;
+};
+
+export const TASKS: Tasks = {
+  survey: (_, context) => survey(context),
+  beginCatalog: async (input, context) => (await beginRun({ ...input, ...siteOf(context) }, context)).failures,
+  async backUp({ ids, targetKey }, context) {
+    const request = { targetKey, schedule: stampOf(context), chunkSize: context.call.schedule.chunkBytes };
+    const outcomes = await backUpGroup({ ...request, volumes: ids.map((id) => `id:${id}`) }, context);
+    return outcomes.map((each) =>
+      each.status === 'fulfilled' ? null : explainFailure(each.reason, context.call).toBody(),
+    );
+  },
+  finishCatalog: async (input, context) => (await finishRun({ ...input, ...siteOf(context) }, context)).failures,
+  maintain: ({ share }, context) => maintain({ share, isFull: false, keepsInterrupted: true }, context),
+  // The empty share finds the backups that lack chunks, and so each volume's last good one.
+  freeSpace: (input, context) => maintain({ ...input, share: { from: 0, to: 0 }, isFull: true }, context),
+};
+
+function stampOf({ call: { schedule } }: WorkerContext) {
+  return { id: schedule.scheduleId, name: schedule.name, run: latestStartOf(schedule) };
+}
+
+function siteOf(context: WorkerContext) {
+  const { all = false, chunkBytes } = context.call.schedule;
+  return { schedule: stampOf(context), isWholeSite: all, chunkSize: chunkBytes };
+}
+
+async function survey(context: WorkerContext): Promise<Survey> {
+  const { id, run } = stampOf(context);
+  const backups = (await listHeaders(context)).headers.filter(
+    ({ part, clusterId }) => part === undefined && clusterId === context.call.clusterId,
+  );
+  const ofRun = backups.filter(({ schedule }) => schedule?.id === id && schedule.run === run);
+  return {
+    targetKey: await targetKeyOf(context.target),
+    backupIds: backups.map((backup) => backup.id),
+    finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
+  };
+}

@@ -1,0 +1,275 @@
+/** Backup runs on simulated nodes. Everything is production code, except for the processes of the workers. */
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Cluster } from '../../../../chaos/sim/model/cluster/cluster.ts';
+import type { AdminRequest } from '../../../../src/api/client.ts';
+import { ArchipelagoError, type ErrorCode, pause } from '../../../../src/base/index.ts';
+import type { BackupTask } from '../../../../src/cluster/backup-worker-methods.ts';
+import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
+import type { Handlers } from '../../../../src/rpc/index.ts';
+import type { TargetCall } from '../../../../src/services/backups/methods.ts';
+import { BackupProcesses } from '../../../../src/services/backups/processes.ts';
+import type { WorkerParent } from '../../../../src/services/schedules/backups/methods.ts';
+
+const NODES = ['n1', 'n2', 'n3'];
+const scheduleId = '0123456789abcdef';
+const errorOf = (code: ErrorCode) => new ArchipelagoError(code, code);
+
+class FakeWorkers {
+  readonly backups: { node: string; id: number; location: string }[] = [];
+  readonly steps: string[] = [];
+  readonly processes = new Map<string, { parent: Handlers<WorkerParent>; rate: number | null; crash(): void }>();
+  readonly unreachable = new Set<string>();
+  /** By volume id. */
+  readonly errors = new Map<number, ErrorCode>();
+  durationMs = (_id: number) => 2000;
+  freeSpace = (_keepsInterrupted: boolean) => 0;
+  mostInFlight = 0;
+  private inFlight = 0;
+  private readonly cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  readonly start = async (call: TargetCall, handlers: Handlers<WorkerParent>) => {
+    const node = call.node.name;
+    if (this.unreachable.has(node)) throw errorOf('not-found');
+    const ended = new AbortController();
+    const { promise: crashed, reject } = Promise.withResolvers<never>();
+    const process = { parent: handlers, rate: null as number | null, crash: () => reject(errorOf('timeout')) };
+    this.processes.set(node, process);
+    try {
+      for (;;) {
+        const assignment = await Promise.race([handlers.nextAssignment({}), crashed]);
+        if (assignment === null) return;
+        process.rate = assignment.bytesPerSecond;
+        for (const task of assignment.tasks)
+          void this.perform(task, call, ended.signal).then(
+            (output) => output && handlers.finished({ ...task, output }),
+          );
+      }
+    } finally {
+      ended.abort();
+      if (this.processes.get(node) === process) this.processes.delete(node);
+    }
+  };
+
+  private async perform({ kind, input }: BackupTask, { node, target: { location } }: TargetCall, signal: AbortSignal) {
+    const { ids, keepsInterrupted } = input as { ids: number[]; keepsInterrupted: boolean };
+    this.steps.push(kind);
+    const finished = this.backups.filter((each) => each.location === location).map(({ id }) => [String(id)]);
+    if (kind === 'survey') return { targetKey: scheduleId, backupIds: [], finished };
+    if (kind.endsWith('Catalog')) return [];
+    const freedBytes = kind === 'freeSpace' ? this.freeSpace(keepsInterrupted) : 0;
+    if (kind !== 'backUp') return { pruned: 0, freedBytes, isSuspended: false, verification: null, errors: [] };
+    const id = ids[0]!;
+    this.mostInFlight = Math.max(this.mostInFlight, ++this.inFlight);
+    await pause(this.cluster.nodes.get(node.name)!.services.cluster.clock, this.durationMs(id), signal);
+    this.inFlight--;
+    if (signal.aborted) return null;
+    if (this.errors.has(id)) return [errorOf(this.errors.get(id)!).toBody()];
+    this.backups.push({ node: node.name, id, location });
+    return [null];
+  }
+}
+
+async function setUp(settings = {}, level: number = LATEST_LEVEL) {
+  const cluster = new Cluster({ collectsByItself: false });
+  const { time } = cluster;
+  const workers = new FakeWorkers(cluster);
+  const spy = vi.spyOn(BackupProcesses.prototype, 'start').mockImplementation(function (
+    this: BackupProcesses,
+    _,
+    { call },
+    options,
+  ) {
+    return workers.start({ ...call, node: this.node }, options.handlers as never);
+  });
+  onTestFinished(() => {
+    for (const name of cluster.names) cluster.kill(name);
+    spy.mockRestore();
+  });
+  for (const name of NODES) await time.until(cluster.start(name));
+  const node = cluster.nodes.get('n2')!;
+  const api = ((...call: unknown[]) => time.until(Reflect.apply(node.admin.request, null, call))) as AdminRequest;
+  await node.propose({ type: 'raiseLevel', level });
+  const labels = { tier: 'gold' };
+  for (const name of 'abcdef') await api('createVolume', { body: { name, size: 1 << 20, labels } });
+  const basics = { scheduleId, name: 's', labels, cron: '@daily', keep: 2, createdAt: new Date(0).toISOString() };
+  await node.propose({
+    type: 'createSchedule',
+    schedule: { ...basics, target: { location: '/t', id: 't' }, ...settings },
+  });
+  const schedule = () => cluster.log.registry.schedules.get(scheduleId)!;
+  const until = async (isReached: () => boolean) => {
+    while (!isReached()) await time.pass(500);
+  };
+  const finish = () => until(() => schedule().runningSince === null).then(() => schedule().last!);
+  const start = () => api('runSchedule', { name: 's' });
+  return {
+    ...{ cluster, node, time, api, workers, schedule, until, finish },
+    begin: () => start().then(() => until(() => workers.steps.includes('backUp'))),
+    kill(name: string) {
+      // The simulation stops only the timers of a killed node.
+      vi.spyOn(cluster.nodes.get(name)!.services.cluster, 'atNode').mockReturnValue(
+        new Promise<never>(() => undefined),
+      );
+      cluster.kill(name);
+    },
+    run: () => start().then(finish),
+    job: async () => (await api('listJobs')).jobs.find(({ kind }) => kind === 'schedule')!,
+    usedNodes: () => [...new Set(workers.backups.map((backup) => backup.node))].sort(),
+    backedUp: () =>
+      workers.backups
+        .map(({ id }) => id)
+        .sort()
+        .join(''),
+  };
+}
+
+const SUCCESS = { succeeded: 6, failed: 0, failures: [] };
+
+it('gives each volume to its owner, and leaves no process', async () => {
+  const { api, run, workers, time } = await setUp();
+  const owners = ['n3', 'n3', 'n2', 'n1', 'n2', 'n1'];
+  for (const [place, to] of owners.entries()) await api('migrateVolume', { name: `id:${place + 1}`, body: { to } });
+  expect(await run()).toMatchObject(SUCCESS);
+  expect(workers.backups.sort((a, b) => a.id - b.id).map(({ node }) => node)).toEqual(owners);
+  await time.pass(100);
+  expect(workers.processes.size).toBe(0);
+});
+
+it('applies its limits to all nodes together, and gives the last volume the whole bandwidth', async () => {
+  const { begin, finish, workers, time } = await setUp({ parallel: 4, bytesPerSecond: 9000 });
+  workers.durationMs = (id) => (id === 1 ? 20_000 : 2000);
+  await begin();
+  expect(Array.from(workers.processes.values(), ({ rate }) => rate)).toEqual([3000, 3000, 3000]);
+  await time.pass(10_000);
+  expect(workers.processes.get('n1')!.rate).toBe(9000);
+  expect(await finish()).toMatchObject(SUCCESS);
+  expect(workers.mostInFlight).toBe(4);
+});
+
+it('uses neither a drained node, nor a leader that lacks the target', async () => {
+  const { node, run, workers, usedNodes } = await setUp();
+  await node.propose({ type: 'beginMaintenance', name: 'n2', resumptions: 0 });
+  workers.unreachable.add('n1');
+  expect(await run()).toMatchObject(SUCCESS);
+  expect(usedNodes()).toEqual(['n3']);
+});
+
+it('runs on the leader alone at level 4, and records nothing that an older node cannot read', async () => {
+  const { run, usedNodes } = await setUp({}, 4);
+  expect(await run()).toEqual({ ...SUCCESS, pruned: 0, startedAt: expect.any(String), finishedAt: expect.any(String) });
+  expect(usedNodes()).toEqual(['n1']);
+});
+
+it.each(['process', 'node', 'leader'])('backs up each volume once despite the loss of a %s', async (victim) => {
+  const { cluster, kill, begin, finish, workers, backedUp, time } = await setUp({ parallel: 3 });
+  await begin();
+  await time.pass(2500);
+  if (victim === 'process') workers.processes.get('n3')!.crash();
+  else kill(victim === 'node' ? 'n3' : 'n1');
+  if (victim === 'leader') cluster.elect('n2');
+  expect(await finish()).toMatchObject(SUCCESS);
+  expect(backedUp()).toBe('123456');
+});
+
+it('succeeds while two nodes act as the leader', async () => {
+  const { node, run } = await setUp();
+  node.leaderChanged(true);
+  expect(await run()).toMatchObject(SUCCESS);
+});
+
+it('stops the workers of a leader that has no successor', async () => {
+  const { kill, begin, workers, time } = await setUp();
+  await begin();
+  kill('n1');
+  await time.pass(32_000);
+  expect(workers.processes.has('n3')).toBe(false);
+});
+
+it('shows a wait for the target, and replaces a worker only when it makes no attempts', async () => {
+  const { begin, finish, workers, time, job } = await setUp({ parallel: 1 });
+  workers.durationMs = () => 3_600_000;
+  await begin();
+  workers.durationMs = () => 1;
+  const stuck = workers.processes.get('n1')!;
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await stuck.parent.waiting({ problem: 'HTTP 503' });
+    await time.pass(8 * 60_000);
+  }
+  expect((await job()).progress).toMatchObject({ done: 0, total: 6, waiting: expect.any(String) });
+  await time.pass(7.1 * 60_000);
+  expect(workers.processes.get('n1')).not.toBe(stuck);
+  expect(await finish()).toMatchObject(SUCCESS);
+});
+
+it('reports a lasting failure at once, and later repeats only that volume within the same run', async () => {
+  const { run, workers, until, schedule, backedUp } = await setUp();
+  workers.errors.set(2, 'io-error');
+  const first = await run();
+  expect(first).toMatchObject({ succeeded: 5, failed: 1, failures: [{ volume: 'b' }] });
+  workers.steps.length = 0;
+  await until(() => schedule().last !== first);
+  expect(workers.steps).toEqual(['survey', 'beginCatalog', 'backUp']);
+  workers.errors.clear();
+  await until(() => schedule().lastSuccessAt !== null);
+  expect(schedule().last).toMatchObject({ ...SUCCESS, startedAt: first.startedAt });
+  expect(backedUp()).toBe('123456');
+});
+
+it('repeats a run whose target no node could reach', async () => {
+  const { run, workers, until, schedule } = await setUp();
+  for (const name of NODES) workers.unreachable.add(name);
+  const { failures, startedAt } = await run();
+  expect(failures).toMatchObject([{ volume: null, error: { code: 'not-found' } }]);
+  workers.unreachable.clear();
+  await until(() => schedule().lastSuccessAt !== null);
+  expect(schedule().last).toMatchObject({ ...SUCCESS, startedAt });
+});
+
+it('waits for the takeover of a volume, and skips one that is removed', async () => {
+  const { api, begin, finish, workers, time } = await setUp();
+  workers.errors.set(1, 'unavailable').set(2, 'not-found');
+  await begin();
+  await api('removeVolume', { name: 'b' });
+  await time.pass(10_000);
+  workers.errors.delete(1);
+  expect(await finish()).toMatchObject({ ...SUCCESS, succeeded: 5 });
+});
+
+it.each([
+  [true, [true]],
+  [false, [true, false]],
+])('deletes the chunks of interrupted backups only as the last resort: %s', async (isEnough, expected) => {
+  const { run, workers } = await setUp();
+  const calls: boolean[] = [];
+  workers.errors.set(1, 'no-space');
+  workers.freeSpace = (keepsInterrupted) => {
+    if (isEnough) workers.errors.clear();
+    return calls.push(keepsInterrupted);
+  };
+  expect((await run()).failed).toBe(isEnough ? 0 : 1);
+  expect(calls).toEqual(expected);
+});
+
+it.each(['cancelled', 'paused'])('stops all workers of a %s run, and does not repeat it', async (how) => {
+  const { api, node, begin, finish, job, workers, time } = await setUp();
+  await begin();
+  if (how === 'paused') await node.propose({ type: 'pauseSchedule', scheduleId });
+  else await api('cancelJob', { id: (await job()).id });
+  expect((await finish()).failures).toMatchObject([{ error: { code: 'cancelled' } }]);
+  expect(workers.processes.size).toBe(0);
+  await time.pass(60_000);
+  expect(workers.backups).toEqual([]);
+});
+
+it('starts again when its target changes', async () => {
+  const { node, begin, finish, workers, time } = await setUp({ parallel: 3 });
+  await begin();
+  await time.pass(2500);
+  await node.propose({ type: 'changeSchedule', scheduleId, set: { target: { location: '/u', id: 'u' } }, clear: [] });
+  expect(await finish()).toMatchObject(SUCCESS);
+  expect(workers.backups.map(({ location }) => location[1]).join('')).toBe('tttuuuuuu');
+});
