@@ -10,7 +10,7 @@ import { constants, zstdCompress, zstdCompressSync, zstdDecompress } from 'node:
 import { MAX_BLOCK_BYTES } from '../base/index.ts';
 import { freeBuffer } from './buffers.ts';
 import { hasCode } from './target/errors.ts';
-import { CHUNKS, readTargetId } from './target/format.ts';
+import { CHUNKS } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
 export const CHUNK_NAME = /^[0-9a-f]{64}\.[0-9a-f]{16}$/;
@@ -82,7 +82,7 @@ export async function readChunk(target: Target, name: string, expectedBytes = 10
   } catch (error) {
     if (!hasCode(error, 'io-error', 'corrupt')) throw error;
     // If the whole target is failing, this read fails too.
-    await readTargetId(target);
+    await target.identity.read();
     return { fileBytes: 0, problem: `${key} is unreadable: ${error.message}` };
   }
   if (content === null) return null;

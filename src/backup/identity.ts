@@ -16,7 +16,9 @@ export async function prepareForBackup(context: ClusterContext, volumes: VolumeS
   const { identity } = context.target;
   if (identity.id === null) await identity.open();
   if (identity.isEmpty || !identity.isEncrypted) await checkHistory(context, volumes);
-  return identity.initialize();
+  const id = await identity.initialize();
+  for (const defect of identity.defects) context.onWarning?.(defect);
+  return id;
 }
 
 async function checkHistory(context: ClusterContext, volumes: VolumeSelection): Promise<void> {

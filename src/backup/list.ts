@@ -6,7 +6,7 @@ import { PARALLEL_LOOKUPS, type TargetContext } from './context.ts';
 import { expectRemoved, type Header, readHeader, readManifest, viewOf } from './manifest.ts';
 import { listManifestFiles, type ManifestFile } from './manifest-files.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
-import { listNames, readTargetId, UNCONFIRMED } from './target/format.ts';
+import { listNames, UNCONFIRMED } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
 const MAX_CACHED_HEADERS = 100_000;
@@ -26,7 +26,7 @@ export async function listBackups(context: TargetContext): Promise<BackupList> {
 }
 
 export async function listHeaders({ target, signal, onProgress }: TargetContext): Promise<HeaderList> {
-  await readTargetId(target);
+  await target.identity.read();
   const files = (await listManifestFiles(target)).filter(({ id }) => BACKUP_ID.test(id));
   // In this order: a backup writes its marker before its manifest.
   const unconfirmed = new Set(await listNames(target, UNCONFIRMED));

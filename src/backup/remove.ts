@@ -7,7 +7,7 @@ import { findManifestFiles } from './manifest-files.ts';
 import { Pruner } from './pruner.ts';
 import { LEASE_MINUTES, sweepRestoreLeases } from './restore-leases.ts';
 import { hasCode, isUnreadable, noSuchBackup, notATarget } from './target/errors.ts';
-import { MANIFESTS, readTargetId } from './target/format.ts';
+import { MANIFESTS } from './target/format.ts';
 
 export interface RemovalOptions {
   /** Keeps the backups that are being restored, and removes the others. */
@@ -33,7 +33,7 @@ export async function removeBackups(
 ): Promise<BackupRemoval> {
   const { target, signal } = context;
   const { runOf, findDependents, onRemoved } = hooks;
-  if ((await readTargetId(target)) === null && ids.length === 0) throw notATarget(target);
+  if ((await target.identity.read()) === null && ids.length === 0) throw notATarget(target);
   const report = () => context.onProgress?.({ doneBytes: 0, totalBytes: null });
   const files = await findManifestFiles(target, ids);
   await forEachBounded(ids, PARALLEL_LOOKUPS, async (id) => {

@@ -11,7 +11,7 @@ import { HashTable } from './hash-table.ts';
 import { chunkLength, expectRemoved, type Manifest, readHeader, readManifest } from './manifest.ts';
 import { findManifestFiles, forEachManifest, listManifestFiles, type ManifestFile } from './manifest-files.ts';
 import { hasCode, isUnreadable, noSuchBackup, notATarget } from './target/errors.ts';
-import { DAMAGED, listNames, MANIFESTS, readTargetId } from './target/format.ts';
+import { DAMAGED, listNames, MANIFESTS } from './target/format.ts';
 
 const MAX_PROBLEMS = 100;
 /** Beyond this many in all, each further backup reports one problem. */
@@ -38,7 +38,7 @@ export async function verifyBackups(
   share?: Share,
 ): Promise<BackupVerification> {
   const { target } = context;
-  const isInitialized = (await readTargetId(target)) !== null;
+  const isInitialized = (await target.identity.read()) !== null;
   const files =
     ids.length === 0
       ? (await listManifestFiles(target)).filter(({ id }) => BACKUP_ID.test(id))

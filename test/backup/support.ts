@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { TargetContext } from '../../src/backup/context.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
-import { initializeTarget, randomId } from '../../src/backup/target/format.ts';
+import { randomId } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { readBackup } from '../../src/backup/volumes/reading.ts';
 import { type BackupSource, BackupWriter } from '../../src/backup/writer.ts';
@@ -44,7 +44,7 @@ export function sourceOf(image: Buffer): BackupSource {
 
 /** Returns the id of the backup. */
 export async function backUp(target: Target, image: Buffer, changes: Partial<BackupSource> = {}): Promise<string> {
-  await initializeTarget(target);
+  await target.identity.initialize();
   return (await new BackupWriter({ ...sourceOf(image), ...changes }, contextOf(target)).run()).header.id;
 }
 

@@ -1,12 +1,12 @@
 /** What backups require of a target. */
 import { expect } from 'vitest';
-import { initializeTarget, listNames, readTargetId } from '../../src/backup/target/format.ts';
+import { listNames } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { EMPTY } from '../../src/base/index.ts';
 
 export async function expectTargetContract(target: Target): Promise<void> {
-  expect(await readTargetId(target)).toBeNull();
-  expect(await initializeTarget(target)).toBe(await initializeTarget(target));
+  expect(await target.identity.read()).toBeNull();
+  expect(await target.identity.initialize()).toBe(await target.identity.initialize());
   await target.write('chunks/ab/one', Buffer.from('first'));
   await target.write('chunks/ab/one', Buffer.from('second'));
   await target.write('chunks/abc/empty', EMPTY);

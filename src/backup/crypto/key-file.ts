@@ -43,6 +43,6 @@ function withoutByteOrderMark(content: Buffer): Buffer {
 }
 
 function normalizeText(text: string): string {
-  const lines = text.split(/[\r\n]/).map((line) => line.trim());
+  const lines = text.split(/[\r\n]/).map((line) => line.trim().replaceAll('\u00a0', ' '));
   return lines.filter(Boolean).join('\n').normalize('NFC');
 }

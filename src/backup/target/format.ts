@@ -1,7 +1,6 @@
 /** The layout of a target, and its version. docs/reference/backup-format.md specifies both. */
 import { hash, randomBytes } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Target } from './target.ts';
 import type { Transport } from './transport.ts';
 
 /** The version of manifests and of plain targets. */
@@ -31,10 +30,6 @@ export const DIRECTORIES = [CHUNKS, MANIFESTS, PENDING, RUNNING, RESTORING, UNCO
 export const randomId = () => randomBytes(8).toString('hex');
 
 export const sha256 = (content: Uint8Array | string) => hash('sha256', content);
-
-export const readTargetId = (target: Target) => target.identity.read();
-
-export const initializeTarget = (target: Target) => target.identity.initialize();
 
 /** Parses a JSON object of a supported version. Throws for a newer version, and returns null for anything else. */
 export function parseVersioned(text: string, what: string, newest = FORMAT_VERSION): Record<string, unknown> | null {

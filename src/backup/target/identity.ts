@@ -61,7 +61,7 @@ export class TargetIdentity {
 
   /** Reads the id from the location. Throws if that is missing, has a newer format, or now holds another target. */
   async read(): Promise<string | null> {
-    await this.updates.run(() => this.refresh());
+    if (!(await this.isUnchanged())) await this.updates.run(() => this.refresh());
     return this.id;
   }
 
@@ -96,13 +96,15 @@ export class TargetIdentity {
     return replaceSlots(this.transport, this.master!, key, newKey);
   }
 
+  private async isUnchanged(): Promise<boolean> {
+    if (this.id === null) return false;
+    const file = await readTargetFile(this.transport);
+    return typeof file !== 'string' && file.id === this.id && file.isEncrypted === this.isEncrypted;
+  }
+
   private async refresh(): Promise<void> {
-    const { transport, isEncrypted } = this;
+    const { transport } = this;
     const { id, master } = this.state;
-    if (id !== null) {
-      const file = await readTargetFile(transport);
-      if (typeof file !== 'string' && file.id === id && file.isEncrypted === isEncrypted) return;
-    }
     const state = await inspect(transport, id === null ? this.#keys : { key: master?.export() });
     // A plain target keeps its backups without its target file.
     if (id !== null && (state.isEmpty || (state.id ?? id) !== id))
@@ -112,8 +114,9 @@ export class TargetIdentity {
     this.state = { ...state, id: state.id ?? id };
   }
 
-  private refreshIfPresent(): Promise<void> {
-    return this.refresh().catch((error: unknown) => {
+  private async refreshIfPresent(): Promise<void> {
+    if (await this.isUnchanged()) return;
+    await this.refresh().catch((error: unknown) => {
       if (this.id !== null || !hasCode(error, 'not-found')) throw error;
     });
   }

@@ -13,6 +13,7 @@ it.each<[string, string | Buffer]>([
   ['a byte order mark', `\ufeff${TEXT}\n`],
   ['UTF-16LE', Buffer.from(`\ufeff${TEXT}\r\n`, 'utf16le')],
   ['UTF-16BE', Buffer.from(`\ufeff${TEXT}\r\n`, 'utf16le').swap16()],
+  ['no-break spaces', TEXT.replaceAll(' ', '\u00a0')],
   ['decomposed accents', TEXT.normalize('NFD')],
 ])('reads the same key from a text with %s', (_, content) => {
   expect(parse(content).toString()).toBe(TEXT);

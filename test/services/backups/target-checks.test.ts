@@ -1,14 +1,13 @@
 /** A schedule must neither fill nor prune whatever else a node finds at the location of its target. */
 import { expect, it } from 'vitest';
-import { initializeTarget } from '../../../src/backup/target/format.ts';
 import { checkTarget } from '../../../src/services/backups/target-checks.ts';
 import { MemoryFiles } from '../../backup/memory-target.ts';
 
 it('accepts only the target with which the schedule was created', async () => {
   const [own, other] = [new MemoryFiles().connect(), new MemoryFiles().connect()];
-  const reference = { location: 's3://bucket', id: await initializeTarget(own) };
+  const reference = { location: 's3://bucket', id: await own.identity.initialize() };
   await checkTarget(own, reference);
   await expect(checkTarget(other, reference)).rejects.toMatchObject({ code: 'not-found' });
-  await initializeTarget(other);
+  await other.identity.initialize();
   await expect(checkTarget(other, reference)).rejects.toMatchObject({ code: 'conflict' });
 });
