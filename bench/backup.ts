@@ -1,16 +1,22 @@
 /**
- * Backups of a 10 GiB volume with 2 GiB of random data, compared with restic on the same image as a sparse file. The
- * second backup follows a rewrite of 1 % of the allocated 4 MiB blocks, and the third one of 1 % of the allocated 4 KiB
- * pages, at random. The first and the last backup are then restored on a new cluster and compared byte for byte, and a
- * restore with a damaged chunk must fail. Times include the start of each program.
+ * Backups and restores, compared with restic on the same image as a file. Times include the start of each program.
  *
- * Arguments: `--target directory|minio` (default: both), `--data M` and `--size M` in MiB (default 2048 and 10240).
+ * The case `incremental` has a 10 GiB volume with 2 GiB of random data, and a plain target. The second backup follows a
+ * rewrite of 1 % of the allocated 4 MiB blocks, and the third one of 1 % of the allocated 4 KiB pages, at random. The
+ * first and the last backup are then restored on a new cluster and compared byte for byte, and a restore with a damaged
+ * chunk must fail.
+ *
+ * The case `encrypted` has half that data and no holes, which restic would have to read. It measures the first backup
+ * and its restore, and then a rewrite of 0.1 % of the 4 KiB pages, with the default chunk size and with 64 KiB.
+ *
+ * Arguments: `--case incremental|encrypted` and `--target directory|minio` (default: both), `--data M` and `--size M`
+ * in MiB (default 2048 and 10240).
  * Needs restic and qemu-img, and `minio` (conda-forge's minio-server) on the PATH.
  */
 import assert from 'node:assert/strict';
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { awsEnvironment, type Minio, startMinio } from '../chaos/process/minio.ts';
@@ -28,6 +34,7 @@ import { type BenchCluster, run as execute, inDirectory, withCluster } from './s
 const MIB = 1024 ** 2;
 const PAGE_BYTES = 4096;
 const AT_MOST_TWO_PERCENT = { of: 'ours', limit: 2 } as const;
+const AS_FAST = { of: 'ratio', limit: 1 } as const;
 
 interface Setup {
   readonly kind: string;
@@ -44,6 +51,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     args: [...args],
     options: {
       target: { type: 'string', multiple: true, default: ['directory', 'minio'] },
+      case: { type: 'string', multiple: true, default: ['incremental', 'encrypted'] },
       data: { type: 'string', default: '2048' },
       size: { type: 'string', default: '10240' },
     },
@@ -51,7 +59,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const sizes = { sizeBytes: Number(values.size) * MIB, dataBytes: Number(values.data) * MIB };
   process.env['RESTIC_PASSWORD'] = 'benchmark';
   const results: BenchResult[] = [];
-  for (const kind of values.target) {
+  for (const [name, kind] of values.case.flatMap((name) => values.target.map((kind) => [name, kind]))) {
+    assert(name === 'incremental' || name === 'encrypted', '--case must be incremental or encrypted');
     assert(kind === 'directory' || kind === 'minio', '--target must be directory or minio');
     await inDirectory(async (directory) => {
       const endings: (() => unknown)[] = [];
@@ -61,6 +70,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
             ? await createBucket(await startMinio(join(directory, 'minio'), (end) => void endings.push(end)))
             : { target: join(directory, 'ours'), repository: join(directory, 'restic') };
         const setup = { kind, directory, ...places, ...sizes };
+        if (name === 'encrypted') return await withCluster(directory, (cluster) => encrypt(cluster, setup, results));
         const ids = await withCluster(directory, (cluster) => backUp(cluster, setup, results));
         mkdirSync(join(directory, 'new'));
         await withCluster(join(directory, 'new'), (cluster) => restore(cluster, setup, ids, results));
@@ -84,22 +94,13 @@ async function createBucket(minio: Minio) {
 async function backUp(cluster: BenchCluster, setup: Setup, results: BenchResult[]): Promise<string[]> {
   const { kind, directory, sizeBytes, dataBytes } = setup;
   const image = join(directory, '1.raw');
-  const restic = (...args: string[]) =>
-    execute('restic', ['--repo', setup.repository, '--cache-dir', join(directory, 'cache'), '--quiet', ...args]);
   const round = async (offsets: readonly number[], lengthBytes = BLOCK_BYTES) => {
-    const file = await open(image, 'r+');
-    await withNbd(cluster.uri(0, 'disk'), async (disk) => {
-      for (const offset of offsets) {
-        const data = randomBytes(lengthBytes);
-        await Promise.all([disk.write(offset, data), file.write(data, 0, data.length, offset)]);
-      }
-      await Promise.all([disk.flush(), file.sync()]);
-    }).finally(() => file.close());
+    await writeBoth(cluster, image, offsets, lengthBytes);
     const [ours, backup] = await timed(() => cluster.cli(0, 'backup', 'create', 'disk', '--to', setup.target));
-    const [peer] = await timed(() => restic('backup', image));
+    const [peer] = await timed(() => restic(setup, 'backup', image));
     return { ours, peer, ...(backup as CreatedBackup) };
   };
-  await restic('init');
+  await restic(setup, 'init');
   await execute('truncate', ['--size', String(sizeBytes), image]);
   await cluster.cli(0, 'volume', 'create', 'disk', '--size', String(sizeBytes));
   const offsets = Array.from(
@@ -149,6 +150,65 @@ async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string
   });
   await assert.rejects(restoreAs(ids[0]!, 'damaged'), new RegExp(damaged));
   note(`${setup.kind}: a restore with a damaged chunk failed, and named it`);
+}
+
+async function encrypt(cluster: BenchCluster, setup: Setup, results: BenchResult[]): Promise<void> {
+  const { directory, target } = setup;
+  const [image, keyFile, sizeBytes] = [join(directory, 'disk.raw'), join(directory, 'key'), setup.dataBytes / 2];
+  const title = `${setup.kind}, encrypted`;
+  const backup = (...args: string[]) =>
+    timed(() => cluster.cli(0, 'backup', ...args, '--key-file', keyFile) as Promise<CreatedBackup>);
+  await Promise.all([writeFile(image, ''), writeFile(keyFile, randomBytes(32))]);
+  await Promise.all([restic(setup, 'init'), backup('init', target)]);
+  await cluster.cli(0, 'volume', 'create', 'disk', '--size', String(sizeBytes));
+  const blocks = Array.from({ length: sizeBytes / BLOCK_BYTES }, (_, place) => place * BLOCK_BYTES);
+  await writeBoth(cluster, image, blocks, BLOCK_BYTES);
+
+  const [first, { id }] = await backup('create', 'disk', '--to', target);
+  const [peerFirst] = await timed(() => restic(setup, 'backup', image));
+  results.push(figure(`${title}: first backup`, first, peerFirst, 's', AS_FAST));
+  const [restored] = await backup('restore', id, 'copy', '--from', target);
+  const [peerRestored] = await timed(() => restic(setup, 'restore', 'latest', '--target', join(directory, 'copy')));
+  const [peerSync] = await timed(() => execute('sync', [join(directory, 'copy', image)]));
+  await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(0, 'copy')]);
+  results.push(figure(`${title}: restore, identical`, restored, peerRestored, 's', AS_FAST));
+  note(`${title}: our restore is durable; a sync after that of restic took ${peerSync.toFixed(2)} s more`);
+
+  const smallChunks = ['--to', `${target}-64k`, '--chunk-size', '64K'];
+  const [smallFirst] = await backup('create', 'disk', ...smallChunks);
+  results.push(figure(`${title}: first backup, 64K chunks`, smallFirst, peerFirst, 's', null));
+  const pages = sizeBytes / PAGE_BYTES;
+  await writeBoth(
+    cluster,
+    image,
+    Array.from({ length: pages / 1000 }, () => randomInt(pages) * PAGE_BYTES),
+    PAGE_BYTES,
+  );
+  const [peer, output] = await timed(() => restic(setup, 'backup', '--json', image));
+  const peerPercent = (100 * Number(/"data_added":(\d+)/.exec(output)![1])) / sizeBytes;
+  for (const [chunks, options] of Object.entries({ '1M': ['--to', target], '64K': smallChunks })) {
+    const [seconds, { transferredBytes }] = await backup('create', 'disk', ...options);
+    results.push(
+      figure(`${title}: scattered changes, ${chunks} chunks`, seconds, peer, 's', null),
+      figure(`${title}: data sent, ${chunks} chunks`, (100 * transferredBytes) / sizeBytes, peerPercent, '%', null),
+    );
+  }
+}
+
+function restic({ repository, directory }: Setup, ...args: string[]): Promise<string> {
+  return execute('restic', ['--repo', repository, '--cache-dir', join(directory, 'cache'), '--quiet', ...args]);
+}
+
+/** Writes the same random data to the volume and to its image file. */
+async function writeBoth(cluster: BenchCluster, image: string, offsets: readonly number[], lengthBytes: number) {
+  const file = await open(image, 'r+');
+  await withNbd(cluster.uri(0, 'disk'), async (disk) => {
+    for (const offset of offsets) {
+      const data = randomBytes(lengthBytes);
+      await Promise.all([disk.write(offset, data), file.write(data, 0, data.length, offset)]);
+    }
+    await Promise.all([disk.flush(), file.sync()]);
+  }).finally(() => file.close());
 }
 
 /** Returns the seconds and the result. */

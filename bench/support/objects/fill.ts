@@ -37,6 +37,8 @@ export interface FillOptions {
   /** An empty container of the same account. */
   readonly container: string;
   readonly count: number;
+  /** The records refer to the blocks of the template, and so can be read. */
+  readonly sharesBlocks?: boolean;
 }
 
 /** Returns a name of 46 characters. Names sort like their 32-bit positions. */
@@ -106,7 +108,10 @@ async function addRecords(table: StoredTable, changes: GeneratedChanges, options
       const generation = (FIRST_GENERATION + Math.floor(block / BLOCKS_PER_GENERATION)) as Generation;
       const blocks = [{ generation, first: block % BLOCKS_PER_GENERATION, count: 1 }];
       const name = nameAt(Math.floor((place / count) * 2 ** 32));
-      yield [changes.prefix + name, encodeCell({ blocks, value: object.value })];
+      yield [
+        changes.prefix + name,
+        encodeCell({ blocks: options.sharesBlocks ? object.blocks : blocks, value: object.value }),
+      ];
     }
   };
 }
