@@ -1,10 +1,12 @@
-/** Gives each piece of one part a location in the target: an inherited one, or that of data which it reads and sends. */
+/** Gives each piece of one part a location in the target: an inherited one, or that of newly sent data. */
+
 import { batchesOf, forEachBounded } from '../../base/index.ts';
 import type { PieceSource, ScannedRow } from '../../objects/index.ts';
+import { freeBuffer } from '../buffers.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from '../context.ts';
 import type { ChunkSink } from '../writer.ts';
 import { MAX_PACKED_BYTES, planPacks } from './packing.ts';
-import { FIRST_DATA_INDEX, padChunk } from './parts.ts';
+import { FIRST_DATA_INDEX, putPadded } from './parts.ts';
 import type { PreviousParts } from './previous.ts';
 import type { PieceData } from './protocol.ts';
 import { CHUNK_BYTES, hashesOf, isPacked, type Location } from './rows.ts';
@@ -97,6 +99,7 @@ export class PartData {
       }
     }
     const pack = await this.put(chunk);
+    freeBuffer(chunk);
     for (const [id, offset] of offsets) this.locations.set(id, pack === null ? [null] : { pack, offset, packBytes });
   }
 
@@ -104,7 +107,7 @@ export class PartData {
     for (const { id, data } of await this.read([piece])) {
       const hashes: (string | null)[] = [];
       for (let at = 0; at < data.byteLength; at += CHUNK_BYTES)
-        hashes.push(await this.put(padChunk(data.subarray(at, at + CHUNK_BYTES))));
+        hashes.push(await this.put(data.subarray(at, at + CHUNK_BYTES)));
       this.locations.set(id, hashes);
     }
   }
@@ -121,7 +124,7 @@ export class PartData {
   }
 
   private async put(chunk: Uint8Array): Promise<string | null> {
-    const hash = await this.options.sink.put(this.nextIndex++, chunk);
+    const hash = await putPadded(this.options.sink, this.nextIndex++, chunk);
     this.listed.add(hash);
     return hash;
   }

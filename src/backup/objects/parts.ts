@@ -2,8 +2,10 @@
  * A part is a manifest whose virtual disk has a directory in chunk 0, sections of rows in the following chunks, and
  * data from `FIRST_DATA_INDEX` on. docs/reference/backup-format.md specifies it.
  */
+
 import { z } from 'zod';
 import { ArchipelagoError, assert, crc32, forEachBounded } from '../../base/index.ts';
+import { freeBuffer } from '../buffers.ts';
 import type { ChunkReader } from '../chunk-reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import { readManifest } from '../manifest.ts';
@@ -15,7 +17,7 @@ const ROWS_VERSION = 1;
 export const FIRST_DATA_INDEX = 1024;
 /** Follows every sort key, because UTF-8 has no byte 0xff. */
 export const END_OF_KEYS = '\xff';
-/** Beyond `least`, a section ends after `mean` more bytes on average. Its keys decide where, so a change stays local. */
+/** Beyond `least`, a section ends after `mean` more bytes on average. Keys decide where, so changes stay local. */
 const SECTION_BYTES = { least: 48 << 10, mean: 96 << 10, most: CHUNK_BYTES - 64 };
 /** A directory has only the start of a longer key, so that it fits into its chunk. */
 const DIRECTORY_KEY_BYTES = 360;
@@ -51,8 +53,12 @@ export const overlaps = (a: KeyRange, b: KeyRange): boolean => a.from <= b.to &&
 export const includesKey = ({ from, to }: KeyRange, key: string): boolean => from <= key && key <= to;
 export const partName = ({ series, number, isLast }: PartPosition) => `${series}.${number}${isLast ? '.last' : ''}`;
 
-export function padChunk(data: Uint8Array): Uint8Array {
-  return data.byteLength === CHUNK_BYTES ? data : Buffer.concat([data], CHUNK_BYTES);
+export async function putPadded(sink: ChunkSink, index: number, data: Uint8Array): Promise<string | null> {
+  if (data.byteLength === CHUNK_BYTES) return sink.put(index, data);
+  const chunk = Buffer.concat([data], CHUNK_BYTES);
+  const hash = await sink.put(index, chunk);
+  freeBuffer(chunk);
+  return hash;
 }
 
 export async function writeRows(rows: readonly StoredRow[], sink: ChunkSink): Promise<void> {
@@ -67,7 +73,7 @@ export async function writeRows(rows: readonly StoredRow[], sink: ChunkSink): Pr
   await forEachBounded([directory, ...sections].entries(), PARALLEL_REQUESTS, ([index, items]) => {
     const json = Buffer.from(JSON.stringify({ version: ROWS_VERSION, items }));
     assert(json.length < CHUNK_BYTES, 'a section fits into its chunk');
-    return sink.put(index, padChunk(json));
+    return putPadded(sink, index, json);
   });
 }
 
@@ -138,8 +144,9 @@ async function readItems(reader: ChunkReader, hash: string): Promise<unknown[] |
   } catch {
     value = null;
   }
+  freeBuffer(chunk);
   if (typeof value?.version === 'number' && value.version > ROWS_VERSION) {
-    const message = `the objects of a backup have format version ${value.version}, but this program supports only ${ROWS_VERSION}`;
+    const message = `a backup has objects of format ${value.version}, but this program supports only ${ROWS_VERSION}`;
     throw new ArchipelagoError('unsupported-version', message, { hint: 'use a newer version of Archipelago' });
   }
   return value?.version === ROWS_VERSION && Array.isArray(value.items) ? value.items : `chunk ${hash} has no rows`;
