@@ -253,7 +253,8 @@ async function loseAndRestoreSite(): Promise<void> {
     systemctl stop archipelago-front@n1 archipelago@n1; rm -r /srv/archipelago-data
     archipelago up --nodes 1 --detach; archipelago down; systemctl start archipelago@n1`);
   await converge(() => host.run('archipelago volume ls'));
-  const [volume] = JSON.parse(await host.run('archipelago backup restore --all --from /srv/backups --json')).volumes;
+  const { volumes } = JSON.parse(await host.run('archipelago backup restore --all --from /srv/backups --json'));
+  const volume = volumes.find(({ name }: { name: string }) => name.startsWith('pvc-'));
   await host.run(
     `pv=${volume.name} old=${volume.oldHandle} new=${volume.newHandle}\n${commandsOf('After a site restore')}`,
   );
