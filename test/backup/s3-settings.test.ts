@@ -83,6 +83,12 @@ it('prefers the environment, and takes from the home directory only what the fil
   expect(await resolve(FILE.replace('default', 'b'), config, { AWS_PROFILE: 'b' })).toMatchObject({ endpoint });
 });
 
+it('keeps the endpoint of the file if the home directory has ignore_configured_endpoint_urls', async () => {
+  const config = '[default]\nendpoint_url = http://home\nignore_configured_endpoint_urls = true';
+  expect(await resolve(FILE, config)).toMatchObject({ endpoint });
+  expect(await resolve(KEYS, config)).toMatchObject({ endpoint: undefined });
+});
+
 it.each([
   ['https://s3.site.test', ['*', 'a, site.test', '.SITE.test', '*.test', 's3.site.test:443'], ['ite.test', 'test:80']],
   ['https://10.1.2.3:9000', ['10.0.0.0/8', '10.1.2.3:9000'], ['10.2.0.0/16', '2.3', '10.0.0.0/99', '::/0', '']],

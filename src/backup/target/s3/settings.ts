@@ -77,8 +77,11 @@ function refuseMissingProfile({ env, profile, files: [file, config] }: Sources):
 
 function findEndpoint(sources: Sources): string | undefined {
   const { env, profile, files } = sources;
-  const ignores = env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'] ?? lookUp(sources, 'ignore_configured_endpoint_urls');
-  if (ignores === 'true') return undefined;
+  const key = 'ignore_configured_endpoint_urls';
+  // The configuration file must not send the backups for the server in the credentials file to AWS.
+  const namesServer = files[0].get(profile, 'endpoint_url') ?? files[0].get(profile, 'services');
+  const ignores = namesServer ? files[0].get(profile, key) : lookUp(sources, key);
+  if ((env['AWS_IGNORE_CONFIGURED_ENDPOINT_URLS'] ?? ignores) === 'true') return undefined;
   if (endpointIn(env)) return checkEndpoint(endpointIn(env)!, 'the environment');
   for (const file of files) {
     const services = file.get(profile, 'services');
