@@ -2,9 +2,12 @@
 import type { RequestListener, ServerResponse } from 'node:http';
 import { inspect } from 'node:util';
 import { beforeEach, expect, it } from 'vitest';
+import { withRestoreLease } from '../../src/backup/restore-leases.ts';
 import { listNames } from '../../src/backup/target/format.ts';
+import { plainTarget } from '../../src/backup/target/target.ts';
 import type { Transport } from '../../src/backup/target/transport.ts';
 import { against, skippingClock, useEnvironment } from './s3-server.ts';
+import { contextOf } from './support.ts';
 
 beforeEach(() => useEnvironment());
 
@@ -32,6 +35,7 @@ const partly = (then: (response: ServerResponse) => unknown) => (response: Serve
 it.each<[string, (response: ServerResponse) => unknown]>([
   ['HTTP 500', refuse(500, 'InternalError')],
   ['the page of a load balancer', (response) => response.writeHead(502).end('<html><hr>Bad Gateway</html>')],
+  ['a reverse proxy without a route', (response) => response.writeHead(404).end('404 page not found')],
   ['HTTP 503', refuse(503, 'SlowDown')],
   ['HTTP 429', (response) => response.writeHead(429).end('later')],
   ['RequestTimeout', refuse(400, 'RequestTimeout')],
@@ -50,6 +54,26 @@ it.each<[string, (response: ServerResponse) => unknown]>([
     Promise.all([read(target).then(String), list(target), target.write('key', Buffer.from('x')), target.remove('key')]);
   const options = { isUnattended: true, stallMs: name.includes('stall') ? 100 : undefined };
   expect(await against(flaky, all, options)).toEqual(['data', ['a', 'b'], undefined, undefined]);
+});
+
+it.each([
+  ['only reads work', (method: string) => method !== 'GET', 1],
+  ['all requests fail for a minute', (_: string, nowMs: number) => nowMs < 60_000, 0],
+])('restores, with a lease if possible, when %s', async (_, isRefused, warningCount) => {
+  const clock = skippingClock();
+  const degraded: RequestListener = ({ method }, response) =>
+    isRefused(method!, clock.nowMs()) ? refuse(503, 'SlowDownWrite')(response) : response.end();
+  const warnings: string[] = [];
+  const onWarning = (warning: string) => warnings.push(warning);
+  const restore = (target: Transport) =>
+    withRestoreLease('id', { ...contextOf(plainTarget(target)), onWarning }, () => read(target));
+  expect(await against(degraded, restore, { clock })).not.toBeNull();
+  expect([warnings.length, clock.nowMs() < 120_000]).toEqual([warningCount, true]);
+});
+
+it('ignores the options for AWS endpoints with another server', async () => {
+  useEnvironment({ AWS_USE_DUALSTACK_ENDPOINT: 'true', AWS_USE_FIPS_ENDPOINT: 'true' });
+  expect(String(await against((_, response) => response.end('data'), read))).toBe('data');
 });
 
 it('reads the start of files over one connection', async () => {

@@ -84,7 +84,7 @@ export class DirectoryTarget implements Transport {
   }
 
   write(key: string, content: Uint8Array): Promise<void> {
-    return this.guard('writing', key, async (path) => {
+    return this.change('writing', key, async (path) => {
       const temporary = join(this.name, INCOMPLETE, randomId());
       for (const each of [temporary, path]) await this.makeDirectory(dirname(each));
       const file = await open(temporary, 'wx', 0o600);
@@ -103,7 +103,7 @@ export class DirectoryTarget implements Transport {
   }
 
   async remove(key: string): Promise<void> {
-    await this.guard('removing', key, (path) => this.unlessMissing(() => unlink(path)));
+    await this.change('removing', key, (path) => this.unlessMissing(() => unlink(path)));
   }
 
   retainsRemovedFiles(): boolean {
@@ -202,6 +202,11 @@ export class DirectoryTarget implements Transport {
   private guard<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
     const attempt = () => this.attempt(verb, key, call);
     return this.retrier?.run(attempt) ?? attempt();
+  }
+
+  private change<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
+    const attempt = () => this.attempt(verb, key, call);
+    return this.retrier?.change(key, attempt, (...request) => this.readOnce(...request)) ?? attempt();
   }
 
   /** An empty mount point must neither receive files nor count as a target without any. */

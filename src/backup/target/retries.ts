@@ -1,11 +1,17 @@
 /** Repeats the requests to a target for as long as an outage may last. All requests of one operation share a state. */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { DAMAGED, RESTORING } from './format.ts';
+import { TARGET_FILE } from './target-file.ts';
 
 const RETRY_MS = 10 * 60_000;
 /** A server that has never responded is more likely mistyped than down. */
 const FIRST_CONTACT_MS = 5000;
 /** How long one file must fail, while another is readable, to count as lost. */
 const LOST_FILE_MS = 30_000;
+/** The directories to which restores and verifications write. Both must work if the target serves only reads. */
+const OPTIONAL_DIRECTORIES = [RESTORING, DAMAGED];
+/** How long a change in those directories is repeated while the target is readable. */
+const OPTIONAL_CHANGE_MS = 3000;
 /** After a request has given up, no other one waits for this long, so that the cleanup of the operation ends. */
 const CLEANUP_MS = 60_000;
 const FIRST_PAUSE_MS = 100;
@@ -46,6 +52,8 @@ export interface RetryOptions {
 type Probe = (mustBeSimilar: boolean) => Promise<boolean>;
 type ReadFile = (key: string, maxBytes: number) => Promise<Buffer | null>;
 
+const succeeds = async (request: Promise<unknown>) => (await Promise.allSettled([request]))[0].status === 'fulfilled';
+
 export class Retrier {
   private readonly options: RetryOptions;
   /** The file that was read last, in each top-level directory and, under '', in all. */
@@ -75,11 +83,26 @@ export class Retrier {
     const canReadOther = async (mustBeSimilar: boolean) => {
       const places = mustBeSimilar ? [directory] : [directory, ''];
       const other = places.map((each) => this.readable.get(each)).find((each) => each && each !== key);
-      return other !== undefined && (await Promise.allSettled([read(other, maxBytes)]))[0].status === 'fulfilled';
+      return other !== undefined && succeeds(read(other, maxBytes));
     };
     const content = await this.run(() => read(key, maxBytes), canReadOther);
     if (content !== null) this.readable.set(directory, key).set('', key);
     return content;
+  }
+
+  /** Runs a write or a removal. An optional one that gives up early does not affect the other requests. */
+  change<Result>(key: string, attempt: () => Promise<Result>, read: ReadFile): Promise<Result> {
+    if (!OPTIONAL_DIRECTORIES.includes(key.split('/')[0]!)) return this.run(attempt);
+    let aloneSinceMs = Number.POSITIVE_INFINITY;
+    return this.run(() =>
+      attempt().catch(async (error: unknown) => {
+        if (!(error instanceof TransientError)) throw error;
+        const isAlone = await succeeds(read(TARGET_FILE, 1));
+        const nowMs = this.options.clock.nowMs();
+        aloneSinceMs = isAlone ? Math.min(aloneSinceMs, nowMs) : Number.POSITIVE_INFINITY;
+        throw nowMs - aloneSinceMs < OPTIONAL_CHANGE_MS ? error : new ArchipelagoError('unavailable', error.message);
+      }),
+    );
   }
 
   private async repeat<Result>(

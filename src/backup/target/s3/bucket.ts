@@ -97,10 +97,11 @@ export class Bucket {
       });
     }
     if (status === 507 || /Quota|StorageFull/.test(name)) return fullTarget(this, undefined);
-    const reason = /^(Unknown(Error)?|Error|\d+)$/.test(name) ? '' : ` (${name})`;
+    const reason = /^(Unknown(Error)?|Error|NotFound|\d+)$/.test(name) ? '' : ` (${name})`;
     const message = `${what}: ${server} responded with HTTP ${status}${reason}`;
-    // A proxy responds in the place of a server that it cannot reach.
-    if (status >= 500 && proxy !== null && reason === '') return new TransientError('unreachable', message, { hint });
+    // A proxy responds in the place of a server that it cannot reach. A reverse proxy may drop its route.
+    const isFromProxy = status === 404 ? $metadata?.requestId === undefined : status >= 500 && proxy !== null;
+    if (isFromProxy && reason === '') return new TransientError('unreachable', message, { hint });
     // MinIO reports an object that fails its checksum as SlowDownRead.
     if (status === 500 || name === 'SlowDownRead') return new TransientError('fault', message);
     if (status > 501 || status === 408 || status === 429 || TRANSIENT_NAMES.test(name) || $metadata?.clockSkewCorrected)
@@ -121,7 +122,10 @@ function createClient({ endpoint, region, credentials, addressingStyle }: S3Sett
   const s3 = new S3({
     region,
     ...(credentials && { credentials: { ...credentials } }),
-    ...(endpoint === undefined ? { followRegionRedirects: true } : { endpoint }),
+    // The SDK would take the variants of AWS endpoints from ~/.aws/config, and then refuse any other server.
+    ...(endpoint === undefined
+      ? { followRegionRedirects: true }
+      : { endpoint, useDualstackEndpoint: false, useFipsEndpoint: false }),
     forcePathStyle: addressingStyle === 'auto' ? endpoint !== undefined : addressingStyle === 'path',
     maxAttempts: 1,
     // Many servers refuse the newer checksums. Uploads carry Content-MD5, and the format verifies downloads.

@@ -58,12 +58,12 @@ export class S3Target implements Transport {
 
   async write(key: string, content: Uint8Array): Promise<void> {
     const upload = { ...this.bucket.addressOf(key), Body: content, ContentMD5: hash('md5', content, 'base64') };
-    await this.request('writing', key, (s3) => s3.putObject(upload));
+    await this.change('writing', key, (s3) => s3.putObject(upload));
   }
 
   async remove(key: string): Promise<void> {
     const address = this.bucket.addressOf(key);
-    const response = await this.request('removing', key, (s3) => s3.deleteObject(address).catch(unlessMissing));
+    const response = await this.change('removing', key, (s3) => s3.deleteObject(address).catch(unlessMissing));
     if (response?.DeleteMarker) this.hasLeftVersions = true;
   }
 
@@ -90,6 +90,11 @@ export class S3Target implements Transport {
 
   protected request<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
     return this.retrier.run(() => this.bucket.attempt(verb, key, call));
+  }
+
+  private change<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+    const attempt = () => this.bucket.attempt(verb, key, call);
+    return this.retrier.change(key, attempt, (...request) => this.download(...request));
   }
 
   /** Makes one attempt. */
