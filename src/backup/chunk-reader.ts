@@ -1,20 +1,29 @@
-/** Reads chunks by their hashes. */
+/** Reads chunks by their hashes, and marks damaged files so that the next backup sends them again. */
+import { EMPTY } from '../base/index.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import { listCopies } from './chunk-listing.ts';
 import { missingChunk, readChunk, wrongLength } from './chunks.ts';
-import type { TargetContext } from './context.ts';
+import { PARALLEL_REQUESTS, parallelChunks, type TargetContext } from './context.ts';
+import { DAMAGED } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
 export class ChunkReader {
-  /** Receives the name of each damaged file. */
-  onDamage?: (name: string) => Promise<void>;
+  /** Makes a read fail if it cannot mark a damaged file. */
+  mustMarkDamage = false;
   private readonly target: Target;
   private readonly index: ChunkIndex;
+  private isWritable = true;
 
   constructor({ target, chunks }: Pick<TargetContext, 'target' | 'chunks'>, expectedChunks = 0) {
     this.target = target;
     this.index = chunks ?? new ChunkIndex(target);
     this.index.expect(expectedChunks);
+  }
+
+  /** Returns how many chunks to read at once. With a lookup for each, only half of them are being transferred. */
+  async parallelReads(chunkBytes: number): Promise<number> {
+    const needsLookups = this.target.listsByPrefix && !(await this.index.prefersListing());
+    return parallelChunks(chunkBytes, needsLookups ? 2 * PARALLEL_REQUESTS : PARALLEL_REQUESTS);
   }
 
   /** Returns the verified data, or the problem if no copy is intact. Throws if the target is unavailable. */
@@ -26,7 +35,7 @@ export class ChunkReader {
         if (read === null) continue;
         if ('data' in read) return read.data.length === lengthBytes ? read.data : wrongLength(hash);
         problem = read.problem;
-        await this.onDamage?.(name);
+        if (this.isWritable) await this.markDamaged(name);
       }
     }
     return problem;
@@ -37,5 +46,16 @@ export class ChunkReader {
     const indexed = (await this.index.copiesOf(hash)).map(({ name }) => name);
     yield indexed;
     yield (await listCopies(this.target, hash)).map(({ name }) => name).filter((name) => !indexed.includes(name));
+  }
+
+  private async markDamaged(name: string): Promise<void> {
+    try {
+      await this.target.write(`${DAMAGED}/${name}`, EMPTY);
+      await this.target.sync(DAMAGED);
+    } catch (error) {
+      if (this.mustMarkDamage) throw error;
+      // A read-only or full target must stay restorable.
+      this.isWritable = false;
+    }
   }
 }

@@ -11,7 +11,8 @@ export const PARALLEL_REQUESTS = 16;
 export const PARALLEL_LOOKUPS = 64;
 export const MAX_BYTES_IN_FLIGHT = 128 * 1024 ** 2;
 
-export const parallelChunks = (chunkBytes: number) => Math.min(PARALLEL_REQUESTS, MAX_BYTES_IN_FLIGHT / chunkBytes);
+export const parallelChunks = (chunkBytes: number, requests = PARALLEL_REQUESTS) =>
+  Math.min(requests, MAX_BYTES_IN_FLIGHT / chunkBytes);
 
 export interface TargetContext {
   readonly target: Target;

@@ -80,6 +80,21 @@ it.each([0, 3000, 20_000])('shares one listing of %d foreign chunks among the ba
   expect(await count(() => increment(99, chunks))).toBeLessThan(20);
 });
 
+it.each([
+  [0, 16],
+  [1e5, 32],
+])('restores beside %d foreign chunks with %d in flight, which hides any lookups', async (foreign, expected) => {
+  const { target, base } = await start(foreign);
+  let [inFlight, peak] = [0, 0];
+  const read: Target['read'] = async (...request) => {
+    peak = Math.max(peak, ++inFlight);
+    await nextTurn();
+    inFlight--;
+    return target.read(...request);
+  };
+  expect([await restoresAs({ ...target, read }, base, imageOf(...FILLS)), peak]).toEqual([true, expected]);
+});
+
 it('reads each header and each deletion list once in a run', async () => {
   const { target, context, base, increment, count } = await start(0);
   const first = await count(() => listBackups(context));

@@ -79,6 +79,15 @@ it.each(['missing', 'truncated', 'altered'])('names the backups of a %s chunk un
   expect([files.has(keys[0]!), await listNames(target, 'damaged')]).toEqual([false, []]);
 });
 
+it('repairs the damage that a restore has found with the next backup', async () => {
+  const { files, target, id, keys, incremental } = await start(imageOf(1));
+  await target.write(keys[0]!, Buffer.alloc(files.get(keys[0]!)!.length));
+  const readOnly = { ...target, write: () => Promise.reject(new ArchipelagoError('forbidden', 'injected')) };
+  for (const each of [readOnly, target])
+    await expect(restoresAs(each, id, imageOf(1))).rejects.toMatchObject({ code: 'corrupt' });
+  expect(await restoresAs(target, await backUp(target, imageOf(1), incremental), imageOf(1))).toBe(true);
+});
+
 it('marks a file that the server has lost, but nothing in an outage', async () => {
   const { target, id } = await start(imageOf(1));
   const failing = (code: ErrorCode): Target => ({

@@ -1,10 +1,9 @@
 /** Finds the pieces that earlier parts have stored. Only the sections of one key range are read at a time. */
 
-import { BoundedMap, EMPTY, forEachBounded } from '../../base/index.ts';
+import { BoundedMap, forEachBounded } from '../../base/index.ts';
 import { ChunkReader } from '../chunk-reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import type { Manifest } from '../manifest.ts';
-import { DAMAGED } from '../target/format.ts';
 import {
   includesKey,
   type KeyRange,
@@ -38,7 +37,7 @@ export class PreviousParts {
   static async open(ids: readonly string[], context: TargetContext): Promise<PreviousParts> {
     const reader = new ChunkReader(context);
     // Unchanged rows give the same chunk, so the new part would rely on the damaged file.
-    reader.onDamage = (name) => context.target.write(`${DAMAGED}/${name}`, EMPTY);
+    reader.mustMarkDamage = true;
     return new PreviousParts(await readParts(ids, reader, context), reader, context);
   }
 

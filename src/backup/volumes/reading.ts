@@ -2,7 +2,7 @@
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
 import { ChunkReader } from '../chunk-reader.ts';
-import { parallelChunks, type TargetContext } from '../context.ts';
+import type { TargetContext } from '../context.ts';
 import { type ChunkHashes, chunkLength, type Geometry, type Manifest, readHeader, readManifest } from '../manifest.ts';
 import { noSuchBackup } from '../target/errors.ts';
 import type { Target } from '../target/target.ts';
@@ -31,7 +31,7 @@ export async function readBackup(
 ): Promise<void> {
   const { target, signal } = context;
   const reader = new ChunkReader(context, table.size);
-  await forEachBounded(table, parallelChunks(header.chunkSize), async ([index, hash]) => {
+  await forEachBounded(table, await reader.parallelReads(header.chunkSize), async ([index, hash]) => {
     signal.throwIfAborted();
     const offset = index * header.chunkSize;
     const length = chunkLength(header, index);
