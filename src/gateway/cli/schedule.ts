@@ -89,7 +89,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   });
 }
 
-function createCommand(): LeafCommand<SettingOptions & { cron: string; paused?: true }> {
+function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
   return {
     usage: 'create <name>',
     summary: 'Create a schedule for all volumes, or for those with a label',
@@ -114,7 +114,7 @@ function createCommand(): LeafCommand<SettingOptions & { cron: string; paused?: 
       if (!KEEP_RULES.some((name) => settings[name]))
         throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
       const { node, body: given } = await locate(client, settings);
-      const body = { name: args[0]!, ...given, cron: options.cron, paused: options.paused };
+      const body = { name: args[0]!, ...given, cron: given.cron!, paused: options.paused };
       await requireOptions(node.request, newerOptionOf(body, 'create'));
       const view = await node.request('createSchedule', { body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);

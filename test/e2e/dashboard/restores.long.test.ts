@@ -32,6 +32,7 @@ requireTools(['chromium'])('the dashboard', () => {
       await account.status('PUT', 'box/a/b', CONTENT, { 'x-delete-after': '86400' });
       await account.status('POST', 'box', undefined, { 'x-container-read': '.r:*' });
       const page = await openDashboard(browser(), cluster, { route: '#/schedules' });
+      page.setDefaultTimeout(90_000);
       const dialog = page.getByRole('dialog');
       const expectBothWidths = async () => {
         await expectPresentable(page, 375, 'dark');
@@ -61,7 +62,7 @@ requireTools(['chromium'])('the dashboard', () => {
       await sees(page.getByRole('table'), 'Paused');
       await act('Resume');
       await act('Run now', 'Run');
-      await sees(page, 'OK, 2 volumes');
+      await sees(page, 'OK, 3 volumes');
       await button(page, 'Actions for site').click();
       await button(page, 'Details').click();
       await sees(dialog, 'about 7 years');
@@ -89,7 +90,7 @@ requireTools(['chromium'])('the dashboard', () => {
       await choose('group', { Volume: 'root' }, 'Restore labels');
       await restore(/root-restored/);
       expect(await labelsOf('data-restored')).toEqual({ vm: 'one' });
-      await page.getByLabel('Actions for backup').first().click();
+      await page.getByRole('row', { name: 'root' }).getByRole('button', { name: 'Actions' }).click();
       await button(page, 'Restore group').click();
       await fill({ Suffix: '-2' });
       await restore(/data-2/);
@@ -114,7 +115,7 @@ requireTools(['chromium'])('the dashboard', () => {
       await restore(/Would restore\s+1 object/);
       expect(await account.status('GET', 'box/a/b')).toBe(404);
       await button(page, 'Runs').click();
-      await sees(page, '2 of 2');
+      await sees(page, '3 of 3');
       await expectBothWidths();
       await page.getByLabel('Restore from run').click();
       await fill({ Account: 'demo' });

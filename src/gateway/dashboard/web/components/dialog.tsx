@@ -95,6 +95,11 @@ interface FormDialogProps {
 export function FormDialog({ title, action, danger, wide, onSubmit, children }: FormDialogProps) {
   const isBusy = useSignal(false);
   const failure = useSignal<unknown>(null);
+  const actions = useRef<HTMLDivElement>(null);
+  // In a long form, the error would appear out of sight.
+  useLayoutEffect(() => {
+    if (failure.value !== null) actions.current!.scrollIntoView({ block: 'nearest' });
+  }, [failure.value]);
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
     if (isBusy.value) return;
@@ -118,7 +123,7 @@ export function FormDialog({ title, action, danger, wide, onSubmit, children }: 
           {children}
           {failure.value !== null && <ErrorNotice error={failure.value} />}
         </div>
-        <div class="dialog-actions">
+        <div class="dialog-actions" ref={actions}>
           <button type="button" class="button" onClick={closeDialog}>
             {isBusy.value ? 'Close' : 'Cancel'}
           </button>

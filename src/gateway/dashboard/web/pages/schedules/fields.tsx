@@ -5,7 +5,7 @@ import { can } from '../../session.ts';
 import { Field, type FieldOption, type FormValues } from '../../ui.ts';
 
 const SCOPES: FieldOption[] = [
-  ['labels', 'Those with a label'],
+  ['labels', 'By label'],
   ['all', 'All'],
 ];
 const CHUNK_SIZES = Array.from({ length: 11 }, (_, power) => exactSize(65_536 << power));
@@ -28,7 +28,11 @@ export function SettingFields({ initial }: { initial: Readonly<FormValues> }) {
           onChange={setScope}
           hint={isAll && 'Backups also include objects, accounts and settings.'}
         />
-        <Field label="Group by" {...bind('groupBy')} hint="A label key. The volumes of one value share an instant." />
+        <Field
+          label="Group by"
+          {...bind('groupBy')}
+          hint="A label key. Volumes with equal values are captured together."
+        />
       </div>
       {!isAll && (
         <Field label="Label" {...bind('labels')} rows={2} required hint="KEY=VALUE. A volume must match every line." />
@@ -55,8 +59,8 @@ export function SettingFields({ initial }: { initial: Readonly<FormValues> }) {
           <Field label="Keep monthly" {...bind('keepMonthly')} {...COUNT} />
         </div>
         <p class="hint">
-          Of each volume, the newest ones and the last one of so many days, weeks and months. A run permanently removes
-          the others that this schedule has created.
+          Keep counts the newest ones of each volume. The other fields count days, weeks and months, and keep the last
+          one of each. A run permanently removes the rest.
         </p>
       </div>
       {can('createBackup') && backupFields(bind)}
