@@ -24,7 +24,9 @@ export async function reconcileBases(run: ScheduledRun, snapshots: readonly Volu
   const previous = schedule.last?.bases;
   const key = previous?.location === location && previous.targetId === targetId ? previous.key : survey.targetKey;
   const label = BACKUP_BASE_LABEL + key;
-  const isUsed = [...cluster.registry.schedules.values()].some(({ target }) => target?.location === previous?.location && target?.id === previous?.targetId);
+  const isUsed = [...cluster.registry.schedules.values()].some(
+    ({ target }) => target?.location === previous?.location && target?.id === previous?.targetId,
+  );
   const oldLabel = previous === undefined || isUsed ? label : BACKUP_BASE_LABEL + previous.key;
   const stored = new Set<string | undefined>(survey.backupIds);
   await forEachBounded(snapshots, PARALLEL_PROPOSALS, async ({ id, labels }) => {

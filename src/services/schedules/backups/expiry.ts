@@ -19,6 +19,8 @@ export interface RetentionFacts {
   readonly clusterId: string;
   /** All volumes, including those in the trash. */
   readonly volumeIds: readonly string[];
+  /** The volumes of this cluster from which those were restored. */
+  readonly sourceIds: readonly string[];
   readonly wallMs: number;
 }
 
@@ -46,10 +48,11 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
   // A repeated group, or the worker of a previous leader, adds a second backup to a run.
   const bestOf = (some: ScheduledBackup[]) => some.findLast(isWhole) ?? some.findLast(isIntact) ?? some.at(-1);
   const existing = new Set(facts.volumeIds);
+  // Until a restored volume has a backup of its own, those of its source are its last ones.
+  const needed = new Set([...existing, ...facts.sourceIds]);
   return historiesOf(own, facts.clusterId, existing).flatMap(({ volumeId, history }) => {
     const idleDays = (wallMs - Date.parse(history.at(-1)!.snapshotAt)) / DAY_MS;
-    if (!existing.has(volumeId) && idleDays > (schedule.keepRemovedDays ?? Infinity))
-      return history.map(({ id }) => id);
+    if (!needed.has(volumeId) && idleDays > (schedule.keepRemovedDays ?? Infinity)) return history.map(({ id }) => id);
     const byRun = Map.groupBy(history, runOf);
     if (!isFull && !byRun.has(startedAt)) return [];
     // Damaged backups may lack different ranges.

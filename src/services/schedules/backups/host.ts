@@ -178,7 +178,9 @@ class HostedWorker {
     const startedAt = latestStartOf(started);
     const schedule = await currentSchedule(cluster, { scheduleId: started.scheduleId, startedAt });
     if (!hasSameTarget(schedule, started)) throw targetChanged();
-    const volumeIds = Array.from(registry.records(), ({ id, kind }) => (kind === 'volume' ? String(id) : [])).flat();
-    return { schedule, startedAt, clusterId, volumeIds, wallMs: clock.wallMs() };
+    const volumes = registry.sortedRecords().filter(({ kind }) => kind === 'volume');
+    const volumeIds = volumes.map(({ id }) => String(id));
+    const sourceIds = volumes.flatMap(({ restoredFrom: from }) => (from?.clusterId === clusterId ? from.id : []));
+    return { schedule, startedAt, clusterId, volumeIds, sourceIds, wallMs: clock.wallMs() };
   }
 }

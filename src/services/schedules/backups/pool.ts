@@ -6,6 +6,7 @@ import {
   type BackupTask,
   type BackupTasks,
   type TaskKind,
+  type TaskOutcome,
   WORKER_LEASE_MS,
   type WorkerReport,
 } from '../../../cluster/backup-worker-methods.ts';
@@ -39,6 +40,8 @@ interface QueuedTask extends Omit<BackupTask, 'number'> {
   readonly owner: string | null;
   readonly result: PromiseWithResolvers<unknown>;
   attempts: number;
+  /** The first failure of a backup, whose cause may be the node. */
+  failure?: { readonly node: string; readonly outcome: TaskOutcome };
 }
 
 interface Worker {
@@ -60,6 +63,8 @@ export class WorkerPool {
   private readonly errors = new Map<string, ArchipelagoError>();
   /** By the node that should perform them. No list is empty. */
   private readonly queues = new Map<string | null, QueuedTask[]>();
+  /** The failed backups that wait for another node. */
+  private readonly retries: QueuedTask[] = [];
   private readonly stops: Promise<unknown>[] = [];
   private readonly assembledMs: number;
   private wanted: number;
@@ -115,7 +120,7 @@ export class WorkerPool {
     const { node, clock } = this.options.cluster;
     this.recruit();
     const workers = [...this.workers];
-    const isAssembling = workers.some((worker) => !isReady(worker) && !isDelayed(worker));
+    const isAssembling = workers.some(isStarting);
     if (workers.length === 0) this.fail(this.errors.get(node)!);
     else if (!isAssembling || clock.nowMs() >= this.assembledMs) this.dispatch();
   }
@@ -151,16 +156,40 @@ export class WorkerPool {
     const { parallel } = this.options.schedule;
     const maxTasks = parallel === undefined ? WORKER_TASKS.usual : WORKER_TASKS.most;
     let running = [...this.workers].reduce((sum, { tasks }) => sum + tasks.size, 0);
+    while (this.retries.length > 0 && running < (parallel ?? Infinity)) {
+      const { node, outcome } = this.retries[0]!.failure!;
+      const worker = this.available().find((each) => each.node !== node);
+      const isExpected = [...this.workers].some((each) => each.node !== node && isStarting(each));
+      if (worker === undefined ? isExpected : worker.tasks.size >= maxTasks) break;
+      const task = this.retries.shift()!;
+      if (worker === undefined) this.settle(task, outcome, node);
+      else {
+        this.assign(task, worker);
+        running++;
+      }
+    }
     for (; queues.size > 0 && running < (parallel ?? Infinity); running++) {
       const available = this.available();
       const idlest = available.filter(({ tasks }) => tasks.size < maxTasks && tasks.size === available[0]!.tasks.size);
       const worker = idlest.find(({ node }) => queues.has(node)) ?? idlest[0];
       if (worker === undefined) return;
-      const task = this.takeTask(worker, available);
-      if (task.kind === 'survey') this.surveyor = worker;
-      worker.tasks.set(++this.lastNumber, task);
-      worker.assigned.notify();
+      this.assign(this.takeTask(worker, available), worker);
     }
+  }
+
+  private assign(task: QueuedTask, worker: Worker): void {
+    if (task.kind === 'survey') this.surveyor = worker;
+    worker.tasks.set(++this.lastNumber, task);
+    worker.assigned.notify();
+  }
+
+  /** A node that cannot read the store fails fast, and so takes most volumes. Each gets an attempt on a second node. */
+  private settle(task: QueuedTask, outcome: TaskOutcome, node: string): void {
+    if (task.kind === 'backUp' && task.failure === undefined && maySucceedElsewhere(outcome)) {
+      this.retries.push({ ...task, failure: { node, outcome } });
+      this.wanted = Math.max(this.wanted, 2);
+    } else if ('error' in outcome) task.result.reject(ArchipelagoError.fromBody(outcome.error));
+    else task.result.resolve(outcome.output);
   }
 
   /** Any node can read a snapshot. A worker takes its own volumes, then those without a worker, then any. */
@@ -190,8 +219,7 @@ export class WorkerPool {
       for (const outcome of report.outcomes) {
         const task = worker.tasks.get(outcome.number);
         worker.tasks.delete(outcome.number);
-        if ('error' in outcome) task?.result.reject(ArchipelagoError.fromBody(outcome.error));
-        else task?.result.resolve(outcome.output);
+        if (task !== undefined) this.settle(task, outcome, worker.node);
       }
       if (report.error !== null) throw ArchipelagoError.fromBody(report.error);
       worker.report = report;
@@ -253,7 +281,7 @@ export class WorkerPool {
 
   private fail(error: ArchipelagoError): void {
     this.failure ??= error;
-    const lists = [...this.queues.values(), ...Array.from(this.workers, ({ tasks }) => tasks.values())];
+    const lists = [this.retries, ...this.queues.values(), ...Array.from(this.workers, ({ tasks }) => tasks.values())];
     for (const tasks of lists) for (const { result } of tasks) result.reject(error);
     this.queues.clear();
     for (const worker of this.workers) this.stop(worker);
@@ -264,6 +292,13 @@ const isReady = ({ report }: Worker) => report?.state === 'ready';
 
 /** Another node should stand in for such a worker. */
 const isDelayed = ({ report }: Worker) => report !== null && (report.state === 'queued' || report.waiting !== null);
+
+const isStarting = (worker: Worker) => !isReady(worker) && !isDelayed(worker);
+
+function maySucceedElsewhere(outcome: TaskOutcome): boolean {
+  const errors = 'error' in outcome ? [outcome.error] : (outcome.output as BackupTasks['backUp']['output']);
+  return errors.some((error) => error !== null && error.code !== 'no-space' && error.code !== 'cancelled');
+}
 
 /** Returns the nodes that can run a worker: those that own the most volumes first, and the leader before its equals. */
 function rankNodes({ cluster: { node: leader, registry }, work: { owners } }: PoolOptions): string[] {

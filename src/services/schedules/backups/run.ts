@@ -44,7 +44,7 @@ class BackupRun {
     const groups = groupsOf(this.volumes, schedule.groupBy);
     this.pending = new Map(groups.map((group) => [group, new Map()]));
     // A repeat has few volumes, and needs neither many workers nor a listing of all chunks.
-    const part = run.repeated?.succeeded ? Math.min(1, run.repeated.failed / (this.volumes.length || 1)) : 1;
+    const part = Math.max(0, 1 - (run.repeated?.succeeded ?? 0) / (this.volumes.length || 1));
     const chunks = (part * this.bytesOf(this.volumes)) / (schedule.chunkBytes ?? USUAL_CHUNK_BYTES);
     const onReport = (waiting: string | null) => {
       this.waiting = waiting;

@@ -21,6 +21,7 @@ function backupOf(id: string): ScheduledBackup {
 
 const FACTS = {
   ...{ startedAt: dayOf('5'), wallMs: Date.parse(dayOf('5')), clusterId: 'ours', volumeIds: ['a', 'b'] },
+  sourceIds: ['v'],
   schedule: { scheduleId: 's', keep: 2 },
 };
 
@@ -60,7 +61,7 @@ it('takes from a full target what exceeds the retention, but no last good backup
 });
 
 it("expires a removed volume's backups on request, once the newest is old enough", () => {
-  expect(expired('a1 x1 x2 y1 y4 Z1 w1 b5<w', false, { keepRemovedDays: 2 })).toBe('x1 x2');
+  expect(expired('a1 x1 x2 y1 y4 Z1 v1 w1 b5<w', false, { keepRemovedDays: 2 })).toBe('x1 x2');
 });
 
 it('adopts only the catalogs from before the first run of this cluster', () => {

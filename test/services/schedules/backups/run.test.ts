@@ -23,6 +23,7 @@ class FakeWorkers {
   readonly errors = new Map<number, ErrorCode>();
   durationMs = (_id: number) => 2000;
   freeSpace = (_keepsInterrupted: boolean) => 0;
+  brokenNode = '';
   mostInFlight = 0;
   private inFlight = 0;
   private readonly cluster: Cluster;
@@ -62,6 +63,7 @@ class FakeWorkers {
     if (kind.endsWith('Catalog')) return [];
     const freedBytes = kind === 'freeSpace' ? this.freeSpace(keepsInterrupted) : 0;
     if (kind !== 'backUp') return { pruned: 0, freedBytes, isSuspended: false, verification: null, errors: [] };
+    if (node.name === this.brokenNode) return [errorOf('io-error').toBody()];
     const id = ids[0]!;
     this.mostInFlight = Math.max(this.mostInFlight, ++this.inFlight);
     await pause(this.cluster.nodes.get(node.name)!.services.cluster.clock, this.durationMs(id), signal);
@@ -158,6 +160,13 @@ it('uses neither a drained node, nor a leader that lacks the target', async () =
   expect(usedNodes()).toEqual(['n3']);
 });
 
+it.each([1, 3])('repeats on other nodes what fails on one, with %i at a time', async (parallel) => {
+  const { run, workers } = await setUp({ parallel });
+  workers.brokenNode = 'n1';
+  expect(await run()).toMatchObject(SUCCESS);
+  expect(workers.mostInFlight).toBeLessThanOrEqual(parallel);
+});
+
 it('runs on the leader alone at level 4, and records nothing that an older node cannot read', async () => {
   const { run, usedNodes } = await setUp({}, 4);
   expect(await run()).toEqual({ ...SUCCESS, pruned: 0, startedAt: expect.any(String), finishedAt: expect.any(String) });
@@ -212,7 +221,7 @@ it('reports a lasting failure at once, and later repeats only that volume within
   expect(first).toMatchObject({ succeeded: 5, failed: 1, failures: [{ volume: 'b' }] });
   workers.steps.length = 0;
   await until(() => schedule().last !== first);
-  expect(workers.steps).toEqual(['survey', 'beginCatalog', 'backUp']);
+  expect(workers.steps).toEqual(['survey', 'beginCatalog', 'backUp', 'backUp']);
   workers.errors.clear();
   await until(() => schedule().lastSuccessAt !== null);
   expect(schedule().last).toMatchObject({ ...SUCCESS, startedAt: first.startedAt });
