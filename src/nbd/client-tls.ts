@@ -6,6 +6,8 @@ import type { ConnectionOptions, SecureContext } from 'node:tls';
 import { ArchipelagoError, pathExists } from '../base/index.ts';
 import type { NbdTls } from './uri.ts';
 
+const BETWEEN_LISTS = /(?<=-----END X509 CRL-----)(?=.*-----BEGIN X509 CRL)/s;
+
 export function tlsOptionsOf({ certificates, hostname, verifiesPeer }: NbdTls): ConnectionOptions {
   return {
     host: hostname,
@@ -23,7 +25,8 @@ function loadCertificates(directory: string): SecureContext {
     return process.getBuiltinModule('node:tls').createSecureContext({
       ca: read('ca-cert.pem'),
       allowPartialTrustChain: true,
-      ...(has('ca-crl.pem') && { crl: read('ca-crl.pem') }),
+      // Node reads only the first list of each text.
+      ...(has('ca-crl.pem') && { crl: String(read('ca-crl.pem')).split(BETWEEN_LISTS) }),
       ...(hasPair && { cert: read('client-cert.pem'), key: read('client-key.pem') }),
     });
   } catch (cause) {

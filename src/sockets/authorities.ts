@@ -22,6 +22,8 @@ export class ClientAuthorities {
   private readonly anchors: readonly X509Certificate[];
   /** The lists that OpenSSL cannot check, because it would also require the list of the absent root. */
   private readonly ownLists: readonly RevocationList[] | undefined;
+  /** Those of `ownLists` that each authority has signed. */
+  private readonly signedLists = new Map<X509Certificate, RevocationList[] | undefined>();
 
   constructor(trust: Trust) {
     this.certificates = trust.ca.map((pem) => new X509Certificate(pem));
@@ -30,6 +32,11 @@ export class ClientAuthorities {
     const ca = this.certificates.map((each) => (this.anchors.includes(each) ? markTrusted(each) : each.toString()));
     this.contextOptions = isPartial ? { ca } : trust;
     this.ownLists = isPartial ? trust.crl?.map(parseRevocationList) : undefined;
+    for (const each of this.certificates) {
+      const { subject } = identityOf(each);
+      const lists = this.ownLists?.filter((list) => list.issuer === subject && list.isSignedBy(each.publicKey));
+      this.signedLists.set(each, lists);
+    }
   }
 
   /** Returns OpenSSL's name for the reason to refuse a client that has passed the handshake, or null. */
@@ -47,15 +54,22 @@ export class ClientAuthorities {
       const refusal = this.revocationOf(certificate, issuer, wallMs);
       if (refusal !== null) return refusal;
       if (!this.anchors.includes(issuer)) chain.add(issuer);
+      else if (this.isRevoked(issuer)) return 'CERT_REVOKED';
     }
     return null;
   }
 
+  /** The list of an absent root is optional, and cannot be verified. */
+  private isRevoked(anchor: X509Certificate): boolean {
+    const { issuer, serial } = identityOf(anchor);
+    return this.ownLists?.some((list) => list.issuer === issuer && list.serials.has(serial)) ?? false;
+  }
+
   private revocationOf(certificate: X509Certificate, issuer: X509Certificate, wallMs: number): string | null {
-    const [{ subject }, { serial }] = [identityOf(issuer), identityOf(certificate)];
-    const lists = this.ownLists?.filter((list) => list.issuer === subject);
+    const lists = this.signedLists.get(issuer);
     if (lists === undefined) return null;
     if (lists.length === 0) return 'UNABLE_TO_GET_CRL';
+    const { serial } = identityOf(certificate);
     if (lists.some(({ serials }) => serials.has(serial))) return 'CERT_REVOKED';
     return lists.every(({ expiry }) => expiry !== null && expiry.getTime() < wallMs) ? 'CRL_HAS_EXPIRED' : null;
   }

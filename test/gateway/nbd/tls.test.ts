@@ -186,6 +186,7 @@ describe('certificates', () => {
 
 describe('an issuing authority without its root', () => {
   const issuing = createCertificate(['issuing'], { issuer, isAuthority: true });
+  const namesake = createCertificate(['issuing'], { issuer, isAuthority: true });
   const below = createCertificate(['below'], { issuer: issuing, isAuthority: true, serial: REVOKED_SERIAL });
   const clientOf = (authority: typeof issuer, serial = 2) => {
     const { cert, key } = createCertificate(['host'], { issuer: authority, serial });
@@ -201,7 +202,6 @@ describe('an issuing authority without its root', () => {
   it.each([{}, { crl: '' }])('admits its clients, and no others of the root: %j', async (files) => {
     const { secure } = await start(files);
     expect(await list(await secure(clientOf(issuing)))).toEqual(['v']);
-    const namesake = createCertificate(['issuing'], { issuer, isAuthority: true });
     for (const other of [issuer, namesake]) await expect(list(await secure(clientOf(other)))).rejects.toThrow('closed');
   });
 
@@ -212,6 +212,8 @@ describe('an issuing authority without its root', () => {
     ['CERT_REVOKED', clientOf(below), { ca: issuing.cert + below.cert, crl: bothLists }],
     ['UNABLE_TO_GET_ISSUER', clientOf(below), { crl: bothLists }],
     ['UNABLE_TO_GET_CRL', clientOf(issuing), { crl: revocationList(issuer, 1) }],
+    ['UNABLE_TO_GET_CRL', clientOf(issuing), { crl: revocationList(namesake, 1) }],
+    ['CERT_REVOKED', clientOf(below), { ca: below.cert, crl: bothLists }],
     ['CRL_HAS_EXPIRED', clientOf(issuing), { crl: revocationList(issuing, 1, '010101000000Z') }],
     ['CERT_HAS_EXPIRED', clientOf(expired), { ca: expired.cert, crl: '' }],
   ])('refuses a client: %s', async (reason, credentials, files) => {
@@ -247,7 +249,7 @@ describe('the client of import and export', () => {
   it.each([
     [/TLS with .* failed: Host: other/, FILES, '&tls-hostname=other'],
     [/TLS with .* failed: self-signed/, { ...FILES, 'ca-cert': '' }, ''],
-    [/certificate revoked/, { ...FILES, 'ca-crl': revocationList(issuer, 3) }, ''],
+    [/certificate revoked/, { ...FILES, 'ca-crl': `${revocationList(HOST, 1)}\n${revocationList(issuer, 3)}` }, ''],
     [/certificate required/, { 'ca-cert': issuer.cert }, ''],
     [/client-key.pem/, { 'ca-cert': issuer.cert, 'client-cert': HOST.cert }, ''],
   ])('fails with %s', async (reason, files, query) => {
