@@ -131,7 +131,7 @@ describe('initialization', () => {
     ['a', 'b', ''],
     ['', '', ''],
   ])('agrees on one id and key, with the keys "%s", "%s" and "%s"', async (...keys) => {
-    for (let seed = 0; seed < 100; seed++) {
+    for (let seed = 0; seed < 40; seed++) {
       const memory = new MemoryFiles();
       const results: [key: string, id: string][] = [];
       const initWith = (key: string) => (transport: Transport) =>

@@ -6,6 +6,7 @@ import type { ListObjectVersionsRequest } from '@aws-sdk/client-s3';
 import { run } from '../../../chaos/process/programs.ts';
 import { forEachBounded } from '../../../src/base/index.ts';
 import { GROUP_LABEL } from '../../../src/registry/index.ts';
+import { FIRST_VOLUME } from '../../../src/setup/local/up.ts';
 import { BULK_PREFIX, bodyOf, SHARED_OBJECT } from './populate.ts';
 import type { Site, Tenant, TenantClients } from './site.ts';
 
@@ -60,7 +61,7 @@ async function addVolumes(site: Site, inventory: Inventory): Promise<void> {
     const grants = (await site.admin.request('listAccess', { name })).map(({ client, readOnly }) => [client, readOnly]);
     // Each new cluster has a large, empty volume.
     const checksum =
-      volume.allocatedBytes === 0
+      name === FIRST_VOLUME.name
         ? null
         : await run('bash', ['-o', 'pipefail', '-c', 'nbdcopy "$0" - | cksum', site.uri(name)]);
     inventory.set(`volume ${name}`, { kind, size, blockSize, origin, limits, labels, group, grants, checksum });

@@ -75,6 +75,8 @@ requireTools(['minio', 'mcli'])('a versioned bucket', () => {
 
     expect((await backup('rm', id, '--from', TARGET)).stderr).toContain('the space stays in use');
     expect((await backup('change-key', TARGET, '--new-key-file', newKeyFile)).status).toBe(0);
+    const withNewKey = ['backup', 'ls', '--from', TARGET, '--as-of', asOf, '--key-file', newKeyFile, '--json'];
+    expect((await cli(withNewKey, options)).json).toMatchObject([{ id }]);
     for (const { Key } of Contents!) await s3.putObject({ Bucket, Key, Body: 'overwritten' });
     expect((await backup('ls', '--from', TARGET)).status).not.toBe(0);
 
