@@ -10,7 +10,7 @@ const SERVERS = new Map<string, JobServer>();
 for (const [name, load] of Object.entries(NODE_JOBS)) SERVERS.set(name, await load());
 
 /** A killed job continues until its next timer or call to the parent. A backup job needs the sockets of a real node. */
-export function inProcessJobs({ clock, openNode }: Pick<JobHost, 'clock' | 'openNode'>): RunJob {
+export function inProcessJobs({ clock, ...host }: Omit<JobHost, 'lowerCpuPriority'>): RunJob {
   return jobRunner((name) => {
     const [port, jobPort] = memoryPorts();
     let isKilled = false;
@@ -19,7 +19,7 @@ export function inProcessJobs({ clock, openNode }: Pick<JobHost, 'clock' | 'open
       wallMs: () => clock.wallMs(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, () => isKilled || callback()),
     };
-    SERVERS.get(name)!(jobPort, { clock: jobClock, openNode, lowerCpuPriority: () => undefined });
+    SERVERS.get(name)!(jobPort, { ...host, clock: jobClock, lowerCpuPriority: () => undefined });
     const kill = () => {
       isKilled = true;
       port.close();

@@ -1,7 +1,7 @@
 /** Compares the cluster with the model. */
 import { isDeepStrictEqual } from 'node:util';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { DOUBT_LABEL, type Registry, type VolumeRecord } from '../../../src/registry/index.ts';
+import { DOUBT_LABEL, isBackupSnapshot, type Registry, type VolumeRecord } from '../../../src/registry/index.ts';
 import { type Device, IO_READ } from '../../../src/volume/index.ts';
 import { submit } from '../ownership/io.ts';
 import { CELL_BYTES, type Cells, offsetOf, valueIn, ZEROS } from './cells.ts';
@@ -110,10 +110,14 @@ export function usersOf(registry: Registry): Map<string, string> {
   return new Map(registry.users().map(({ account, name, keyHash }) => [`${account}:${name}`, keyHash]));
 }
 
-/** Without the mark of a recovery, which `finishRecovery` checks. */
-export function labelsOf({ labels: { [DOUBT_LABEL]: _, ...labels } }: VolumeRecord): Disk['labels'] {
-  return labels;
+/** Without the mark of a recovery, which `finishRecovery` checks, and the labels of backups and restores. */
+export function labelsOf({ labels }: VolumeRecord): Disk['labels'] {
+  const isModeled = ([key]: [string, string]) => key !== DOUBT_LABEL && !/^archipelago\/(backup|restore)/.test(key);
+  return Object.fromEntries(Object.entries(labels).filter(isModeled));
 }
+
+/** The model lacks the snapshots of backups and the hidden volumes of restores. `checkLeftovers` covers them. */
+export const isInternal = (record: VolumeRecord) => isBackupSnapshot(record) || record.importer !== null;
 
 function checkUsers(run: Run): void {
   const [found, expected] = [usersOf(run.registry), run.model.users];
@@ -143,8 +147,10 @@ export function checkRegistry(run: Run): void {
       );
     }
   }
-  for (const { id, kind, name } of registry.volumes()) {
-    if (!model.disks.has(id)) run.violate('newest-state-wins', `${kind} ${name} (id ${id}) should not exist`);
+  for (const record of registry.volumes()) {
+    const { id, kind, name } = record;
+    if (!model.disks.has(id) && !isInternal(record))
+      run.violate('newest-state-wins', `${kind} ${name} (id ${id}) should not exist`);
   }
 }
 

@@ -1,6 +1,7 @@
 /** What the cluster must contain, according to the responses that clients have received. */
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { TargetModel } from './backups/target.ts';
 import type { Cells } from './cells.ts';
 import type { MultipartUpload } from './multipart.ts';
 import type { History } from './versions.ts';
@@ -86,6 +87,7 @@ export class Model {
   readonly scheduledSnapshots = new Map<string, Map<VolumeId, string>>();
   /** The ids of the schedules whose retention was set since the last recovery. No other may prune. */
   readonly confirmedSchedules = new Set<string>();
+  target = new TargetModel();
   hasContainer = false;
   readonly versions = new VersionsModel();
   upload: MultipartUpload | null = null;

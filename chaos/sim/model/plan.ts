@@ -33,6 +33,8 @@ export interface Plan extends Settings {
   readonly nodes: number;
   readonly isStoreExact: boolean;
   readonly steps: readonly Step[];
+  /** Precedes each execution, and returns the function that follows it. */
+  setUp?(): () => void;
 }
 
 export interface Execution {
@@ -81,6 +83,7 @@ function drawWeighted(random: Prng, weights: readonly number[]): number {
 }
 
 export async function execute(plan: Plan): Promise<Execution> {
+  const tearDown = plan.setUp?.();
   const cluster = new Cluster(plan);
   cluster.faults.isExact = plan.isStoreExact;
   const run = new Run(cluster);
@@ -120,6 +123,7 @@ export async function execute(plan: Plan): Promise<Execution> {
   } finally {
     scopedCycles.stop();
     for (const name of cluster.names) cluster.kill(name);
+    tearDown?.();
   }
 }
 

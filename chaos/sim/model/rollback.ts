@@ -6,7 +6,7 @@
 import type { VolumeId } from '../../../src/base/index.ts';
 import { doubtOf, hadLog, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { either, offsetOf, ZEROS } from './cells.ts';
-import { checkRegistry, labelsOf, usersOf } from './checks.ts';
+import { checkRegistry, isInternal, labelsOf, usersOf } from './checks.ts';
 import { type RegistryState, registryOf } from './cluster/registry-log.ts';
 import type { Disk } from './model.ts';
 import type { Run } from './run.ts';
@@ -60,6 +60,7 @@ export class Rollback {
     this.sound.clear();
     this.position = state.position;
     for (const record of [...registry.volumes(), ...registry.trashed.records()]) {
+      if (isInternal(record)) continue;
       const disk = diskOf(record);
       // Nothing expires before the adoption.
       if (record.trashed) run.model.trash.set(disk.id, { disk, keptUntilMs: Number.POSITIVE_INFINITY });
@@ -101,7 +102,8 @@ export class Rollback {
       else if (!this.live.has(disk.logId) && this.attached.get(disk.id) !== true) model.disks.delete(disk.id);
       if (record !== null && removed.has(disk.id)) this.compareRemoved(disk, record);
     }
-    for (const record of registry.volumes()) if (!model.disks.has(record.id)) this.compareFound(record);
+    for (const record of registry.volumes())
+      if (!model.disks.has(record.id) && !isInternal(record)) this.compareFound(record);
     checkRegistry(run);
     // The record that a log exists is lost with the registry states that had it.
     for (const content of model.contents.values()) if ((content.loggedAt ?? 0) > this.position) content.loggedAt = null;

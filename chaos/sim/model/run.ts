@@ -29,6 +29,8 @@ export type Property =
   | 'closed-account-stays-closed'
   /** A protected or attached disk is not destroyed, a trashed one is not served, and a restore does not overwrite. */
   | 'refused'
+  /** An acknowledged backup stays complete until its removal, and a site returns with its settings and relations. */
+  | 'restorable'
   /** A request fails only because of a fault. */
   | 'available';
 
@@ -72,9 +74,16 @@ export class Run {
   random = new Prng(0);
   private lastNumber = 0;
 
-  constructor(cluster: Cluster) {
+  /** The run of a second site shares the history and the backup target of the first. */
+  constructor(cluster: Cluster, first?: Run) {
     this.cluster = cluster;
     cluster.onWarning = (text) => this.remark(text);
+    if (first === undefined) return;
+    this.history = first.history;
+    this.counts = first.counts;
+    this.random = first.random;
+    this.lastNumber = first.lastNumber;
+    this.model.target = first.model.target;
   }
 
   get registry(): Registry {

@@ -4,11 +4,17 @@ import type { Violation } from '../../checkers/checker.ts';
 import { checkScopedDeletions } from '../../checkers/scoped-deletions.ts';
 import type { Run } from './run.ts';
 
+/** The run whose time is advancing. A second site suspends the first. */
+let watched: Run | null = null;
+
 /** A node only logs the error of a cycle, so `check` throws the first violation. */
 export function watchScopedCycles(run: Run): { check(): void; stop(): void } {
   const { runScoped } = GcCycle.prototype;
+  const outer = watched;
+  watched = run;
   let first: Violation | null = null;
   GcCycle.prototype.runScoped = function (...parameters) {
+    if (watched !== run) return runScoped.apply(this, parameters);
     checkScopedDeletions(
       this,
       () => [...run.registry.records()],
@@ -24,6 +30,7 @@ export function watchScopedCycles(run: Run): { check(): void; stop(): void } {
       if (first !== null) throw first;
     },
     stop() {
+      watched = outer;
       GcCycle.prototype.runScoped = runScoped;
     },
   };

@@ -14,12 +14,14 @@ export interface Settings {
   readonly leaseMs?: number;
   /** Enables more cells in each block, merges and tiny leaves. */
   readonly isAged?: boolean;
+  readonly clusterId?: string;
 }
 
-export function configOf(name: string, { collectsByItself, isAged }: Settings, directory = '/nonexistent'): NodeConfig {
+export function configOf(name: string, settings: Settings, directory = '/nonexistent'): NodeConfig {
+  const { collectsByItself, isAged, clusterId = 'a'.repeat(32) } = settings;
   const text = `
     name = "${name}"
-    clusterId = "${'a'.repeat(32)}"
+    clusterId = "${clusterId}"
     listen = "/ip4/127.0.0.1/tcp/7001"
     dataListen = "/ip4/127.0.0.1/tcp/7002"
     ioTimeoutMs = 5000

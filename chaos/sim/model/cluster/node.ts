@@ -1,7 +1,7 @@
 /** One start of a simulated node: the production services of a control process, over its data process. */
 
 import type { AdoptionView } from '../../../../src/api/admin.ts';
-import type { Input } from '../../../../src/api/handlers.ts';
+import type { AdminHandlers, Input } from '../../../../src/api/handlers.ts';
 import { startJob } from '../../../../src/api/job.ts';
 import { ArchipelagoError, type Log, silentLog, type VolumeId } from '../../../../src/base/index.ts';
 import type { ClusterLinks } from '../../../../src/cluster/cluster-links.ts';
@@ -13,9 +13,10 @@ import type { AdminOptions } from '../../../../src/node/control/handlers.ts';
 import { createServices, type Services } from '../../../../src/node/control/services.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
-import type { Caller, Handlers } from '../../../../src/rpc/index.ts';
+import { type Caller, type Handlers, type MemoryPort, memoryPorts } from '../../../../src/rpc/index.ts';
 import { PendingCalls } from '../../../../src/rpc/pending-calls.ts';
 import { AccountRemoval } from '../../../../src/services/accounts/removal.ts';
+import { objectTransferHandlers } from '../../../../src/services/backups/object-transfers.ts';
 import { Host } from '../../host.ts';
 import { inProcessJobs } from '../../in-process-jobs.ts';
 import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
@@ -30,6 +31,9 @@ export class Node {
   readonly name: string;
   readonly data: DataProcess;
   readonly gateway: Gateway;
+  readonly handlers: AdminHandlers;
+  /** The client's end of each socket on which a job listens. */
+  readonly jobSockets = new Map<string, MemoryPort>();
   readonly admin: LocalAdmin;
   readonly accountRemoval: AccountRemoval;
   readonly services: Services;
@@ -83,6 +87,15 @@ export class Node {
       route: (fileRequest) => this.data.services.routes.route(fileRequest),
     });
     this.life = new NodeLiveness({ ...shared, propose, leases: () => null, restartData: () => undefined });
+    const runJob = inProcessJobs({
+      clock,
+      openNode: async () => ({ store: openStore(), log, callIndex: this.gateway.ask }),
+      acceptClient: async (socket) => {
+        const [client, server] = memoryPorts();
+        this.jobSockets.set(socket, client);
+        return server;
+      },
+    });
     this.services = createServices({
       ...shared,
       runId: cluster.log.last.position.toString(16).padStart(8, '0'),
@@ -94,14 +107,15 @@ export class Node {
       barrier,
       livenessEpoch: () => this.life.livenessEpoch,
       request,
-      runJob: inProcessJobs({
-        clock,
-        openNode: async () => ({ store: openStore(), log, callIndex: this.gateway.ask }),
-      }),
+      runJob,
       others: () => cluster.names.filter((other) => other !== name),
     });
     this.methods = this.createMethods();
-    this.admin = this.createAdmin();
+    this.handlers = {
+      ...this.createHandlers(),
+      ...objectTransferHandlers(this.services.cluster, { config, runJob, files: this.gateway.ask }),
+    };
+    this.admin = localAdmin(this.handlers);
     this.accountRemoval = new AccountRemoval(this.services.cluster, this.gateway.ask);
   }
 
@@ -228,7 +242,7 @@ export class Node {
       return undefined;
     });
 
-  private createAdmin(): LocalAdmin {
+  private createHandlers(): AdminHandlers {
     const { raft, gateway } = this;
     // Membership, diagnostics and events are not simulated here. Without `runJob`, adoption plans in this process.
     const options: Partial<AdminOptions> = {
@@ -238,6 +252,6 @@ export class Node {
       localBases: this.cluster.localBasesOf(this.name),
       layOut: (request) => gateway.disks.layOut(request),
     };
-    return localAdmin(this.services.createAdmin(options as AdminOptions));
+    return this.services.createAdmin(options as AdminOptions);
   }
 }

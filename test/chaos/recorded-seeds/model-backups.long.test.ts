@@ -1,0 +1,26 @@
+/** The model scenario for backups at fixed seeds: clean runs, and each planted bug at its recorded seed. */
+import { expect, it } from 'vitest';
+import { MODEL_BACKUPS } from '../../../chaos/sim/model/backups/scenario.ts';
+import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
+
+const EVENTS = [
+  'incremental backup',
+  'backup restore',
+  'prune that deleted chunks',
+  'truncated chunk',
+  'restored clone',
+  'restored copy of a snapshot',
+  'restore of a deleted object',
+  'restore of an existing object',
+  'command killed',
+  'command loses its node',
+  'command loses its target',
+  'lost majority',
+];
+
+it('fixed seeds agree with the model, and every kind of operation occurs', async () => {
+  const counts = await sumCleanRuns(MODEL_BACKUPS, seedRange(1, 12));
+  expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
+});
+
+itCatchesBugsAtRecordedSeeds(MODEL_BACKUPS);
