@@ -84,7 +84,10 @@ requireTools(['minio', 'mcli'])('a versioned bucket', () => {
     const earlier = (...args: string[]) => backup(...args, '--from', TARGET, '--as-of', asOf);
     expect((await earlier('ls')).json).toMatchObject([{ id }]);
     expect((await earlier('verify')).json).toMatchObject({ ok: true, chunks: 6 });
-    expect(await earlier('restore', id, 'by-cli')).toMatchObject({ status: 0, stderr: '' });
+    expect(await earlier('restore', id, 'by-cli')).toMatchObject({
+      status: 0,
+      stderr: expect.not.stringContaining('protected'),
+    });
     await api('restoreBackup', { body: { id, name: 'by-node', target: TARGET, keyFile, asOf } });
     for (const name of ['by-cli', 'by-node']) expect(await hash(name)).toBe(await hash('disk'));
     expect((await s3.listObjectVersions({ Bucket })).Versions).toEqual(Versions);

@@ -21,7 +21,7 @@ export const BACKUP_BUGS: readonly ModelBug[] = [
   {
     name: 'backup-checks-only-names',
     mistake: 'a backup relies on a truncated chunk file',
-    seed: 1,
+    seed: 4,
     caughtBy: 'restorable',
     plant: () => replace(SizeChecker.prototype, SizeChecker.prototype['examine'], async () => true),
   },
@@ -36,7 +36,7 @@ export const BACKUP_BUGS: readonly ModelBug[] = [
   {
     name: 'restore-keeps-origin-data',
     mistake: "a restored disk keeps its relative's data where its own backup has zeros",
-    seed: 1,
+    seed: 6,
     caughtBy: 'correct-or-error',
     plant: () =>
       replace(HiddenVolume.prototype, HiddenVolume.prototype['prepare'], async (original, geometry) => ({
