@@ -23,6 +23,7 @@ const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; rea
     may: ['timers'],
     because: "restarts the idle timeout of a socket, which Node's HTTP server runs",
   },
+  'src/backup/target/s3/connections.ts': { may: ['timers'], because: 'sets the idle timeout of a socket' },
   'chaos/sim/turns.ts': {
     may: ['turns'],
     because: 'runs each simulated event in its own iteration; no decision depends on the timing',
@@ -132,7 +133,8 @@ const RULES: readonly Rule[] = [
   },
   {
     name: 'forms a plural without `plural`',
-    appliesTo: inSourceExcept(),
+    // Both Node and the browser load that file, so it can import the function of neither.
+    appliesTo: inSourceExcept('src/api/schedule-text.ts'),
     pattern: /\? '' : 's'|\? 's' : ''/,
     breaks: ["count === 1 ? '' : 's'", "count > 1 ? 's' : ''"],
     keeps: ["count === 1 ? 'is' : 'are'"],

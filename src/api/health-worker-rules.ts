@@ -77,8 +77,8 @@ function checkBackups({ schedules }: HealthFacts): RuleResults[number] {
   return problemOf('backup-damaged', 'schedule', damaged, () => ({
     message: `${subjectOf('Schedule', damaged, 'has')} found damaged backups${examples}: ${counts}.`,
     hint:
-      `Run \`archipelago schedule run ${argumentOf(damaged, 'NAME')}\`, which repairs the data that the volumes still have. ` +
-      'Then remove the backups that `archipelago backup verify` names.',
+      `Run \`archipelago schedule run ${argumentOf(damaged, 'NAME')}\`, which repairs the data that the volumes ` +
+      'still have. Then remove the backups that `archipelago backup verify` names.',
     keys: () =>
       damaged.flatMap(({ id, damagedChunks, damagedVolumes }) => [
         `${id}#${damagedChunks}`,

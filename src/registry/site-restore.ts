@@ -1,4 +1,4 @@
-/** The record of the last site restore. Until the operator confirms it, nothing that it has restored may delete data. */
+/** The record of the last site restore. Until the operator confirms it, nothing restored may delete data. */
 import { z } from 'zod';
 import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';

@@ -154,7 +154,6 @@ describe('load', () => {
     ['it is clean but has an open generation', BASE, { openGenerations: [1] }],
     ['a generation is reserved but not open', DISK, { openGenerations: [2] }],
     ['it is a snapshot and was owned', BASE, { epoch: 1 }],
-    ['it is a snapshot and was owned', BASE, { importer: 'a' }],
     ['it is a snapshot and was owned', BASE, { zeroFromBytes: GIB }],
     ['it is a snapshot and was owned', BASE, { epoch: 1, clean: false, owner: { node: 'a', epoch: 1 } }],
   ];

@@ -1,5 +1,5 @@
 /** Repeats the requests to a target for as long as an outage may last. All requests of one operation share a state. */
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, Prng, pause } from '../../base/index.ts';
 import { DAMAGED, RESTORING } from './format.ts';
 import { TARGET_FILE } from './target-file.ts';
 
@@ -58,6 +58,7 @@ export class Retrier {
   private readonly options: RetryOptions;
   /** The file that was read last, in each top-level directory and, under '', in all. */
   private readonly readable = new Map<string, string>();
+  private readonly jitter: Prng;
   private hasResponded = false;
   private successes = 0;
   private waiting = 0;
@@ -66,6 +67,7 @@ export class Retrier {
 
   constructor(options: RetryOptions) {
     this.options = options;
+    this.jitter = new Prng(Math.floor(options.clock.wallMs()));
   }
 
   /** `attempt` must be idempotent. `canReadOther` distinguishes a lost file from an outage. */
@@ -138,7 +140,7 @@ export class Retrier {
         }
         ({ successes } = this);
         // The jitter keeps parallel requests from returning to an overloaded server together.
-        await pause(clock, Math.min(pauseMs * (0.5 + Math.random() / 2), startMs + limitMs - nowMs), signal);
+        await pause(clock, Math.min(pauseMs * (0.5 + this.jitter.unit() / 2), startMs + limitMs - nowMs), signal);
         signal?.throwIfAborted();
         const outcome = await this.attemptOnce(attempt);
         if (!(outcome instanceof TransientError)) return outcome;

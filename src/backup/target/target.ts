@@ -38,9 +38,11 @@ export async function withTarget<Result>(
   return withTransport(location, options, async (transport) => {
     const target = await openTarget(transport, keys).catch(async (error: unknown) => {
       if (!(error instanceof KeyError) || options.asOf === undefined) throw error;
-      // The key may have changed since that time. If the current slots do not help, the first error is the cause.
+      // The key may have changed since that time.
       const exportKey = async (current: Transport) => (await openTarget(current, keys)).identity.master?.export();
-      const key = await withTransport(location, { ...options, asOf: undefined }, exportKey).catch(() => undefined);
+      const key = await withTransport(location, { ...options, asOf: undefined }, exportKey).catch(() => {
+        // If the current slots do not help, the first error is the cause.
+      });
       if (key === undefined) throw error;
       return openTarget(transport, { key });
     });

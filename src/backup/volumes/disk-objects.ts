@@ -1,4 +1,4 @@
-/** Restores the objects that were copies of snapshots. They have no lineage, so their relatives are found by content. */
+/** Restores the objects that were copies of snapshots. They have no lineage, so content identifies their relatives. */
 import { forEachBounded } from '../../base/index.ts';
 import type { DiskObject } from '../objects/requests.ts';
 import { type BranchRestorer, isLocalFailure, PARALLEL_BRANCHES } from './branch-restorer.ts';

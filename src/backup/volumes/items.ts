@@ -10,7 +10,7 @@ export interface RestoreItem {
   readonly isSelected?: boolean | undefined;
 }
 
-/** Describes the volume of a backup, or the snapshot of a part. Settings that version 0.4.0 did not record are unset. */
+/** Describes the volume of a backup, or the snapshot of a part. Settings that 0.4.0 did not record are unset. */
 export function describeBackup(header: Header): VolumeDescription {
   const { labels, volume, volumeId } = header;
   const unset = { accountId: null, limits: null, protected: false, access: [], image: null, restoredFrom: null };

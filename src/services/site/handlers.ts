@@ -16,7 +16,7 @@ export function siteHandlers(cluster: ClusterAccess, options: AccountOptions, ba
   return {
     ...descriptionHandlers(cluster, options),
     ...accountRestoreHandlers(cluster, options),
-    ...settingHandlers(cluster, options.files, backups.keys.keyring),
+    ...settingHandlers(cluster, options.files, backups),
     ...sessionHandlers(),
     createSiteBackup({ body }) {
       const request = { ...body, target: targetOf(body) };

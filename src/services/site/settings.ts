@@ -13,6 +13,7 @@ import type { IndexCaller } from '../../objects/index.ts';
 import { scheduleDefinition, type Token } from '../../registry/index.ts';
 import { formatRetention } from '../../terminal/times.ts';
 import type { Keyring } from '../backups/keyring.ts';
+import type { BackupProcesses } from '../backups/processes.ts';
 import { resumeObjectDeletion } from '../backups/object-transfers.ts';
 import { listJobs } from '../jobs/handlers.ts';
 import { checkCron } from '../schedules/cron.ts';
@@ -20,7 +21,7 @@ import { checkTimeZone } from '../schedules/time-zones.ts';
 
 type Outcome = readonly [state: RestoredSetting['state'], problem?: string];
 
-export function settingHandlers(cluster: ClusterAccess, files: IndexCaller, keyring: Keyring) {
+export function settingHandlers(cluster: ClusterAccess, files: IndexCaller, backups: BackupProcesses) {
   const { registry } = cluster;
   return {
     async beginSiteRestore({ body: { schedules, trashRetentionMs, key, dryRun } }) {
@@ -34,7 +35,7 @@ export function settingHandlers(cluster: ClusterAccess, files: IndexCaller, keyr
       const results: RestoredSetting[] = [];
       for (const schedule of schedules)
         results.push(await resultOf('schedule', schedule.name, restoreSchedule(cluster, schedule, master, dryRun)));
-      if (master !== null && !dryRun) await keepKey(cluster, keyring, master);
+      if (master !== null && !dryRun) await keepKey(cluster, backups.keys.keyring, master);
       if (trashRetentionMs > 0)
         results.push(await resultOf('setting', 'trash retention', restoreRetention(cluster, trashRetentionMs, dryRun)));
       return results;

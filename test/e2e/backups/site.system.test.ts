@@ -19,7 +19,7 @@ daemonTest('restores a site with its keys, into a cluster that has users already
       expect(await next.api('listSchedules')).toMatchObject([{ paused: true }]);
       await expect.poll(next.findings, { timeout: 30_000 }).toContain('restore-unconfirmed');
     }
-    const line = command.replace('/mnt/backup/site', target.target).replace('/root/backup.key', target.keyFile!);
+    const line = command.replace('/mnt/backup/site', target.target).replace('/etc/backup.key', target.keyFile!);
     await (host === 1 ? lost : next).cluster.json(...line.split(' ').slice(1));
     if (command.endsWith('--dry-run')) expect(await next.api('listVolumes')).toMatchObject([{ name: 'first' }]);
   }

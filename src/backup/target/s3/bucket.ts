@@ -5,7 +5,7 @@ import { fullTarget } from '../errors.ts';
 import type { S3Location } from '../location.ts';
 import { TransientError } from '../retries.ts';
 import type { TransportOptions } from '../transport.ts';
-import { Connections, loadCaBundle } from './connections.ts';
+import { ConnectionPool, loadCaBundle } from './connections.ts';
 import { resolveSettings, type S3Settings } from './settings.ts';
 
 /** How long requests may continue after an abort, so that the operation can remove its markers. */
@@ -25,7 +25,7 @@ export class Bucket {
   readonly location: S3Location;
   /** A URL, or 'AWS'. */
   readonly endpoint: string;
-  readonly connections: Connections;
+  readonly connections: ConnectionPool;
   private readonly s3: S3;
   private readonly options: TransportOptions;
   private grace: Timer | null = null;
@@ -35,10 +35,15 @@ export class Bucket {
     const { caBundle, endpoint } = settings;
     const trust = caBundle === undefined || endpoint?.startsWith('http:') ? undefined : await loadCaBundle(caBundle);
     options.signal?.throwIfAborted();
-    return new Bucket(location, settings, new Connections(process.env, trust, options.stallMs), options);
+    return new Bucket(location, settings, new ConnectionPool(process.env, trust, options.stallMs), options);
   }
 
-  private constructor(location: S3Location, settings: S3Settings, connections: Connections, options: TransportOptions) {
+  private constructor(
+    location: S3Location,
+    settings: S3Settings,
+    connections: ConnectionPool,
+    options: TransportOptions,
+  ) {
     this.name = `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
     this.location = location;
     this.endpoint = settings.endpoint === undefined ? 'AWS' : new URL(settings.endpoint).href;
@@ -116,7 +121,7 @@ export class Bucket {
   }
 }
 
-function createClient({ endpoint, region, credentials, addressingStyle }: S3Settings, connections: Connections): S3 {
+function createClient({ endpoint, region, credentials, addressingStyle }: S3Settings, connections: ConnectionPool): S3 {
   // The SDK has no option to disable its fallback to instance metadata. A profile's `credential_source` still works.
   process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
   const s3 = new S3({

@@ -13,7 +13,7 @@ const MAX_SOCKETS = 256;
 const CONNECT_TIMEOUT_MS = 10_000;
 const STALL_TIMEOUT_MS = 60_000;
 
-export class Connections {
+export class ConnectionPool {
   /** The origin of the proxy, once a request has used one. */
   proxy: string | null = null;
   hostId: string | undefined;

@@ -13,7 +13,7 @@ export const initCommand = (): LeafCommand<TargetFlags> => ({
     'With --key-file, the target is encrypted. The file holds a passphrase or random bytes, and no backup can be ' +
     'restored without it. An existing target keeps its id, its key and its backups. Needs no cluster.',
   options: [keyFileOption()],
-  examples: ['backup init /mnt/backups', 'backup init s3://backups/cluster1 --key-file /root/backup.key'],
+  examples: ['backup init /mnt/backups', 'backup init s3://backups/cluster1 --key-file /etc/backup.key'],
   async run(call) {
     const location = call.args[0]!;
     const result = await runOnTarget(call, location, {
