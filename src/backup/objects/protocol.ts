@@ -18,7 +18,7 @@ export const TRANSFER_PROTOCOL = 1;
 export const MAX_RESCANNED_ROWS = 50_000;
 
 export interface RestoreOptions extends AccessOptions {
-  readonly accounts: readonly { readonly from: string; readonly to: string; readonly accountId: string | null }[];
+  readonly accounts: readonly { readonly name: string; readonly accountId: string | null }[];
   readonly dryRun: boolean;
   readonly acceptLoss: boolean;
 }

@@ -11,8 +11,6 @@ export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
 }
 
 export interface RestoredAccount {
-  /** The name in this cluster, if it differs from that in the backup. */
-  readonly name?: string | undefined;
   /** The restore stops unless the name belongs to this tenant. Null skips the check. */
   readonly accountId: string | null;
 }
@@ -20,7 +18,7 @@ export interface RestoredAccount {
 export interface ObjectRestoreRequest {
   /** The parts of one run. If it was cut short, those of earlier runs may follow, for the keys that it lacks. */
   readonly parts: readonly string[];
-  /** The accounts to restore, by their names in the backup. */
+  /** The accounts to restore, by name. */
   readonly accounts: ReadonlyMap<string, RestoredAccount>;
   /** Restores only this bucket, without the settings of its account. */
   readonly bucket?: { readonly name: string; readonly newName?: string | undefined } | undefined;

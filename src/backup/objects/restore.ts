@@ -17,7 +17,6 @@ const BATCH = { rows: 2048, otherRows: 64, dataBytes: 16 << 20 };
 export async function restoreObjects(request: ObjectRestoreRequest, outer: ObjectContext): Promise<ObjectRestore> {
   const options = optionsOf(request);
   checkNewNames(
-    options.accounts.map(({ to }) => to),
     request.bucket?.newName,
     request.object?.newName,
   );
@@ -46,7 +45,7 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
 
 function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
   const { withAccess, trusted, replacedUsers = [], dryRun = false, acceptLoss = false } = request;
-  const accounts = Array.from(request.accounts, ([from, { name: to = from, accountId }]) => ({ from, to, accountId }));
+  const accounts = Array.from(request.accounts, ([name, { accountId }]) => ({ name, accountId }));
   return { accounts, withAccess, trusted: [...trusted], replacedUsers: [...replacedUsers], dryRun, acceptLoss };
 }
 

@@ -182,16 +182,11 @@ function isConsistent(row: StoredRow): boolean {
 }
 
 /** The new names of a restore must be those that a client could create. */
-export function checkNewNames(
-  accounts: readonly string[],
-  bucket: string | undefined,
-  object: string | undefined,
-): void {
+export function checkNewNames(bucket: string | undefined, object: string | undefined): void {
   const check = (what: string, schema: z.ZodType, value: string | undefined, hint: string) => {
     if (!schema.optional().safeParse(value).success)
       throw new ArchipelagoError('invalid-argument', `${JSON.stringify(value)} is not a valid ${what} name`, { hint });
   };
-  for (const each of accounts) check('account', account, each, 'use 1 to 64 of A-Z a-z 0-9 . _ -');
   check(
     'bucket',
     container.regex(/^(?!snapshots$)[^/]+$/),

@@ -47,11 +47,11 @@ export class AccessFilter {
     );
   }
 
-  /** A group is named together with its account, so its grants do not survive a new account name. */
-  grants(grants: readonly Grant[], isRenamed: boolean): Grant[] {
+  /** A group belongs to the account itself, and `headers` filters its members. */
+  grants(grants: readonly Grant[]): Grant[] {
     return grants.filter(({ audience }) => {
       if (audience === NO_GRANT.audience) return this.withAccess;
-      return this.admits(audience.startsWith('@') && !isRenamed ? '*' : audience);
+      return this.admits(audience.startsWith('@') ? '*' : audience);
     });
   }
 

@@ -6,7 +6,6 @@ import { InvalidPolicy } from '../policy/document.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import type { Policy } from '../policy/policy.ts';
 import { compileWildcards } from '../policy/wildcards.ts';
-import type { ContainerName } from '../sharing/records.ts';
 
 type Strings = string | readonly string[];
 
@@ -21,12 +20,12 @@ const RESOURCE = /^(arn:aws:s3:::)([^/]*)(.*)$/s;
 
 /**
  * Returns the original text if nothing changes, and undefined if no statement remains. Null is a lost policy, which
- * closes its bucket.
+ * closes its bucket. `from` and `to` are the bucket's names in the backup and in this cluster.
  */
 export function adaptPolicy(
   text: string | null | undefined,
-  from: ContainerName,
-  to: ContainerName,
+  from: string,
+  to: string,
   admits: (audience: string) => boolean,
 ): string | null | undefined {
   if (text === undefined) return undefined;
@@ -56,23 +55,15 @@ export function escapesDenial(text: string, container: string, from: string, to:
   });
 }
 
-function adaptStatement(
-  statement: Statement,
-  from: ContainerName,
-  to: ContainerName,
-  admits: (audience: string) => boolean,
-) {
+function adaptStatement(statement: Statement, from: string, to: string, admits: (audience: string) => boolean) {
   const { Effect, Principal, Resource } = statement;
   const isDeny = Effect === 'Deny';
   const named = Principal === '*' ? Principal : Principal.AWS;
   const principals = adaptEach(named, (principal) => {
     const audience = principal.replace(/^arn:aws:iam::(.*):(?:root|user\/(.*))$/, '$1:$2').replace(/:$/, '');
-    if (!isDeny) return admits(audience) ? [principal] : [];
-    const [account, user] = audience.split(':');
-    if (account !== from.account || account === to.account) return [principal];
-    return [principal, user === undefined ? to.account : `arn:aws:iam::${to.account}:user/${user}`];
+    return isDeny || admits(audience) ? [principal] : [];
   });
-  const resources = adaptEach(Resource, (resource) => renameResource(resource, from.container, to.container, isDeny));
+  const resources = adaptEach(Resource, (resource) => renameResource(resource, from, to, isDeny));
   if (principals.length === 0 || resources.length === 0) return null;
   return { ...statement, Principal: principals === named ? Principal : { AWS: principals }, Resource: resources };
 }

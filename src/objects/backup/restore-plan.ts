@@ -33,8 +33,6 @@ export interface RestorePlan {
 }
 
 export interface PlannerOptions {
-  /** The name of each account in this cluster, by its name in the backup. */
-  readonly accounts: ReadonlyMap<string, string>;
   readonly acceptLoss: boolean;
 }
 
@@ -97,12 +95,12 @@ export class RestorePlanner {
     const { index, access, dryRun, confirmTenant, report } = this.context;
     this.account = row;
     if (scope.level !== 'account') return;
-    const account = this.options.accounts.get(row.account)!;
+    const { account } = row;
     const settings = { ...row.settings, headers: access.headers(row.settings.headers) };
     if (dryRun) return;
     await confirmTenant(account);
     if (!(await index('restoreAccount', { account, settings })))
-      report('conflicts', { ...row, account }, 'its metadata and groups do not fit beside the present ones');
+      report('conflicts', row, 'its metadata and groups do not fit beside the present ones');
   }
 
   private lastVersionOf({ account }: ObjectKey): number {
@@ -111,7 +109,7 @@ export class RestorePlanner {
 
   private beginBucket(row: BucketRow, scope: RestoreScope): RestoredBucket {
     this.endBucket();
-    this.bucket = new RestoredBucket(row, this.options.accounts.get(row.account)!, scope, this.context);
+    this.bucket = new RestoredBucket(row, scope, this.context);
     return this.bucket;
   }
 

@@ -29,9 +29,9 @@ export class RestoredBucket {
   private readonly shares = new Map<string, { readonly path: SharedPath; object?: 'restored' | 'other' }>();
   private readonly notes = new Set<string>();
 
-  constructor(row: BucketRow, account: string, scope: RestoreScope, context: RestoreContext) {
+  constructor(row: BucketRow, scope: RestoreScope, context: RestoreContext) {
     this.row = row;
-    this.key = { account, container: scope.newBucket ?? row.container, name: '' };
+    this.key = { account: row.account, container: scope.newBucket ?? row.container, name: '' };
     this.scope = scope;
     this.context = context;
     this.record = row.settings;
@@ -40,8 +40,8 @@ export class RestoredBucket {
   async open(lastVersion: number): Promise<void> {
     const { row, key, scope, context } = this;
     const { policy: original, ...others } = row.configurations;
-    const policy = adaptPolicy(original, row, key, context.access.admits);
-    const denials = adaptPolicy(original, row, key, () => false);
+    const policy = adaptPolicy(original, row.container, key.container, context.access.admits);
+    const denials = adaptPolicy(original, row.container, key.container, () => false);
     const { renamedObject: names } = scope;
     if (denials && names && escapesDenial(denials, key.container, names.from, names.to))
       return this.refuse(`a Deny of its policy covers '${names.from}', but not '${names.to}'; choose another name`);
@@ -141,7 +141,7 @@ export class RestoredBucket {
     const { level, renamedObject } = this.scope;
     const selected = [...this.shares.values()].filter(({ object }) => level !== 'object' || object === 'restored');
     const paths = selected.map(({ path, object }) => {
-      const admitted = access.grants(path.grants, this.key.account !== this.row.account);
+      const admitted = access.grants(path.grants);
       const grants = object === 'other' && !path.isFolder ? [] : admitted;
       const hasShareAbove = pathsAbove(path.name).some((name) => name !== path.name && this.shares.has(name));
       if (access.withAccess && grants.length === 0 && path.grants.length > 0 && hasShareAbove) grants.push(NO_GRANT);

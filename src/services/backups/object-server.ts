@@ -73,15 +73,14 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
   return {
     beginRestore(options) {
       const { dryRun, acceptLoss } = options;
-      const accounts = new Map(options.accounts.map(({ from, to }) => [from, to]));
-      const tenants = new Map(options.accounts.map(({ to, accountId }) => [to, accountId]));
+      const tenants = new Map(options.accounts.map(({ name, accountId }) => [name, accountId]));
       const confirmTenant = async (account: string) => {
         const accountId = tenants.get(account);
         if (accountId) await host.confirmTenant(account, accountId);
       };
       access = new AccessFilter(options);
       restorer = new ObjectRestorer(
-        { accounts, acceptLoss, blockStore, generations },
+        { acceptLoss, blockStore, generations },
         {
           index,
           access,

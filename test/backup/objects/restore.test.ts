@@ -205,9 +205,9 @@ it('keeps a Deny in force under new names, and in a bucket that was created agai
 });
 
 it('widens a Deny, and drops an Allow, whose pattern cannot be renamed', () => {
-  const adapt = (text: string) => adaptPolicy(text, BOX, { account: 'dora', container: 'new' }, () => true);
+  const adapt = (text: string) => adaptPolicy(text, 'box', 'new', () => true);
   const adapted = adapt(policyOf(statement('Deny', 'anna', 'b*x/a'), statement('Allow', '*', 'b*x/a')));
-  expect(JSON.parse(adapted!).Statement).toEqual([statement('Deny', ['anna', 'dora'], ['new*'])]);
+  expect(JSON.parse(adapted!).Statement).toEqual([statement('Deny', 'anna', ['new*'])]);
   expect(adapt('{')).toBeNull();
 });
 

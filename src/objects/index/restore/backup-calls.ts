@@ -1,5 +1,5 @@
 /** The index owner's side of the calls of backups and restores. */
-import type { Table } from '../../../mapper/index.ts';
+import type { BlockRun, Table } from '../../../mapper/index.ts';
 import type { BackupCalls } from '../../backup/calls.ts';
 import type { Request } from '../../calls.ts';
 import { encodeBytes } from '../../record-codec.ts';
@@ -32,7 +32,7 @@ async function scanEntries(table: Table, { from, to }: Request<'scanEntries'>): 
     to: Buffer.from(to, 'base64'),
     limit: PAGE_ENTRIES,
   });
-  const entries = [];
+  const entries: (readonly [string, string, readonly BlockRun[]])[] = [];
   let bytes = 0;
   for (const { key, value, blocks } of page.entries) {
     if (bytes > PAGE_BYTES) return { entries, next: encodeBytes(key, 'base64') };
