@@ -95,7 +95,8 @@ export class Imports {
   async whileOpen<Result>(ids: Iterable<VolumeId>, publish: () => Promise<Result>): Promise<Result> {
     const entries = Array.from(ids, (id) => this.entryOf(id));
     for (const { finishing, job } of entries) {
-      if (finishing) throw new ArchipelagoError('in-use', `the import of '${job.target}' is already being finished`);
+      if (finishing !== null)
+        throw new ArchipelagoError('in-use', `the import of '${job.target}' is already being finished`);
       job.signal.throwIfAborted();
     }
     const finishing = publish();
