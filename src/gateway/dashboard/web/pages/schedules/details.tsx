@@ -2,8 +2,8 @@
 import type { ScheduleDetails } from '../../../../../api/admin.ts';
 import { describeInterval, describeRetention, describeSpan } from '../../../../../api/schedule-text.ts';
 import { formatBytes, formatThroughput, plural } from '../../format.ts';
+import { labelLines } from '../../texts.ts';
 import { Dialog, type Fact, Facts, Name, Notice, showDialog, Time } from '../../ui.ts';
-import { labelLines } from '../volumes/texts.ts';
 
 export function selectionText({ all, labels, groupBy }: ScheduleDetails): string {
   return (all ? 'All volumes' : labelLines(labels).join(', ')) + (groupBy ? `, grouped by ${groupBy}` : '');

@@ -2,7 +2,7 @@
 import type { ScheduleUpdate, ScheduleView } from '../../../../../api/admin.ts';
 import { isNoLimit, parseBandwidth, parseSize } from '../../../../../api/quantities.ts';
 import { exactSize } from '../../format.ts';
-import { labelLines, parseLabels } from '../volumes/texts.ts';
+import { labelLines, parseLabels } from '../../texts.ts';
 
 type Values = Readonly<Record<string, string>>;
 

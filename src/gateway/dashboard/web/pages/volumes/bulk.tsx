@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { api } from '../../api.ts';
 import { formatCount, formatList, plainText, plural, sentence } from '../../format.ts';
+import { parseLabels } from '../../texts.ts';
 import {
   Button,
   Checkbox,
@@ -28,7 +29,6 @@ import { timeSuffix } from './creating.tsx';
 import { NodeField } from './fields.tsx';
 import { removalEffect } from './protecting.tsx';
 import { addressOf, type Target } from './target.ts';
-import { parseLabels } from './texts.ts';
 
 /** A browser has six connections to a host, and the event stream and the page need theirs. */
 const CONCURRENCY = 3;

@@ -13,6 +13,7 @@ import { formatBytes, formatCount, formatList, plural, sentence } from '../../fo
 import type { Resource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { events } from '../../stream.ts';
+import { labelLines } from '../../texts.ts';
 import {
   Button,
   Card,
@@ -51,7 +52,6 @@ import {
   type Target,
   volumeLink,
 } from './target.ts';
-import { labelLines } from './texts.ts';
 
 const MAX_SHOWN_EVENTS = 8;
 const MAX_SHOWN_CHILDREN = 10;

@@ -5,6 +5,7 @@ import { parseNewSize } from '../../../../../api/quantities.ts';
 import { api } from '../../api.ts';
 import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../format.ts';
 import { can } from '../../session.ts';
+import { labelChanges, labelLines } from '../../texts.ts';
 import {
   confirmAction,
   Dialog,
@@ -19,7 +20,6 @@ import {
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField } from './fields.tsx';
 import { ACCOUNT_LABEL, addressOf, DOUBT_LABEL, fetchInfo, type Target } from './target.ts';
-import { labelChanges, labelLines } from './texts.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());

@@ -1,13 +1,13 @@
 /** The columns of the volume list. They depend on the kind of its rows. */
 import type { VolumeOrder } from '../../../../../api/admin.ts';
 import { formatBytes, formatCount, plainText, plural } from '../../format.ts';
+import { labelLines } from '../../texts.ts';
 import { type Column, Icon, Name, Time } from '../../ui.ts';
 import { stateBadges } from './badges.tsx';
 import { schedulesSummary } from './coverage.tsx';
 import type { Listing, Row, Statistics } from './listing.ts';
 import { ClientsCell, IopsCell, LatencyCell } from './live-cells.tsx';
 import { childrenLink, volumeLink } from './target.ts';
-import { labelLines } from './texts.ts';
 
 const CLAIM_LABEL = 'kubernetes/claim';
 

@@ -3,9 +3,9 @@ import { useSignal } from '@preact/signals';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { cluster } from '../../stream.ts';
+import { isSnippetName, shellWord } from '../../texts.ts';
 import { Card, Checkbox, Field, Loaded, Segments, Snippet } from '../../ui.ts';
 import { ofVolume, type Target } from './target.ts';
-import { isSnippetName, shellWord } from './texts.ts';
 
 const USES = {
   qemu: ['QEMU', 'QEMU options', 'Add these options on the host of the node. QEMU reconnects if the node restarts.'],

@@ -4,11 +4,11 @@ import { api } from '../../api.ts';
 import { nowMs } from '../../clock.ts';
 import { formatBytes, formatDateTime, sentence } from '../../format.ts';
 import { navigate, path } from '../../router.ts';
+import { labelChanges } from '../../texts.ts';
 import { Checkbox, Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
 import { AccountField, optionalSizeFrom, SizeField, sizeFrom } from './fields.tsx';
 import { ImageField } from './image-field.tsx';
 import { addressOf, type Target } from './target.ts';
-import { labelChanges } from './texts.ts';
 
 const BLOCK_SIZES = ['64K', '256K', '1M', '4M', '16M', '64M'];
 
