@@ -96,7 +96,7 @@ function SourceForm({ source, targets }: { source: Source; targets: readonly str
   };
   return (
     <form class="row nowrap" onSubmit={open}>
-      <div class="grow field-row">
+      <div class="grow columns">
         <Field
           bare
           label="Target"

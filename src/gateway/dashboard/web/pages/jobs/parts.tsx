@@ -20,7 +20,6 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['gc', ['Garbage collection', 'The next cycle reclaims the remaining space.']],
   ['scrub', ['Scrub', 'The next scrub starts from the beginning.']],
   ['schedule', ['Scheduled run', 'The run counts as failed. Its finished snapshots and backups stay.']],
-  ['backup-worker', ['Backup worker', 'Its finished backups stay. To end the whole run, cancel the scheduled run.']],
   ['backup-create', ['Backup request', 'No backup is created. Finished backups stay complete.']],
   ['backup-restore', ['Restore request', 'The incomplete volume is removed.']],
   ['backup-restore-group', ['Group restore', 'The incomplete volumes are removed.']],

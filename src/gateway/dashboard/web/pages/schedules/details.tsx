@@ -28,7 +28,7 @@ export function showDetails(schedule: ScheduleDetails, notes: readonly string[] 
           ['Covers', <Name wrap text={selectionText(schedule)} />],
           ['Cron', <Name wrap text={`${cron} (${timeZone ?? 'UTC'})`} />],
           forecast !== undefined && ['Runs', describeInterval(forecast)],
-          ['Next runs', paused ? 'None while paused' : nextRuns],
+          ['Next runs (your time)', paused ? 'None while paused' : nextRuns],
           ['Keeps', describeRetention(schedule)],
           forecast !== undefined && ['Span kept', describeSpan(forecast)],
           ...backupFacts(schedule),
