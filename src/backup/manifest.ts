@@ -28,6 +28,8 @@ const headerSchema = viewSchema.extend({
   /** The site backup that wrote the manifest. */
   run: backupId(z).optional(),
   catalog: z.unknown().optional(),
+  /** The text of a catalog that has no chunks. */
+  content: z.string().optional(),
 });
 const storedSchema = headerSchema.extend({ tableSha256: z.string() });
 

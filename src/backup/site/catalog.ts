@@ -15,6 +15,9 @@ const VERSION = 1;
 const CHUNK_BYTES = 1024 ** 2;
 /** About 500,000 volumes. */
 const MAX_CATALOG_BYTES = 256 * CHUNK_BYTES;
+/** A schedule of a few volumes may run often, so its small catalogs go into their headers, which saves requests. */
+const MAX_INLINE_BYTES = 8192;
+const partialRun = z.object({ isWholeSite: z.literal(false) });
 
 const catalogSchema = siteState(z).extend({
   volumes: z.array(volumeDescription(z)),
@@ -47,8 +50,10 @@ export async function writeCatalog(
       hint: 'back up the volumes with several schedules that select them by labels',
     });
   const content = Buffer.concat([json], Math.ceil(json.length / SECTOR_BYTES) * SECTOR_BYTES);
+  const isInline = json.length <= MAX_INLINE_BYTES && partialRun.safeParse(fields.catalog).success;
   const header = {
     ...fields,
+    content: isInline ? json.toString() : undefined,
     id: randomId(),
     part: 'catalog',
     volume: 'archipelago-catalog',
@@ -67,7 +72,7 @@ export async function writeCatalog(
     header,
     base: null,
     unchanged: new Map(),
-    changed: Array.from({ length: Math.ceil(content.length / CHUNK_BYTES) }, (_, index) => index),
+    changed: isInline ? [] : Array.from({ length: Math.ceil(content.length / CHUNK_BYTES) }, (_, index) => index),
     read: async (offset: number, length: number) => content.subarray(offset, offset + length),
     confirm: () => Promise.resolve(),
   };
@@ -93,7 +98,7 @@ export async function readCatalog(id: string, context: TargetContext): Promise<C
     if (typeof data === 'string') throw damaged(data);
     content.set(data, index * header.chunkSize);
   }
-  const text = content.toString('utf8', 0, content.lastIndexOf('}') + 1);
+  const text = header.content ?? content.toString('utf8', 0, content.lastIndexOf('}') + 1);
   const { data: catalog, error } = catalogSchema.safeParse(parseVersioned(text, what, VERSION));
   if (catalog === undefined) throw damaged(`its ${String(error.issues[0]!.path[0] ?? 'content')} field is invalid`);
   if (catalog.clusterId !== header.clusterId) throw damaged('it belongs to another cluster');

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
+import { backupsAt, MIB } from '../support/backups.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
@@ -38,14 +39,17 @@ daemonTest('the next leader finishes the runs of a killed one, and repeats no vo
   const { request } = cluster.admin(survivor);
   const target = temporaryDirectory();
   const volumes = [...'abcdef'];
-  for (const name of volumes) await request('createVolume', { body: { name, size: 1 << 20, labels } });
-  await request('createSchedule', { body: { ...SCHEDULE, target } });
+  for (const name of volumes) await request('createVolume', { body: { name, size: 4 * MIB, labels } });
+  // The limit keeps this volume's backup in flight after the others have finished.
+  await backupsAt(cluster.admin(survivor)).write('f', 0, 4 * MIB);
+  await request('createSchedule', { body: { ...SCHEDULE, target, bytesPerSecond: MIB / 4 } });
   await request('createSchedule', { body: { ...SCHEDULE, name: 'hourly' } });
   await request('runSchedule', { name: 'nightly' });
-  await runningJob(cluster, 'schedule', survivor);
+  const { id } = await runningJob(cluster, 'schedule', survivor);
+  await eventually('one volume is left', async () => (await request('jobInfo', { id })).progress!.done >= 5);
   await request('runSchedule', { name: 'hourly' });
   await cluster.kill(leader);
-  expect(readdirSync(join(target, 'manifests')).length).toBeLessThan(volumes.length);
+  expect(readdirSync(join(target, 'manifests')), 'five backups and the first catalog').toHaveLength(6);
   for (const name of ['hourly', 'nightly'])
     expect(await finishedRun(request, name)).toMatchObject({ failures: [], succeeded: volumes.length, pruned: 0 });
   const { backups } = await request('listBackups', { query: { target } });
