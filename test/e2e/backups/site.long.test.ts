@@ -28,7 +28,8 @@ const readableBy = (Bucket: string, ...accounts: string[]) => {
 async function killAfter({ cluster }: Site, args: readonly string[], count: () => Promise<number>): Promise<void> {
   const before = await count();
   const options = ['--bandwidth', '1M', '--socket', cluster.nodes[0]!.adminSocket];
-  const child = spawn(LAUNCHER, ['backup', ...args, ...options], { stdio: 'ignore' });
+  // Under an older Node, the launcher would start a second process, which survives the kill.
+  const child = spawn(process.execPath, [LAUNCHER, 'backup', ...args, ...options], { stdio: 'ignore' });
   const exit = once(child, 'exit');
   onTestFinished(() => void child.kill('SIGKILL'));
   await expect.poll(count, PATIENT).toBeGreaterThan(before);
@@ -176,7 +177,8 @@ daemonTest('restores through a node, and the confirmed schedule adopts its backu
   await lost.api('snapshotVolume', { name: 'disk', body: { name: 'disk@1' } });
   await lost.api('setTrashRetention', { body: { retentionMs: 60_000 } });
   const token = await createToken(lost.cluster, 'reader', 'reader');
-  await lost.api('createSchedule', { body: { ...target, name: 'all', all: true, cron: '0 0 1 1 *', keep: 1 } });
+  const access = { target: target.target, key: readFileSync(target.keyFile!, 'base64') };
+  await lost.api('createSchedule', { body: { ...access, name: 'all', all: true, cron: '0 0 1 1 *', keep: 1 } });
   await runSchedule(lost);
   const manifests = await runSchedule(lost);
 
