@@ -12,7 +12,7 @@ import { ArchipelagoError, EMPTY, Prng, pause, type VolumeId } from '../../../..
 import { parseNbdUri } from '../../../../src/nbd/uri.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../../src/volume/index.ts';
 import { Host } from '../../host.ts';
-import { localAdmin } from '../../local-admin.ts';
+import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import { submit } from '../../ownership/io.ts';
 import { ZEROS } from '../cells.ts';
 import type { Node } from '../cluster/node.ts';
@@ -22,6 +22,9 @@ import type { Run } from '../run.ts';
 const DELAY_CHANCE = 0.05;
 
 const copyOf = <Value>(value: Value): Value => (value === undefined ? value : JSON.parse(JSON.stringify(value)));
+
+const send = ({ request }: LocalAdmin, id: string, input?: object): Promise<unknown> =>
+  Reflect.apply(request, null, [id, copyOf(input)]);
 
 export class BackupProcess {
   /** The engine passes the URI of a session on unchanged, so a value in its place can identify the process. */
@@ -96,10 +99,10 @@ export class BackupProcess {
     await this.resumed?.promise;
   }
 
-  private async call<Result>(request: string, send: () => Promise<Result>): Promise<Result> {
+  private async call<Result>(request: string, start: () => Promise<Result>): Promise<Result> {
     await this.gate(request);
     this.nodeLost.signal.throwIfAborted();
-    const call = send();
+    const call = start();
     this.calls.add(call);
     return call.finally(() => this.calls.delete(call));
   }
@@ -109,14 +112,14 @@ export class BackupProcess {
       // The status of nodes is not simulated. The engine requests a URI only to check that the volume exists.
       if (id === 'clusterStatus') return { level: this.run.registry.level };
       if (id === 'volumeUri') return this.node.services.cluster.find((input as { name: string }).name);
-      return copyOf(await this.node.admin.request(id as never, ...([copyOf(input)] as never)));
+      return copyOf(await send(this.node.admin, id, input));
     });
 
   private readonly open = (id: string, input: object) =>
     this.call(id, async (): Promise<AdminStream<unknown>> => {
       const [connection, ended] = [new AbortController(), new AbortController()];
-      const { request } = localAdmin(this.node.handlers, connection.signal);
-      const { value, job }: Stream<{ uri?: string }> = await request(id as never, ...([copyOf(input)] as never));
+      const admin = localAdmin(this.node.handlers, connection.signal);
+      const { value, job } = (await send(admin, id, input)) as Stream<{ uri?: string }>;
       const close = () => {
         connection.abort();
         job.cancel(new ArchipelagoError('unavailable', 'the client disconnected'));
