@@ -82,7 +82,7 @@ function exactDuration(durationMs: number): string {
   return parts.join(' ');
 }
 
-export function stateOf({ paused, runningSince, lastRun, overdue, pruningSuspended }: ScheduleView) {
+export function stateOf({ all, paused, runningSince, lastRun, overdue, pruningSuspended }: ScheduleView) {
   if (paused) return 'paused';
   if (runningSince !== null) return 'running';
   if (lastRun?.ok === false) return 'failed';
@@ -90,5 +90,5 @@ export function stateOf({ paused, runningSince, lastRun, overdue, pruningSuspend
   if (lastRun?.verification?.damagedBackups) return 'damaged';
   if (pruningSuspended) return 'not pruning';
   if (lastRun === null) return 'new';
-  return lastRun.succeeded === 0 ? 'no volumes' : 'ok';
+  return lastRun.succeeded === 0 && !all ? 'no volumes' : 'ok';
 }

@@ -28,6 +28,8 @@ export interface Maintenance {
   readonly freedBytes: number;
   /** True if backups have expired while pruning is suspended. */
   readonly isSuspended: boolean;
+  /** The ids of the volumes of which the run has a backup without known damage. */
+  readonly restorable: readonly string[];
   /** Null if nothing was checked. The damage is that of the remaining backups. */
   readonly verification: {
     readonly chunks: number;
@@ -47,7 +49,7 @@ export interface BackupTasks {
   finishCatalog: { input: { targetKey: string }; output: readonly TaskFailure[] };
   /** Verifies a share of the chunks, and applies the retention. */
   maintain: { input: { share: Share | null }; output: Maintenance };
-  /** Applies the retention also to the volumes that have no backup of this run. */
+  /** Applies the retention also to the covered volumes that have no backup of this run. */
   freeSpace: { input: { keepsInterrupted: boolean }; output: Maintenance };
 }
 

@@ -86,8 +86,16 @@ export function forecastText(view: ScheduleDetails, which: 'first' | 'next'): st
   })}`;
 }
 
-/** Returns the paragraphs that explain a failed run. */
-export function failureReport({ name, lastRun, repeatAt }: ScheduleView): string[] {
+/** Returns the paragraphs that explain a failed run, and the damage that a run has found. */
+export const failureReport = (view: ScheduleView): string[] => [...describeErrors(view), ...describeDamage(view)];
+
+function describeDamage({ name, lastRun }: ScheduleView): string[] {
+  const count = lastRun?.verification?.damagedBackups;
+  if (!count) return [];
+  return [`The target of '${name}' has ${plural(count, 'damaged backup')}, which \`archipelago backup verify\` names.`];
+}
+
+function describeErrors({ name, lastRun, repeatAt }: ScheduleView): string[] {
   if (lastRun === null || lastRun.ok) return [];
   const { failed, succeeded, failures } = lastRun;
   const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;

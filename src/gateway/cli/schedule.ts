@@ -10,6 +10,7 @@ import { printDiagnostic } from '../../terminal/output.ts';
 import { keyFileOption } from './backup/options.ts';
 import { warn } from './backup/runner.ts';
 import { listFiltered } from './filtered-lists.ts';
+import { withJobProgress } from './jobs.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from './leaf.ts';
 import { removeEach } from './removals.ts';
 import { parseSettings, type SettingOptions, settingOptions } from './schedule-options.ts';
@@ -215,7 +216,12 @@ async function startRun(call: CommandContext<{ wait: boolean; failed?: true }>):
   }
 }
 
-async function waitForRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+function waitForRun(call: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+  const job = { kind: 'schedule', target: started.name };
+  return withJobProgress('Running', call, job, pollRun(call, started));
+}
+
+async function pollRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
   const { id, name, runningSince } = started;
   const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout';
   for (; ; await pause(clock, POLL_MS)) {

@@ -8,6 +8,8 @@ export function scheduleMetrics(schedules: readonly Schedule[]): MetricFamily[] 
   const samples = (read: (schedule: Schedule) => number, of = schedules) =>
     of.map((schedule) => ({ labels: { schedule: schedule.name }, value: read(schedule) }));
   const withRuns = schedules.filter(({ last }) => last !== null);
+  // A count of 0 raises an alert, but a site may have only objects.
+  const withVolumes = withRuns.filter(({ all, last }) => !all || last!.succeeded + last!.failures.length > 0);
   return [
     gauge(
       'schedule_last_success_timestamp_seconds',
@@ -27,7 +29,7 @@ export function scheduleMetrics(schedules: readonly Schedule[]): MetricFamily[] 
     gauge(
       'schedule_last_run_volumes',
       'Volumes that got their snapshot or backup in the last run.',
-      samples(({ last }) => last!.succeeded, withRuns),
+      samples(({ last }) => last!.succeeded, withVolumes),
     ),
   ];
 }

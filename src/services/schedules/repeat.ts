@@ -4,8 +4,8 @@
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { Schedule } from '../../registry/index.ts';
-import { dueMs } from './cron.ts';
+import { latestStartOf, type Schedule } from '../../registry/index.ts';
+import { nextMatchMs } from './cron.ts';
 
 /** The delay is the time since the start of the run, within these limits, so it doubles with each repeat. */
 const DELAY_MS = { least: 30_000, most: 3_600_000 };
@@ -14,20 +14,28 @@ const DELAY_MS = { least: 30_000, most: 3_600_000 };
 export function repeatMs(schedule: Schedule): number {
   const { target, last, runningSince } = schedule;
   if (target === null || last === null || runningSince !== null || schedule.paused) return Infinity;
+  if (hasLapsed(schedule)) return Infinity;
   const codes = last.failures.flatMap(({ volume, error }) => (volume === null || last.failed === 0 ? error.code : []));
   // Only an operator can end a suspension of pruning, or remove a damaged manifest.
   const canSucceed = (code: string) => last.succeeded === 0 || (code !== 'conflict' && code !== 'corrupt');
   if (codes.includes('cancelled') || (last.failed === 0 && !codes.some(canSucceed))) return Infinity;
   const finishedMs = Date.parse(last.finishedAt);
   const atMs = finishedMs + Math.min(Math.max(finishedMs - Date.parse(last.startedAt), DELAY_MS.least), DELAY_MS.most);
-  return atMs < dueMs(schedule, finishedMs) ? atMs : Infinity;
+  return atMs < nextMatchMs(schedule, Date.parse(last.startedAt)) ? atMs : Infinity;
 }
 
 /** Reopens the last run, which the leader then continues. */
-export async function repeatRun(cluster: ClusterAccess, { scheduleId, name, last }: Schedule): Promise<Schedule> {
-  if (last === null || last.failures.length === 0)
-    throw new ArchipelagoError('conflict', `the schedule '${name}' has no failed run to repeat`, {
+export async function repeatRun(cluster: ClusterAccess, schedule: Schedule): Promise<Schedule> {
+  const { scheduleId, name, last } = schedule;
+  if (last === null || last.failures.length === 0 || hasLapsed(schedule))
+    throw new ArchipelagoError('conflict', `the schedule '${name}' has no failed run in the current period`, {
       hint: `start a new run with \`archipelago schedule run ${name}\``,
     });
   return cluster.propose({ type: 'beginRun', run: { scheduleId, startedAt: last.startedAt }, after: last.startedAt });
+}
+
+/** Returns true if the period of the last run has ended during a pause. A repeat would give new data that old date. */
+function hasLapsed(schedule: Schedule): boolean {
+  const { resumedAt } = schedule;
+  return resumedAt !== undefined && nextMatchMs(schedule, Date.parse(latestStartOf(schedule))) <= Date.parse(resumedAt);
 }

@@ -68,7 +68,7 @@ daemonTest('a group is backed up from one snapshot, incrementally, and is repeat
   for (const volume in volumes) await hasOneBase(volume);
 });
 
-daemonTest('damage is a health finding, and the next run repairs it', async () => {
+daemonTest('damage is a health finding, and fails the run, whose repeat repairs it', async () => {
   const { api, run, list, path, context } = await setUp('damage', { db: {} }, { verifyDays: 1, cron: '0 0 29 2 *' });
   const finding = async () => (await api('health')).findings.find(({ code }) => code === 'backup-damaged');
   await run();
@@ -76,12 +76,13 @@ daemonTest('damage is a health finding, and the next run repairs it', async () =
   const [file] = globSync(`${path}/chunks/*/${table.get(0)}.*`);
   writeFileSync(file!, readFileSync(file!).fill(0, 1000, 1006));
   expect(await run()).toMatchObject({
-    pruned: 0,
+    ...{ ok: false, succeeded: 0, failed: 1, pruned: 0 },
     verification: { damagedChunks: 1, damagedBackups: 2, damagedVolumes: ['db'] },
   });
   await eventually('the finding appears', async () => (await finding()) !== undefined);
   expect((await finding())!.message).toContain(path);
-  expect(await run()).toMatchObject({ ok: true, pruned: 2, verification: { damagedBackups: 0 } });
+  await cluster().json('schedule', 'run', 'damage', '--failed');
+  expect(await finishedRun(api, 'damage')).toMatchObject({ ok: true, pruned: 2, verification: { damagedBackups: 0 } });
   await eventually('the finding clears', async () => (await finding()) === undefined);
   expect((await api('verifyBackups', { body: { target: path } })).ok).toBe(true);
 });

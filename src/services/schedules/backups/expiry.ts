@@ -13,7 +13,8 @@ export type ScheduledBackup = Pick<
 
 /** The state of the cluster just before a removal. */
 export interface RetentionFacts {
-  readonly schedule: Retention & Pick<Schedule, 'scheduleId' | 'keepRemovedDays' | 'paused' | 'pruningSuspended'>;
+  readonly schedule: Retention &
+    Pick<Schedule, 'scheduleId' | 'createdAt' | 'keepRemovedDays' | 'paused' | 'pruningSuspended'>;
   /** The start of the current run. */
   readonly startedAt: string;
   readonly clusterId: string;
@@ -21,13 +22,15 @@ export interface RetentionFacts {
   readonly volumeIds: readonly string[];
   /** The volumes of this cluster from which those were restored. */
   readonly sourceIds: readonly string[];
+  /** The volumes that the schedule covers. */
+  readonly coveredIds: readonly string[];
   readonly wallMs: number;
 }
 
 export interface TargetState {
   readonly backups: readonly ScheduledBackup[];
   readonly damagedIds: ReadonlySet<string>;
-  /** Otherwise a volume keeps all backups unless the current run has made one. */
+  /** Otherwise a covered volume, too, keeps all backups unless the current run has made one. */
   readonly isFull: boolean;
 }
 
@@ -39,8 +42,8 @@ const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
  */
 export function expiredBackups({ backups, damagedIds, isFull }: TargetState, facts: RetentionFacts): string[] {
   const { schedule, startedAt, wallMs } = facts;
-  const own = backups
-    .filter((backup) => backup.schedule?.id === schedule.scheduleId && runOf(backup) <= startedAt)
+  const own = ownHistory(backups, facts)
+    .filter((backup) => runOf(backup) <= startedAt)
     .sort((a, b) => compare(runOf(a), runOf(b)) || compare(a.snapshotAt, b.snapshotAt));
   const isIntact = ({ id }: ScheduledBackup) => !damagedIds.has(id);
   const whole = new Set(completeGroups(own.filter(isIntact)).flat());
@@ -50,11 +53,14 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
   const existing = new Set(facts.volumeIds);
   // Until a restored volume has a backup of its own, those of its source are its last ones.
   const needed = new Set([...existing, ...facts.sourceIds]);
+  const isNeeded = ({ clusterId, volumeId }: ScheduledBackup) => clusterId === facts.clusterId && needed.has(volumeId);
+  const covered = new Set(facts.coveredIds);
   return historiesOf(own, facts.clusterId, existing).flatMap(({ volumeId, history }) => {
     const idleDays = (wallMs - Date.parse(history.at(-1)!.snapshotAt)) / DAY_MS;
-    if (!needed.has(volumeId) && idleDays > (schedule.keepRemovedDays ?? Infinity)) return history.map(({ id }) => id);
+    if (!history.some(isNeeded) && idleDays > (schedule.keepRemovedDays ?? Infinity))
+      return history.map(({ id }) => id);
     const byRun = Map.groupBy(history, runOf);
-    if (!isFull && !byRun.has(startedAt)) return [];
+    if (!byRun.has(startedAt) && !(isFull && covered.has(volumeId))) return [];
     // Damaged backups may lack different ranges.
     if (!history.some(isIntact)) return [];
     const kept = new Set([history.findLast(isIntact), history.findLast(isWhole)]);
@@ -63,12 +69,16 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
   });
 }
 
-/** Returns the schedule's manifests from this cluster, and the older ones of a cluster that it was restored from. */
+/**
+ * Returns the schedule's manifests from this cluster, and those of a lost one that it was restored from. A restore sets
+ * `createdAt`, so a cluster with a later run still exists, and applies its own retention.
+ */
 export function ownHistory<Backup extends ScheduledBackup>(all: readonly Backup[], facts: RetentionFacts): Backup[] {
   const scheduled = all.filter(({ schedule }) => schedule?.id === facts.schedule.scheduleId);
   const isOwn = ({ clusterId }: Backup) => clusterId === facts.clusterId;
-  const [firstRun = ''] = scheduled.filter(isOwn).map(runOf).sort();
-  return scheduled.filter((each) => isOwn(each) || runOf(each) < firstRun);
+  if (!scheduled.some(isOwn)) return [];
+  const active = new Set(scheduled.flatMap((each) => (runOf(each) < facts.schedule.createdAt ? [] : each.clusterId)));
+  return scheduled.filter((each) => isOwn(each) || !active.has(each.clusterId));
 }
 
 /** Returns the groups of which all members are given. A backup without a group is a group of one. */
@@ -89,7 +99,7 @@ function historiesOf(backups: readonly ScheduledBackup[], ownClusterId: string, 
   const unclaimed = Map.groupBy(backups, ({ clusterId, volumeId }) => `${clusterId}/${volumeId}`);
   const claim = (clusterId: string, volumeId: string, before?: string): ScheduledBackup[] => {
     const key = `${clusterId}/${volumeId}`;
-    // After a test restore, the original cluster continues to add backups.
+    // The source may have had further backups after the restore.
     const history = (unclaimed.get(key) ?? []).filter((backup) => before === undefined || runOf(backup) < before);
     unclaimed.delete(key);
     const source = history.at(-1)?.settings?.restoredFrom;

@@ -14,6 +14,7 @@ import type { Handlers } from '../../../rpc/index.ts';
 import { ChangeSignal } from '../../../volume/index.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
 import { currentSchedule, hasSameTarget, targetChanged } from '../run.ts';
+import { volumesOf } from '../selection.ts';
 import type { RetentionFacts } from './expiry.ts';
 import { BACKUP_WORKER_JOB, type WorkerParent } from './methods.ts';
 
@@ -181,6 +182,7 @@ class HostedWorker {
     const volumes = registry.sortedRecords().filter(({ kind }) => kind === 'volume');
     const volumeIds = volumes.map(({ id }) => String(id));
     const sourceIds = volumes.flatMap(({ restoredFrom: from }) => (from?.clusterId === clusterId ? from.id : []));
-    return { schedule, startedAt, clusterId, volumeIds, sourceIds, wallMs: clock.wallMs() };
+    const coveredIds = volumesOf(registry, schedule).map(({ id }) => String(id));
+    return { schedule, startedAt, clusterId, volumeIds, sourceIds, coveredIds, wallMs: clock.wallMs() };
   }
 }

@@ -2,10 +2,13 @@
 import type { BackupVerification } from '../../../api/backup-views.ts';
 import { listHeaders } from '../../../backup/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
+import { readIfIntact } from '../../../backup/site/catalog.ts';
 import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention.ts';
+import { isVolumeBackup, runsOf } from '../../../backup/site/runs.ts';
 import { verifyBackups } from '../../../backup/verify.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
+import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
 import { keptRuns } from '../retention.ts';
 import { expiredBackups, ownHistory } from './expiry.ts';
@@ -28,15 +31,16 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   const intactIds = new Set((verified?.backups.filter(({ ok }) => ok) ?? headers).map(({ id }) => id));
   // This includes the backups that were removed meanwhile.
   const damagedIds = new Set(headers.map(({ id }) => id).filter((id) => !intactIds.has(id)));
+  const ofRun = headersOfRun(headers, context);
+  const errors: unknown[] = !isFull && (await hasDamagedPart(ofRun, damagedIds, context)) ? [damagedPart()] : [];
   const facts = await context.retentionFacts();
   const { schedule, startedAt } = facts;
   const keep = (starts: Iterable<string>) => keptRuns(starts, schedule);
   const expired = [
-    ...expiredBackups({ backups: headers.filter(({ part }) => part === undefined), damagedIds, isFull }, facts),
+    ...expiredBackups({ backups: headers.filter(isVolumeBackup), damagedIds, isFull }, facts),
     ...expiredCatalogs(ownHistory(headers, facts), { scheduleId: schedule.scheduleId, startedAt }, keep, damagedIds),
   ];
   const ids = schedule.pruningSuspended || schedule.paused ? [] : expired;
-  const errors: unknown[] = [];
   const removal =
     ids.length === 0 && !isFull
       ? undefined
@@ -52,10 +56,33 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
     pruned: headers.filter(({ id, part }) => part === undefined && removed.has(id)).length,
     freedBytes: removal?.freedBytes ?? 0,
     isSuspended: schedule.pruningSuspended === true && expired.length > 0,
+    restorable: ofRun.filter((each) => isVolumeBackup(each) && intactIds.has(each.id)).map(({ volumeId }) => volumeId),
     verification: verified && summarize(verified, headers, removed),
     errors: errors.map((error) => explainFailure(error, context.call).toBody()),
   };
 }
+
+export function headersOfRun(headers: readonly Header[], { call }: WorkerContext): Header[] {
+  const run = latestStartOf(call.schedule);
+  return headers.filter(
+    ({ clusterId, schedule }) =>
+      clusterId === call.clusterId && schedule?.id === call.schedule.scheduleId && schedule.run === run,
+  );
+}
+
+/** The newest catalog also names the parts that the run has inherited. */
+async function hasDamagedPart(ofRun: readonly Header[], damagedIds: ReadonlySet<string>, context: WorkerContext) {
+  const newest = runsOf(ofRun)[0]?.catalogs.at(-1);
+  if (newest === undefined || damagedIds.size === 0) return false;
+  const catalog = await readIfIntact(newest.id, context);
+  return !catalog || [...catalog.snapshotParts, ...(catalog.objects?.parts ?? [])].some((id) => damagedIds.has(id));
+}
+
+/** Not `corrupt`, because a run with that error is not repeated. */
+const damagedPart = () =>
+  new ArchipelagoError('io-error', 'the catalog, a snapshot or objects of this run are damaged in the target', {
+    hint: 'check the storage of the target; the next attempt sends the damaged chunks again',
+  });
 
 function summarize({ backups, chunks }: BackupVerification, headers: readonly Header[], removed: ReadonlySet<string>) {
   const damaged = backups.filter(({ id, ok }) => !ok && !removed.has(id));

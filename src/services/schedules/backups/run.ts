@@ -9,6 +9,11 @@ import { WorkerPool } from './pool.ts';
 import { shareOf } from './share.ts';
 
 const USUAL_CHUNK_BYTES = 1024 ** 2;
+/**
+ * The ways to free space. The second sacrifices what interrupted backups have sent. Each phase has both, because a
+ * volume that does not fit leaves the target full.
+ */
+const REMEDIES = [{ keepsInterrupted: true }, { keepsInterrupted: false }];
 
 /** A single volume, or those that share a group snapshot. */
 type Group = readonly VolumeRecord[];
@@ -27,8 +32,7 @@ class BackupRun {
   private readonly mappedBytes: ReadonlyMap<VolumeRecord['originId'], number>;
   /** The groups without a complete backup, each with the errors of its last attempt. */
   private readonly pending: Map<Group, Map<VolumeRecord, ErrorBody>>;
-  /** The ways to free space that are left. The second sacrifices what interrupted backups have sent. */
-  private readonly remedies = [{ keepsInterrupted: true }, { keepsInterrupted: false }];
+  private readonly finished: Group[] = [];
   private phase = 'listing';
   private waiting: string | null = null;
   private targetKey = '';
@@ -61,12 +65,14 @@ class BackupRun {
     for (const count of ['succeeded', 'failed', 'pruned'] as const) outcome[count] = repeated?.[count] ?? 0;
     this.show();
     await this.survey();
+    const surveyed = outcome.succeeded;
     const hasBegun = (await this.writeCatalog('beginCatalog')).length === 0;
     await this.backUp();
     pool.shrink();
     // A volume that keeps failing must not cost a pass over the whole target each hour.
     const hasOnlyVolumeErrors = repeated?.failures.every(({ volume }) => volume !== null) && repeated.failed > 0;
-    if (hasOnlyVolumeErrors && outcome.failed > 0 && outcome.succeeded === repeated?.succeeded) return;
+    const isUnchanged = surveyed === repeated?.succeeded && surveyed === outcome.succeeded;
+    if (hasOnlyVolumeErrors && outcome.failed > 0 && isUnchanged) return;
     const failures = hasBegun ? [] : [...(await this.writeCatalog('beginCatalog'))];
     if (failures.every(({ volume }) => volume !== null)) failures.push(...(await this.writeCatalog('finishCatalog')));
     for (const { volume, error } of failures) run.recordFailure(volume, ArchipelagoError.fromBody(error));
@@ -99,15 +105,16 @@ class BackupRun {
     const survey = await this.pool.perform('survey', {});
     const isFinished = finishedIn(survey);
     run.outcome.succeeded = run.outcome.failed = 0;
-    for (const group of pending.keys()) if (isFinished(group)) this.finish(group, group.length);
+    for (const group of pending.keys()) if (isFinished(group)) this.finish(group, group);
     const bases = await run.retry(() => reconcileBases(run, this.bases, survey));
     this.targetKey = bases.key;
     if (supports(registry.level, 'scheduleOptions')) run.outcome.bases = bases;
   }
 
-  private finish(group: Group, succeeded: number): void {
+  private finish(group: Group, members: Group): void {
     this.pending.delete(group);
-    this.run.outcome.succeeded += succeeded;
+    this.finished.push(members);
+    this.run.outcome.succeeded += members.length;
     this.show();
   }
 
@@ -124,8 +131,9 @@ class BackupRun {
       await this.attempt(failedWith(isTransient));
       return failedWith(isTransient).length === 0;
     });
+    const remedies = [...REMEDIES];
     // In a full target, a large volume must not take the space of many small ones.
-    while (failedWith(isFull).length > 0 && (await this.freeSpace()))
+    while (failedWith(isFull).length > 0 && (await this.freeSpace(remedies)))
       await this.attempt(failedWith(isFull).sort((a, b) => this.bytesOf(a) - this.bytesOf(b)));
     for (const [group, errors] of pending) {
       run.outcome.failed += this.existing(group).length;
@@ -142,12 +150,12 @@ class BackupRun {
 
   private async attemptGroup(group: Group): Promise<void> {
     const members = this.existing(group);
-    if (members.length === 0) return this.finish(group, 0);
+    if (members.length === 0) return this.finish(group, members);
     const outcomes = await this.assign(members).catch((error: unknown) => [
       ArchipelagoError.from(error, 'backing up').toBody(),
     ]);
     const errors = new Map(outcomes.flatMap((error, place) => (error ? [[members[place]!, error] as const] : [])));
-    if (errors.size === 0) return this.finish(group, members.length);
+    if (errors.size === 0) return this.finish(group, members);
     // The failure of the whole pool is recorded once.
     if (this.pool.failure === null) this.pending.set(group, errors);
     if (this.existing(group).length < members.length) await this.attemptGroup(group);
@@ -163,9 +171,9 @@ class BackupRun {
     return group.flatMap(({ id }) => this.run.cluster.registry.byId(id) ?? []);
   }
 
-  /** Returns false if there is nothing more to free. */
-  private async freeSpace(): Promise<boolean> {
-    const { run, remedies } = this;
+  /** Consumes the remedies that it applies. Returns false if there is nothing more to free. */
+  private async freeSpace(remedies: typeof REMEDIES): Promise<boolean> {
+    const { run } = this;
     this.show('freeing space');
     for (let remedy = remedies.shift(); remedy !== undefined; remedy = remedies.shift()) {
       const result = await this.pool.perform('freeSpace', remedy).catch((error: unknown) => {
@@ -184,13 +192,14 @@ class BackupRun {
   private async writeCatalog(step: 'beginCatalog' | 'finishCatalog') {
     const { run, pool, targetKey } = this;
     if (!supports(run.cluster.registry.level, 'siteBackups')) return [];
+    const remedies = [...REMEDIES];
     for (;;) {
       this.show(run.schedule.all && step === 'finishCatalog' ? 'backing up objects' : 'writing the catalog');
       const failures = await pool.perform(step, { targetKey }).catch((error: unknown) => {
         if (pool.failure !== null) throw error;
         return [{ volume: null, error: ArchipelagoError.from(error, 'writing the catalog').toBody() }];
       });
-      if (!failures.some(({ error }) => isFull(error)) || !(await this.freeSpace())) return failures;
+      if (!failures.some(({ error }) => isFull(error)) || !(await this.freeSpace(remedies))) return failures;
     }
   }
 
@@ -202,6 +211,7 @@ class BackupRun {
     const result = await this.pool.perform('maintain', { share });
     const { verification } = result;
     outcome.pruned += result.pruned;
+    this.failUnrestorable(new Set(result.restorable));
     this.recordErrors(result);
     if (share === null || verification === null) delete outcome.verification;
     else if (supports(cluster.registry.level, 'scheduleOptions')) {
@@ -211,6 +221,21 @@ class BackupRun {
     } else if (verification.damagedBackups > 0) {
       const message = `${schedule.target!.location} has ${plural(verification.damagedBackups, 'damaged backup')}`;
       run.recordFailure(null, new ArchipelagoError('corrupt', message, { hint: 'run `archipelago backup verify`' }));
+    }
+  }
+
+  /** A new backup can inherit damage that only the verification finds. The repeat of the run repairs it. */
+  private failUnrestorable(restorable: ReadonlySet<string>): void {
+    const { run } = this;
+    const error = new ArchipelagoError('corrupt', 'the new backup is damaged or missing in the target', {
+      hint: 'check the storage of the target; the next attempt sends the damaged chunks again',
+    });
+    for (const group of this.finished) {
+      const lacking = this.existing(group).filter(({ id }) => !restorable.has(String(id)));
+      if (lacking.length === 0) continue;
+      run.outcome.succeeded -= group.length;
+      run.outcome.failed += group.length;
+      for (const { name } of lacking) run.recordFailure(name, error);
     }
   }
 

@@ -17,7 +17,8 @@ export function shareOf(schedule: Schedule): Share | null {
   const previous = last?.verification?.targetId === target?.id ? last?.verification : undefined;
   if (previous === undefined) {
     // Below level 5, the registry has no cursor. The clock replaces it, and the shares overlap.
-    const since = last?.failures.length === 0 ? last.startedAt : (lastSuccessAt ?? createdAt);
+    const hasVerified = last?.failures.every(({ volume }) => volume !== null);
+    const since = last && hasVerified ? last.startedAt : (lastSuccessAt ?? createdAt);
     const sinceMs = Math.min(Date.parse(since), startedMs);
     const from = (sinceMs % periodMs) / periodMs;
     return { from, to: from + Math.min(1, (startedMs - sinceMs + untilNextMs) / periodMs) };

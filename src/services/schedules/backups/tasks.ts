@@ -2,12 +2,14 @@
 import { targetKeyOf } from '../../../backup/bases.ts';
 import { backUpGroup } from '../../../backup/batch.ts';
 import { listHeaders } from '../../../backup/list.ts';
+import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
+import { verifyBackups } from '../../../backup/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
 import { completeGroups } from './expiry.ts';
-import { maintain } from './maintenance.ts';
+import { headersOfRun, maintain } from './maintenance.ts';
 import type { WorkerContext } from './methods.ts';
 
 type Tasks = {
@@ -16,6 +18,9 @@ type Tasks = {
     context: WorkerContext,
   ) => Promise<BackupTasks[Kind]['output']>;
 };
+
+/** Finds the backups with missing, truncated or marked chunks, without reading the others. */
+const EMPTY_SHARE = { from: 0, to: 0 };
 
 export const TASKS: Tasks = {
   survey: (_, context) => survey(context),
@@ -29,8 +34,7 @@ export const TASKS: Tasks = {
   },
   finishCatalog: async (input, context) => (await finishRun({ ...input, ...siteOf(context) }, context)).failures,
   maintain: ({ share }, context) => maintain({ share, isFull: false, keepsInterrupted: true }, context),
-  // The empty share finds the backups that lack chunks, and so each volume's last good one.
-  freeSpace: (input, context) => maintain({ ...input, share: { from: 0, to: 0 }, isFull: true }, context),
+  freeSpace: (input, context) => maintain({ ...input, share: EMPTY_SHARE, isFull: true }, context),
 };
 
 function stampOf({ call: { schedule } }: WorkerContext) {
@@ -43,14 +47,24 @@ function siteOf(context: WorkerContext) {
 }
 
 async function survey(context: WorkerContext): Promise<Survey> {
-  const { id, run } = stampOf(context);
   const backups = (await listHeaders(context)).headers.filter(
     ({ part, clusterId }) => part === undefined && clusterId === context.call.clusterId,
   );
-  const ofRun = backups.filter(({ schedule }) => schedule?.id === id && schedule.run === run);
+  const ofRun = await dropDamaged(headersOfRun(backups, context), context);
   return {
     targetKey: await targetKeyOf(context.target),
     backupIds: backups.map((backup) => backup.id),
     finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
   };
+}
+
+/** A repeat replaces the backups in which the previous attempt has found damage. */
+async function dropDamaged(backups: Header[], context: WorkerContext): Promise<Header[]> {
+  const { last } = context.call.schedule;
+  const hasDamage = last?.verification?.damagedBackups ?? last?.failures.some(({ error }) => error.code === 'corrupt');
+  if (!hasDamage || backups.length === 0) return backups;
+  const ids = backups.map(({ id }) => id);
+  const verdicts = (await verifyBackups(ids, context, EMPTY_SHARE)).backups;
+  const intact = new Set(verdicts.flatMap(({ id, ok }) => (ok ? id : [])));
+  return backups.filter(({ id }) => intact.has(id));
 }

@@ -22,7 +22,8 @@ function backupOf(id: string): ScheduledBackup {
 const FACTS = {
   ...{ startedAt: dayOf('5'), wallMs: Date.parse(dayOf('5')), clusterId: 'ours', volumeIds: ['a', 'b'] },
   sourceIds: ['v'],
-  schedule: { scheduleId: 's', keep: 2 },
+  coveredIds: ['a', 'b'],
+  schedule: { scheduleId: 's', keep: 2, createdAt: dayOf('5') },
 };
 
 function expired(text: string, isFull = false, settings = {}): string {
@@ -60,11 +61,25 @@ it('takes from a full target what exceeds the retention, but no last good backup
   expect(expired('a1 a2 b1', true, { keep: 1 })).toBe('a1');
 });
 
+it('takes nothing from a full target of a volume that has left the schedule', () => {
+  expect(expired('x1 x2 x3', true)).toBe('');
+});
+
+it('prunes nothing of a source cluster that has run since the restore', () => {
+  // Run 2, the first of this cluster, has expired.
+  expect(expired('B1 B3 a4<B a5<B', false, { createdAt: dayOf('2') })).toBe('');
+});
+
+it('keeps the source of a restored volume, even if an earlier restore of it was removed', () => {
+  expect(expired('v1 x2<v', false, { keepRemovedDays: 2 })).toBe('');
+});
+
 it("expires a removed volume's backups on request, once the newest is old enough", () => {
   expect(expired('a1 x1 x2 y1 y4 Z1 v1 w1 b5<w', false, { keepRemovedDays: 2 })).toBe('x1 x2');
 });
 
-it('adopts only the catalogs from before the first run of this cluster', () => {
-  const own = ownHistory('A1 a1t A2 a3 A4 a5'.split(' ').map(backupOf), FACTS);
-  expect(own.map(({ id }) => id).join(' ')).toBe('A1 A2 a3 a5');
+it('adopts only the catalogs of a cluster that has not run since the restore', () => {
+  const own = (ids: string) => ownHistory(ids.split(' ').map(backupOf), FACTS).map(({ id }) => id);
+  expect(own('A1 a1t A2 a7')).toEqual(['A1', 'A2', 'a7']);
+  expect(own('A1 A6 a7')).toEqual(['a7']);
 });

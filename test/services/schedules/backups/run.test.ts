@@ -24,6 +24,7 @@ class FakeWorkers {
   durationMs = (_id: number) => 2000;
   freeSpace = (_keepsInterrupted: boolean) => 0;
   brokenNode = '';
+  isFull = false;
   mostInFlight = 0;
   private inFlight = 0;
   private readonly cluster: Cluster;
@@ -60,15 +61,19 @@ class FakeWorkers {
     this.steps.push(kind);
     const finished = this.backups.filter((each) => each.location === location).map(({ id }) => [String(id)]);
     if (kind === 'survey') return { targetKey: scheduleId, backupIds: [], finished };
-    if (kind.endsWith('Catalog')) return [];
+    if (kind.endsWith('Catalog')) return this.isFull ? [{ volume: null, error: errorOf('no-space').toBody() }] : [];
     const freedBytes = kind === 'freeSpace' ? this.freeSpace(keepsInterrupted) : 0;
-    if (kind !== 'backUp') return { pruned: 0, freedBytes, isSuspended: false, verification: null, errors: [] };
+    const restorable = finished.flat();
+    if (freedBytes > 0) this.isFull = false;
+    if (kind !== 'backUp')
+      return { pruned: 0, freedBytes, restorable, isSuspended: false, verification: null, errors: [] };
     if (node.name === this.brokenNode) return [errorOf('io-error').toBody()];
     const id = ids[0]!;
     this.mostInFlight = Math.max(this.mostInFlight, ++this.inFlight);
     await pause(this.cluster.nodes.get(node.name)!.services.cluster.clock, this.durationMs(id), signal);
     this.inFlight--;
     if (signal.aborted) return null;
+    this.isFull ||= this.errors.get(id) === 'no-space';
     if (this.errors.has(id)) return [errorOf(this.errors.get(id)!).toBody()];
     this.backups.push({ node: node.name, id, location });
     return [null];
@@ -250,7 +255,8 @@ it('waits for the takeover of a volume, and skips one that is removed', async ()
 
 it.each([
   [true, [true]],
-  [false, [true, false]],
+  // The final catalog needs the space that the failed backup has taken.
+  [false, [true, false, true]],
 ])('deletes the chunks of interrupted backups only as the last resort: %s', async (isEnough, expected) => {
   const { run, workers } = await setUp();
   const calls: boolean[] = [];
@@ -259,7 +265,7 @@ it.each([
     if (isEnough) workers.errors.clear();
     return calls.push(keepsInterrupted);
   };
-  expect((await run()).failed).toBe(isEnough ? 0 : 1);
+  expect((await run()).failures).toMatchObject(isEnough ? [] : [{ volume: 'a' }]);
   expect(calls).toEqual(expected);
 });
 
@@ -281,4 +287,22 @@ it('starts again when its target changes', async () => {
   await node.propose({ type: 'changeSchedule', scheduleId, set: { target: { location: '/u', id: 'u' } }, clear: [] });
   expect(await finish()).toMatchObject(SUCCESS);
   expect(workers.backups.map(({ location }) => location[1]).join('')).toBe('tttuuuuuu');
+});
+
+it('finishes the catalog in a new target, although the same volume fails there', async () => {
+  const { node, run, workers, until, schedule } = await setUp();
+  workers.errors.set(2, 'io-error');
+  const { finishedAt } = await run();
+  await node.propose({ type: 'changeSchedule', scheduleId, set: { target: { location: '/u', id: 'u' } }, clear: [] });
+  await until(() => schedule().last!.finishedAt !== finishedAt);
+  expect(workers.steps.slice(-2)).toEqual(['finishCatalog', 'maintain']);
+});
+
+it('fails for a backup that the target has lost by the end of the run, and repeats it', async () => {
+  const { begin, finish, workers, until, schedule, backedUp } = await setUp({ parallel: 1 });
+  await begin();
+  await until(() => workers.backups.pop() !== undefined);
+  expect(await finish()).toMatchObject({ succeeded: 5, failed: 1, failures: [{ error: { code: 'corrupt' } }] });
+  await until(() => schedule().lastSuccessAt !== null);
+  expect(backedUp()).toBe('123456');
 });

@@ -39,3 +39,10 @@ describe.each([true, false])('with a stored cursor: %s', (hasCursor) => {
 it('reads little more than it must', () => {
   expect(simulate('@daily', true).passes).toBeLessThan(4.2);
 });
+
+it('reads no more without a cursor because a volume keeps failing', () => {
+  const last = { startedAt: timeOf(40 * DAY_MS), failures: [{ volume: 'a' }] };
+  const times = { createdAt: timeOf(0), runningSince: timeOf(41 * DAY_MS) };
+  const { from, to } = shareOf({ cron: '@daily', target: { id: 't' }, last, ...times } as never)!;
+  expect(to - from).toBeCloseTo(2 / 30);
+});

@@ -1,0 +1,11 @@
+import { expect, it } from 'vitest';
+import { repeatMs } from '../../../src/services/schedules/repeat.ts';
+
+it.each([
+  ['2026-01-31T09:00:00Z', Date.parse('2026-01-31T00:20:00Z')],
+  ['2026-02-01T00:30:00Z', Infinity],
+])('after a pause until %s, a failed run is repeated only within its period', (resumedAt, expected) => {
+  const finishedAt = '2026-01-31T00:10:00Z';
+  const last = { startedAt: '2026-01-31T00:00:00Z', finishedAt, succeeded: 1, failed: 1, failures: [] };
+  expect(repeatMs({ cron: '@daily', target: {}, runningSince: null, last, resumedAt } as never)).toBe(expected);
+});
