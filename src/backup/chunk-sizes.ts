@@ -37,15 +37,16 @@ export class SizeChecker {
     const key = `${name} ${sizeBytes}`;
     const known = verdicts.get(key);
     if (known !== undefined) return known;
-    if (data === undefined) return !this.needsRead(name, sizeBytes) || verdicts.set(key, await isIntact(target, name));
+    if (recordedSize(name) !== null) return verdicts.set(key, await isIntact(target, name));
+    if (data === undefined) return !this.needsRead(sizeBytes) || verdicts.set(key, await isIntact(target, name));
     // Another version of Zstandard may have produced another size.
     const hasSameSize = target.storedSize((await compressChunk(data)).length) === sizeBytes;
     return verdicts.set(key, hasSameSize || (await isIntact(target, name)));
   }
 
-  private needsRead(name: string, sizeBytes: number): boolean {
+  private needsRead(sizeBytes: number): boolean {
     // A crash or an interrupted copy leaves whole sectors.
-    if (recordedSize(name) !== null || sizeBytes < SUSPICIOUS_BYTES || sizeBytes % SECTOR_BYTES === 0) return true;
+    if (sizeBytes < SUSPICIOUS_BYTES || sizeBytes % SECTOR_BYTES === 0) return true;
     return this.spotChecks++ < SPOT_CHECKS;
   }
 }

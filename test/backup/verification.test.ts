@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { ChunkIndex } from '../../src/backup/chunk-index.ts';
-import { chunkKey } from '../../src/backup/chunks.ts';
+import { chunkKey, compressChunk } from '../../src/backup/chunks.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { listNames, sha256 } from '../../src/backup/target/format.ts';
@@ -36,7 +36,7 @@ describe.each(['bucket', 'directory'])('in a %s', (kind) => {
     for (const length of [...lengths, Infinity]) {
       const image = randomBytes(8192);
       const { files, target, context, id, keys, incremental } = await start(image, kind === 'bucket');
-      const content = files.get(keys[0]!)!.subarray(0, length);
+      const content = (version === '0.4.0' ? await compressChunk(image) : files.get(keys[0]!)!).subarray(0, length);
       await target.remove(keys[0]!);
       await target.write(version === '0.4.0' ? chunkKey(`${sha256(image)}.${RELEASED_TAG}`) : keys[0]!, content);
       const chunks = new ChunkIndex(target);
