@@ -83,7 +83,8 @@ export async function readChunk(target: Target, name: string, expectedBytes = 10
     if (!hasCode(error, 'io-error', 'corrupt')) throw error;
     // If the whole target is failing, this read fails too.
     await target.identity.read();
-    return { fileBytes: 0, problem: `${key} is unreadable: ${error.message}` };
+    const state = error.code === 'corrupt' ? 'damaged: it fails its authentication' : `unreadable: ${error.message}`;
+    return { fileBytes: 0, problem: `${key} is ${state}` };
   }
   if (content === null) return null;
   const fileBytes = target.storedSize(content.length);

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { BACKUP_ID, type BackupView, backupId, backupView } from '../api/backup-views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
+import { looksEncrypted } from './crypto/cipher.ts';
 import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
@@ -95,6 +96,11 @@ export async function expectRemoved(target: Target, id: string, directory = MANI
 }
 
 function decodeHeader(content: Buffer, id: string, what: string) {
+  // Not `corrupt`, which would advise and allow the removal of an intact backup.
+  if (looksEncrypted(content))
+    throw new ArchipelagoError('unsupported-version', `the manifest ${what} is encrypted, but its target is not`, {
+      hint: 'the file that identifies the target may have been replaced; repeat the command with --key-file',
+    });
   const [json = '', checksum] = content.toString('utf8', 0, MAX_HEADER_BYTES).split('\n', 2);
   const value = parseVersioned(json, what);
   if (checksum !== sha256(json)) throw damaged(what, 'its header fails its checksum');

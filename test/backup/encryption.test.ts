@@ -77,13 +77,14 @@ it('accepts no plain manifest, and loses no data to forged markers', async () =>
 });
 
 it('tells a wrong key, a missing key and a plain target apart', async () => {
-  const { memory, files, target } = await start();
+  const { memory, files, target, id } = await start();
   await expect(open(memory, 'other')).rejects.toThrow('wrong key');
   await expect(open(memory)).rejects.toThrow('its key is missing');
   files.set(TARGET_FILE, Buffer.from(JSON.stringify({ version: 1, id: target.identity.id })));
   await expect(open(memory, 'old')).rejects.toThrow('is not encrypted');
   await expect(openTarget(memory.connect(), { mustBeEncrypted: true })).rejects.toThrow('is not encrypted');
   await expect(backUp(target, IMAGE)).rejects.toThrow('is not encrypted');
+  await expect(removeBackups([id], contextOf(await open(memory)))).rejects.toThrow('is encrypted, but its target');
   files.clear();
   await expect(backUp(target, IMAGE)).rejects.toThrow('removed or replaced');
   expect(files.size).toBe(0);
