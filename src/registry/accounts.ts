@@ -1,6 +1,6 @@
 /**
- * The identity of accounts. A name can pass to another tenant, so a site backup records a random id for each account,
- * and a restore compares it. An account gets its id with its first site backup, and loses it with a purge or with the
+ * The identity of accounts. A name can pass to another tenant, so a backup records a random id for each account,
+ * and a restore compares it. An account gets its id with its first backup, and loses it with a purge or with the
  * first user after it had none.
  */
 import { z } from 'zod';

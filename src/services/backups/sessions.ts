@@ -8,12 +8,13 @@ import type { SnapshotIdentity } from '../../api/backup-sessions.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/job.ts';
 import { counterpartOf } from '../../backup/bases.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { BACKUP_PART_LABEL } from '../../registry/backup-snapshots.ts';
 import {
+  ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
@@ -22,6 +23,7 @@ import {
   refuseDoubtful,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { identifyAccounts } from '../accounts/identities.ts';
 import { takeSnapshot } from '../volumes/handlers.ts';
 import { type Base, findBases, findRelatives, siblingsOf } from './bases.ts';
 import { settingsOf } from './descriptions.ts';
@@ -66,6 +68,7 @@ class BackupSessions {
     if (source.importer !== null) throw new ArchipelagoError('in-use', `'${source.name}' is still being imported`);
     if (body.part !== undefined && source.kind !== 'snapshot')
       throw new ArchipelagoError('invalid-argument', `'${source.name}' is not a snapshot`);
+    await this.identifyTenant(source);
     const id = randomBytes(8).toString('hex');
     const snapshot = source.kind === 'snapshot' ? source : await this.takeSnapshot(source, id);
     const { registry } = cluster;
@@ -129,6 +132,15 @@ class BackupSessions {
     const session = this.open.get(id);
     if (session !== undefined) return session;
     throw new ArchipelagoError('not-found', `backup ${id} is not in progress on this node`);
+  }
+
+  /** Without an id in the manifest, a restore could give the volume to a later tenant of its account name. */
+  private async identifyTenant(source: VolumeRecord): Promise<void> {
+    const { registry } = this.cluster;
+    const volume = source.kind === 'snapshot' && source.originId !== null ? registry.byId(source.originId) : null;
+    const name = (volume ?? source).labels[ACCOUNT_LABEL];
+    if (name === undefined || registry.account(name) !== null) return;
+    if (supports(registry.level, 'siteBackups')) await identifyAccounts(this.cluster, [name]);
   }
 
   private async takeSnapshot(volume: VolumeRecord, backupId: string): Promise<VolumeRecord> {

@@ -1,27 +1,17 @@
 /** Restores accounts and their users. `registry/accounts.ts` explains the identity of an account. */
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { MAX_SITE_BATCH, type RestoredSetting } from '../../api/site-state.ts';
-import { randomId } from '../../backup/target/format.ts';
-import { batchesOf, requireFeature } from '../../base/index.ts';
+import type { RestoredSetting } from '../../api/site-state.ts';
+import { requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { s3KeyMaskFor } from '../../objects/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
+import { identifyAccounts } from '../accounts/identities.ts';
 import { AccountRemoval } from '../accounts/removal.ts';
 import { ensureS3Secret, newSecret } from '../accounts/users.ts';
 
 type AccountRequest = Input<'restoreAccounts'>['body']['accounts'][number];
 type AccountResult = Output<'restoreAccounts'>[number];
-
-export async function identifyAccounts(cluster: ClusterAccess, names: readonly string[]): Promise<void> {
-  const unidentified = names.filter((name) => cluster.registry.account(name) === null);
-  for (const batch of batchesOf(unidentified, MAX_SITE_BATCH))
-    await cluster.propose({
-      type: 'identifyAccounts',
-      accounts: batch.map((name) => ({ name, accountId: randomId() })),
-    });
-  await cluster.barrier();
-}
 
 export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayStarted }: AccountOptions) {
   const { registry } = cluster;

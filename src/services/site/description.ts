@@ -1,6 +1,4 @@
 /** Describes the registry for the catalog of a run. docs/reference/site-backups.md lists what is left out. */
-import { z } from 'zod';
-import { accountName } from '../../api/fields.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { MAX_SITE_BATCH, type SiteState } from '../../api/site-state.ts';
 import { ArchipelagoError, requireFeature, type VolumeId } from '../../base/index.ts';
@@ -14,9 +12,9 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { AccountList, type AccountOptions } from '../accounts/handlers.ts';
+import { identifyAccounts } from '../accounts/identities.ts';
 import { belongsToSite, describeVolume } from '../backups/descriptions.ts';
 import { covers, volumesOf } from '../schedules/selection.ts';
-import { identifyAccounts } from './accounts.ts';
 
 const INDEX_TIMEOUT_MS = 30_000;
 const ALL_VOLUMES = { labels: {}, all: true } as const;
@@ -35,9 +33,7 @@ export function descriptionHandlers(cluster: ClusterAccess, { config, files }: A
     async describeSite({ body }) {
       const schedule = await scopeOf(cluster, body.scheduleId);
       const candidates = schedule ? accountsOf(registry, schedule) : await allAccounts();
-      // A label can have a value that no account can have.
-      const validName = accountName(z);
-      const names = [...new Set(candidates)].filter((name) => validName.safeParse(name).success).sort();
+      const names = [...new Set(candidates)].sort();
       await identifyAccounts(cluster, names);
       // No step waits from here on, so the users are those of the tenants with these ids.
       return {
