@@ -31,6 +31,8 @@ export interface SiteContents {
   readonly volumes: readonly SiteVolume[];
   /** The number of volumes that have backups, but were removed. */
   readonly removedVolumes: number;
+  /** The number of volumes and snapshots that existed, but are in no run and have no backup. */
+  readonly uncoveredVolumes: number;
   /** The id of the last tenant of each name. */
   readonly accounts: ReadonlyMap<string, string>;
   readonly objects: SiteObjects | null;
@@ -50,7 +52,7 @@ export function withoutAccount(volume: SiteVolume, reason: string): SiteVolume {
 
 export function contentsOf(source: RestoreSource): SiteContents {
   const site = source.runs.find(({ view }) => view.isWholeSite) ?? null;
-  const { volumes, removedVolumes } = volumesOf(source);
+  const { volumes, ...counts } = volumesOf(source);
   // Without an id, the name is all that identifies a tenant within the backed-up cluster.
   const tenantOf = (description: VolumeDescription) =>
     description.accountId ?? sha256(`${source.clusterId}/${accountOf(description)}`).slice(0, 16);
@@ -70,8 +72,10 @@ export function contentsOf(source: RestoreSource): SiteContents {
     const isForeign = volume.description.kind === 'volume' && backedUpFor !== name;
     return isForeign ? withoutAccount(volume, `its backup has the data of '${backedUpFor}'`) : volume;
   });
-  return { site, volumes: vetted, removedVolumes, accounts, objects: site && objectsOf(site, accounts) };
+  return { site, volumes: vetted, ...counts, accounts, objects: site && objectsOf(site, accounts) };
 }
+
+type DatedVolume = SiteVolume & { readonly describedAtMs: number };
 
 const timeOf = (header: Header | null) => (header === null ? 0 : Date.parse(header.snapshotAt));
 
@@ -91,7 +95,7 @@ function volumesOf({ clusterId, headers, runs }: RestoreSource) {
     Array.from(described.values(), ({ description }) => description),
     own,
   );
-  const volumes = new Map<string, SiteVolume>();
+  const volumes = new Map<string, DatedVolume>();
   for (const [id, { description, run }] of described) {
     if (!existing.has(id)) continue;
     const isSame = ({ settings }: Header) => (settings?.createdAt ?? description.createdAt) === description.createdAt;
@@ -100,6 +104,7 @@ function volumesOf({ clusterId, headers, runs }: RestoreSource) {
     const header = stored ?? byId.get(description.restoredFrom?.backup ?? '') ?? null;
     volumes.set(id, {
       description,
+      describedAtMs: Date.parse(run.catalog.at),
       header,
       warnings: header && description.kind === 'volume' ? ageWarnings(header, run) : [],
     });
@@ -107,13 +112,29 @@ function volumesOf({ clusterId, headers, runs }: RestoreSource) {
   let removedVolumes = 0;
   for (const [id, ofVolume] of backups) {
     const header = ofVolume.at(-1)!;
-    const isNewer = newest === undefined || timeOf(header) > Date.parse(newest.at);
+    const cataloged = volumes.get(id);
     // The manifest of a later backup has the later name and settings, unless version 0.4.0 has written it.
-    if (volumes.has(id) && !(isNewer && header.settings)) continue;
-    if (isNewer || existing.has(id)) volumes.set(id, { description: describeBackup(header), header, warnings: [] });
-    else removedVolumes++;
+    if (cataloged && !(timeOf(header) > cataloged.describedAtMs && header.settings)) continue;
+    const describedAtMs = Date.parse(header.createdAt);
+    if (newest && timeOf(header) <= Date.parse(newest.at) && !existing.has(id)) removedVolumes++;
+    else volumes.set(id, { description: describeBackup(header), describedAtMs, header, warnings: [] });
   }
-  return { volumes: warnOfSplitGroups([...volumes.values()]), removedVolumes };
+  const uncoveredVolumes = [...existing].filter((id) => !volumes.has(id)).length;
+  return { volumes: warnOfSplitGroups(lastHoldersFirst([...volumes.values()])), removedVolumes, uncoveredVolumes };
+}
+
+/** The first item with a name gets it in a restore, and that must be the last one that had it. */
+function lastHoldersFirst(volumes: readonly DatedVolume[]): SiteVolume[] {
+  const byTime = volumes.toSorted((a, b) => a.describedAtMs - b.describedAtMs);
+  const holders = new Map(byTime.map((volume) => [volume.description.name, volume]));
+  const { last = [], earlier = [] } = Object.groupBy(volumes, (volume) =>
+    volume.header === null || holders.get(volume.description.name) === volume ? 'last' : 'earlier',
+  );
+  const warned = earlier.map((volume) => {
+    const warning = `a later volume took its name; if it is needed, run \`backup restore ${volume.header!.id} NAME\``;
+    return { ...volume, warnings: [...volume.warnings, warning] };
+  });
+  return [...last, ...warned];
 }
 
 function ageWarnings(header: Header, { view }: CatalogedRun): string[] {

@@ -67,10 +67,11 @@ function absentFromTarget({ contents: { site } }: RestoreFacts): string[] {
   return [`users, keys, links and API tokens: the target is not encrypted, so it has no secrets; ${ADD_USER}`];
 }
 
-function omissionsOfSite({ contents: { site, removedVolumes }, settings }: RestoreFacts): string[] {
+function omissionsOfSite({ contents: { site, removedVolumes, uncoveredVolumes }, settings }: RestoreFacts): string[] {
   const tokens = settings.some(({ kind }) => kind === 'token') ? 0 : site?.catalog.secrets?.tokens.length;
   return [
     ...omission({ 'API token': tokens }, 'revoked ones return to the same cluster only with --with-access'),
     ...omission({ volume: removedVolumes }, 'removed before this run; see `backup ls`, or choose a time with --at'),
+    ...omission({ 'other volume': uncoveredVolumes }, 'no run or backup covers them (the number includes snapshots)'),
   ];
 }

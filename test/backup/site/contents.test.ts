@@ -44,6 +44,22 @@ it('adds the run of a schedule with labels to the last run of the whole site', a
   expect([backups, site?.view.id]).toEqual([{ v1, v2 }, idOf(1)]);
 });
 
+it('takes the tenant from a backup that is newer than the catalog of its volume', async () => {
+  const { run, store, contents } = siteTarget();
+  await run(1, { accounts: anna(1), volumes: [volume(1, { labels, accountId: idOf(1) })] });
+  const renamed = await store(2, 1, { volume: 'renamed', labels, settings: volume(1, { accountId: idOf(2) }) });
+  await run(3, { otherIds: ['1'] }, { isWholeSite: false });
+  const { backups, volumes } = await contents();
+  expect([backups, accountOf(volumes[0]!.description)]).toEqual([{ renamed }, null]);
+});
+
+it('counts the volumes that existed without any backup', async () => {
+  const { run, store, contents } = siteTarget();
+  await store(1, 1);
+  await run(2, { otherIds: ['1', '2'] });
+  expect((await contents()).uncoveredVolumes).toBe(1);
+});
+
 it('never chooses between clusters that have data', async () => {
   const { run, store, contents } = siteTarget();
   const v1 = await store(1, 1);
