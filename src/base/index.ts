@@ -48,6 +48,7 @@ export { isLoopback } from './loopback.ts';
 export {
   blockSizeProblem,
   chunkSizeProblem,
+  FIRST_VOLUME,
   labelKeyProblem,
   labelValueProblem,
   MAX_BLOCK_BYTES,

@@ -17,6 +17,8 @@ export const MAX_VOLUME_BYTES = 2 ** 52;
 const MAX_BLOCKS = 2 ** 32;
 export const MAX_VOLUME_NAME_BYTES = 255;
 export const MAX_LABEL_VALUE_BYTES = 255;
+/** The volume that `archipelago up` creates in a new cluster. */
+export const FIRST_VOLUME = { name: 'first', size: 10 * 1024 ** 3 };
 
 assert(Number.isSafeInteger(MAX_VOLUME_BYTES * 2 - SECTOR_BYTES), 'sums of offsets are exact');
 assert(MAX_VOLUME_BYTES % MAX_BLOCK_BYTES === 0, 'the largest volume is whole blocks');

@@ -6,8 +6,10 @@ import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { refuseOlderNode } from '../session.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
+import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import type { RestoreItem } from './items.ts';
 import {
+  ACCOUNT_LABEL,
   CLAIM_LABEL,
   DOUBT_LABEL,
   filterLabels,
@@ -37,6 +39,8 @@ export interface RestorePlan {
   readonly items: readonly PlannedItem[];
   /** One for each selected item. */
   readonly results: RestoredItem[];
+  /** The unused first volume and its new name, if an item needs the old one. A removal could lose a late write. */
+  readonly displaced: { readonly id: string; readonly name: string } | null;
 }
 
 /** Changes nothing. */
@@ -46,50 +50,51 @@ export async function planRestore(
   context: ClusterContext,
 ): Promise<RestorePlan> {
   const { clusterId: localCluster } = await context.client.request('identity');
-  const inventory = new Inventory(clusterId, localCluster, await describeCluster(context));
+  const existing = await describeCluster(context);
+  const unused = clusterId === localCluster ? null : await findUnusedFirstVolume(existing, context);
+  const inventory = new Inventory(
+    clusterId,
+    localCluster,
+    existing.filter((volume) => volume !== unused),
+  );
   const compared = items.map((item) => inventory.compare(item));
   const headers = new Map<string, Header>();
-  await forEachBounded(compared, PARALLEL_REQUESTS, async ({ description, result }) => {
+  await forEachBounded(compared, PARALLEL_REQUESTS, async ({ result }) => {
     context.signal.throwIfAborted();
     try {
       const header = await readHeader(context.target, result.backup);
       if (header === null) throw noSuchBackup(context.target, result.backup);
       headers.set(header.id, header);
       result.dataBytes = header.dataBytes;
-      const namesake = result.state === 'conflict' ? inventory.byName.get(result.name) : undefined;
-      if (namesake && (await isEquallyBlank(description, header, namesake, context)))
-        Object.assign(result, { state: 'present', problem: null, id: namesake.id });
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'not-found', 'io-error')) throw error;
       if (result.state === 'planned') markFailed(result, error.message);
     }
   });
+  const readable = compared.flatMap((item) => {
+    const header = headers.get(item.result.backup);
+    return header === undefined ? [] : { ...item, header };
+  });
   return {
     localCluster,
-    items: compared.flatMap((item) => {
-      const header = headers.get(item.result.backup);
-      return header === undefined ? [] : { ...item, header };
-    }),
+    items: readable,
     results: compared.flatMap(({ isSelected, result }) => (isSelected ? result : [])),
+    displaced: unused && planDisplacement(unused, readable, localCluster),
   };
 }
 
-/** `archipelago up` creates the same empty volume in the lost cluster and in the new one. That is no conflict. */
-async function isEquallyBlank(
-  wanted: VolumeDescription,
-  header: Header,
-  namesake: VolumeDescription,
-  { client }: ClusterContext,
-): Promise<boolean> {
-  if (header.dataBytes > 0 || !hasNoSettings(wanted) || !hasNoSettings(namesake)) return false;
-  const { size, allocatedBytes, allocatedBytesOutdated } = await client.request('volumeInfo', {
-    name: `id:${namesake.id}`,
-  });
-  return size === header.size && allocatedBytes === 0 && !allocatedBytesOutdated;
+function planDisplacement({ id, name }: VolumeDescription, items: readonly PlannedItem[], localCluster: string) {
+  const item = items.filter(isPending).find(({ result }) => result.name === name);
+  if (item === undefined) return null;
+  const all = items.map(({ description }) => description);
+  if (wasUnused(item.description, item.header, all)) {
+    Object.assign(item.result, { state: 'present', id, newHandle: handleOf(localCluster, id) });
+    return null;
+  }
+  const newName = `${name}-unused-${localCluster.slice(0, 8)}`;
+  item.result.warnings.push(`the empty volume that had this name becomes '${newName}', and can be removed`);
+  return { id, name: newName };
 }
-
-const hasNoSettings = ({ kind, labels, limits, access, ancestorIds, protected: isProtected }: VolumeDescription) =>
-  kind === 'volume' && !limits && !isProtected && Object.keys(labels).length + access.length + ancestorIds.length === 0;
 
 export function markFailed(result: RestoredItem, problem: string): void {
   result.state = 'failed';
@@ -108,12 +113,12 @@ async function describeCluster({ client, signal }: ClusterContext): Promise<Volu
 
 /** Recognizes volumes by their identity, which no request can change, and never by a name or a label. */
 class Inventory {
-  readonly byName = new Map<string, VolumeDescription>();
   private readonly clusterId: string;
   private readonly localCluster: string;
   private readonly originals = new Map<string, VolumeDescription>();
   private readonly restored = new Map<string, VolumeDescription>();
-  private readonly plannedNames = new Set<string>();
+  /** Those that exist, and those that are planned. */
+  private readonly names = new Set<string>();
   private readonly ganetiDisks = new Map<string | undefined, string>();
 
   constructor(clusterId: string, localCluster: string, volumes: readonly VolumeDescription[]) {
@@ -121,7 +126,7 @@ class Inventory {
     this.localCluster = localCluster;
     for (const volume of volumes) {
       const { id, name, labels, restoredFrom } = volume;
-      this.byName.set(name, volume);
+      this.names.add(name);
       if (clusterId === localCluster) this.originals.set(id, volume);
       if (restoredFrom?.clusterId === clusterId) this.restored.set(restoredFrom.id, volume);
       if (GANETI_LABEL in labels) this.ganetiDisks.set(labels[GANETI_LABEL], name);
@@ -133,12 +138,15 @@ class Inventory {
     const { clusterId, localCluster } = this;
     const { id, name, kind } = description;
     const present = this.counterpartOf(description);
-    const state = present ? 'present' : this.byName.has(name) || this.plannedNames.has(name) ? 'conflict' : 'planned';
-    if (isSelected && state === 'planned') this.plannedNames.add(name);
+    const state = present ? 'present' : this.names.has(name) ? 'conflict' : 'planned';
+    if (isSelected && state === 'planned') this.names.add(name);
     const warnings: string[] = [];
     if (present && present.name !== name) warnings.push(`it exists under the name '${present.name}'`);
     if (present && kind === 'volume' && present === this.restored.get(id) && present.restoredFrom!.backup !== backup)
       warnings.push(`it was restored from another backup, ${present.restoredFrom!.backup}`);
+    const account = description.labels[ACCOUNT_LABEL];
+    if (present && account !== undefined && present.labels[ACCOUNT_LABEL] !== account)
+      warnings.push(`it exists outside account '${account}'`);
     let labels = restorableLabels(description.labels, clusterId === localCluster ? null : clusterId);
     const holder = this.ganetiDisks.get(labels[GANETI_LABEL]);
     if (state === 'planned' && holder !== undefined) {

@@ -11,7 +11,7 @@ import { type DiskCopies, findRelatives, restoreDiskCopies } from './disk-object
 import { restoreImageClones } from './image-clones.ts';
 import type { RestoreItem } from './items.ts';
 import { arrangeBranches, type Root } from './lineage.ts';
-import { isPending, type PlannedItem, planRestore } from './plan.ts';
+import { isPending, type PlannedItem, planRestore, type RestorePlan } from './plan.ts';
 
 export interface VolumeSetRequest extends BranchOptions {
   readonly items: readonly RestoreItem[];
@@ -23,7 +23,23 @@ export interface VolumeSetRequest extends BranchOptions {
 export async function restoreVolumes(request: VolumeSetRequest, context: ClusterContext): Promise<RestoredItem[]> {
   const plan = await planRestore(request.clusterId, request.items, context);
   if (request.dryRun) return plan.results;
-  const { items } = plan;
+  await carryOut(plan, request, context);
+  const { results } = plan;
+  // A concurrent restore may have published a volume first, which fails it here together with its clones.
+  while (results.some(({ state }) => state === 'failed')) {
+    const next = await planRestore(request.clusterId, request.items, context);
+    const failed = [...next.results.entries()].filter(([place]) => results[place]!.state === 'failed');
+    if (!failed.some(([, { state }]) => state === 'present')) break;
+    await carryOut(next, { ...request, disks: [] }, context);
+    for (const [place, result] of failed) results[place] = result;
+  }
+  return results;
+}
+
+async function carryOut(plan: RestorePlan, request: VolumeSetRequest, context: ClusterContext): Promise<void> {
+  const { items, displaced } = plan;
+  if (displaced !== null)
+    await context.client.request('renameVolume', { name: `id:${displaced.id}`, body: { name: displaced.name } });
   const count = items.filter(isPending).reduce((sum, { header }) => sum + header.dataBytes / header.chunkSize, 0);
   const chunks = context.chunks ?? new ChunkIndex(context.target, count);
   const restorer = new BranchRestorer(request, plan, { ...context, chunks });
@@ -43,7 +59,6 @@ export async function restoreVolumes(request: VolumeSetRequest, context: Cluster
   }
   for (const image of families.keys()) await restoreFamily(image);
   for (const copies of disks) await restoreDisks(copies);
-  return plan.results;
 }
 
 async function restoreRoots(

@@ -13,8 +13,8 @@ import type { IndexCaller } from '../../objects/index.ts';
 import { scheduleDefinition, type Token } from '../../registry/index.ts';
 import { formatRetention } from '../../terminal/times.ts';
 import type { Keyring } from '../backups/keyring.ts';
-import type { BackupProcesses } from '../backups/processes.ts';
 import { resumeObjectDeletion } from '../backups/object-transfers.ts';
+import type { BackupProcesses } from '../backups/processes.ts';
 import { listJobs } from '../jobs/handlers.ts';
 import { checkCron } from '../schedules/cron.ts';
 import { checkTimeZone } from '../schedules/time-zones.ts';
@@ -79,7 +79,15 @@ async function restoreSchedule(
   if (schedule.timeZone !== undefined) checkTimeZone(schedule.timeZone);
   if (schedule.target !== null) parseLocation(schedule.target.location);
   if (dryRun) return ['planned'];
-  await cluster.propose({ type: 'createSchedule', schedule: { ...schedule, createdAt: cluster.now(), paused: true } });
+  try {
+    const paused = { ...schedule, createdAt: cluster.now(), paused: true } as const;
+    await cluster.propose({ type: 'createSchedule', schedule: paused });
+  } catch (error) {
+    // A concurrent restore may have created it.
+    await cluster.barrier();
+    if (cluster.registry.schedules.has(stored.scheduleId)) return ['present'];
+    throw error;
+  }
   if (schedule.target?.encrypted && schedule.target.id !== master?.id)
     return ['restored', `its target has another key: run \`archipelago schedule update ${schedule.name} --key-file\``];
   return schedule.paused ? ['restored', 'it was paused before, and stays so until `schedule resume`'] : ['restored'];

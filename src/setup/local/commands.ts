@@ -1,13 +1,13 @@
 /** The CLI handlers of `up` and `down`: option checks and human-readable output. */
 import { relative, resolve } from 'node:path';
-import { ArchipelagoError, installation } from '../../base/index.ts';
+import { ArchipelagoError, FIRST_VOLUME, installation } from '../../base/index.ts';
 import type { StoreKind } from '../../blocker/index.ts';
 import { STORE_KINDS } from '../../daemon/layout.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { quoted } from '../../terminal/text.ts';
 import { STOP_TIMEOUT_MS, type Stopped } from './daemons.ts';
 import { down, watch } from './down.ts';
-import { FIRST_VOLUME, type UpEnvironment, type UpResult, up } from './up.ts';
+import { type UpEnvironment, type UpResult, up } from './up.ts';
 
 /** Dependencies that the executable provides: the clock, the daemon command line, and key generation. */
 export type Executable = Omit<UpEnvironment, 'note' | 'progress'>;

@@ -1,6 +1,6 @@
 /** `archipelago up`: starts a cluster from a data directory, creating both if necessary. */
 import { mkdirSync } from 'node:fs';
-import { ArchipelagoError, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
+import { ArchipelagoError, FIRST_VOLUME, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
 import {
   type ClusterFile,
   type DirectoryFile,
@@ -26,8 +26,6 @@ import {
 import { finishUpgrade, raiseNewCluster } from './feature-level.ts';
 import { StartMonitor } from './start-monitor.ts';
 import { StartingCluster } from './starting-cluster.ts';
-
-export const FIRST_VOLUME = { name: 'first', size: 10 * 1024 ** 3 };
 
 export interface UpRequest extends ShapeOptions {
   /** An absolute path. */
