@@ -16,7 +16,8 @@ const PIECES_PER_READ = 1024;
 interface Piece {
   readonly id: string;
   readonly length: number;
-  readonly source: PieceSource;
+  /** Equal pieces may have different blocks, of which only some are damaged. */
+  readonly sources: PieceSource[];
   readonly isSmall: boolean;
 }
 
@@ -70,7 +71,14 @@ export class PartData {
       if (row.kind !== 'piece' || row.id === null || this.locations.has(row.id)) continue;
       const { id, length, source, isOfDisk } = row;
       // A disk is restored like a volume, from whole chunks.
-      pieces.set(id, { id, length, source: source!, isSmall: length <= MAX_PACKED_BYTES && !isOfDisk });
+      const piece: Piece = pieces.get(id) ?? {
+        id,
+        length,
+        sources: [],
+        isSmall: length <= MAX_PACKED_BYTES && !isOfDisk,
+      };
+      piece.sources.push(source!);
+      pieces.set(id, piece);
     }
     return [...pieces.values()];
   }
@@ -114,7 +122,13 @@ export class PartData {
 
   /** Returns the pieces that could be read. */
   private async read(pieces: readonly Piece[]): Promise<{ id: string; data: Uint8Array }[]> {
-    const results = await this.options.read(pieces.map(({ source }) => source));
+    const results = await this.options.read(pieces.map(({ sources }) => sources[0]!));
+    for (const [place, { sources }] of pieces.entries()) {
+      if (typeof results[place] !== 'string') continue;
+      const [, ...others] = new Map(sources.map((source) => [JSON.stringify(source), source])).values();
+      for (const other of others)
+        if (typeof results[place] === 'string') results[place] = (await this.options.read([other]))[0]!;
+    }
     return pieces.flatMap(({ id }, place) => {
       const data = results[place]!;
       if (typeof data !== 'string') return { id, data };

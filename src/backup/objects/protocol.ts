@@ -10,6 +10,7 @@ import type {
   ScannedRow,
 } from '../../objects/index.ts';
 import { method, type None } from '../../rpc/index.ts';
+import type { RestoredAccount } from './requests.ts';
 
 /** Both ends run on one host, so neither supports any other version. */
 export const TRANSFER_PROTOCOL = 1;
@@ -18,7 +19,8 @@ export const TRANSFER_PROTOCOL = 1;
 export const MAX_RESCANNED_ROWS = 50_000;
 
 export interface RestoreOptions extends AccessOptions {
-  readonly accounts: readonly { readonly name: string; readonly accountId: string | null }[];
+  readonly accounts: readonly (RestoredAccount & { readonly name: string })[];
+  readonly undelete: boolean;
   readonly dryRun: boolean;
   readonly acceptLoss: boolean;
 }

@@ -13,6 +13,8 @@ export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
 export interface RestoredAccount {
   /** The restore stops unless the name belongs to this tenant. Null skips the check. */
   readonly accountId: string | null;
+  /** The keys, links and grants that the account and its existing buckets lack count as revoked, and do not return. */
+  readonly keepsRevocations?: boolean | undefined;
 }
 
 export interface ObjectRestoreRequest {
@@ -32,6 +34,8 @@ export interface ObjectRestoreRequest {
   readonly trusted: ReadonlySet<string>;
   /** The users of trusted accounts, as `ACCOUNT:USER`, whose names have passed to others. */
   readonly replacedUsers?: ReadonlySet<string> | undefined;
+  /** An object that a later delete marker hides returns as a new version. */
+  readonly undelete?: boolean | undefined;
   readonly dryRun?: boolean | undefined;
   /** Also restores the objects of a bucket whose settings are lost, and closes it until its owner sets a policy. */
   readonly acceptLoss?: boolean | undefined;

@@ -16,10 +16,7 @@ const BATCH = { rows: 2048, otherRows: 64, dataBytes: 16 << 20 };
 /** Conflicts and damage do not end the restore: the result lists them. */
 export async function restoreObjects(request: ObjectRestoreRequest, outer: ObjectContext): Promise<ObjectRestore> {
   const options = optionsOf(request);
-  checkNewNames(
-    request.bucket?.newName,
-    request.object?.newName,
-  );
+  checkNewNames(request.bucket?.newName, request.object?.newName);
   const result = await inTransfer('restore', outer, async (context) => {
     const { call } = context;
     const stored = await StoredObjects.open(request.parts, context);
@@ -44,9 +41,17 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
 }
 
 function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
-  const { withAccess, trusted, replacedUsers = [], dryRun = false, acceptLoss = false } = request;
-  const accounts = Array.from(request.accounts, ([name, { accountId }]) => ({ name, accountId }));
-  return { accounts, withAccess, trusted: [...trusted], replacedUsers: [...replacedUsers], dryRun, acceptLoss };
+  const { withAccess, trusted, replacedUsers = [], undelete = false, dryRun = false, acceptLoss = false } = request;
+  const accounts = Array.from(request.accounts, ([name, account]) => ({ name, ...account }));
+  return {
+    accounts,
+    withAccess,
+    trusted: [...trusted],
+    replacedUsers: [...replacedUsers],
+    undelete,
+    dryRun,
+    acceptLoss,
+  };
 }
 
 /** Fetches the data of one batch while the node writes that of the previous one. */

@@ -7,7 +7,7 @@ import type { SiteRestore, SiteRestoreRequest } from '../../api/site-backups.ts'
 import { MAX_SITE_BATCH } from '../../api/site-state.ts';
 import { ArchipelagoError, batchesOf, requireFeature } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
-import type { DiskObject } from '../objects/requests.ts';
+import type { DiskObject, RestoredAccount } from '../objects/requests.ts';
 import { restoreObjects } from '../objects/restore.ts';
 import { withRestoreLease } from '../restore-leases.ts';
 import { stepsOf } from '../steps.ts';
@@ -165,9 +165,11 @@ class SiteRestorer {
   /** Volumes are restored from within, because they share blocks with images and with copies of snapshots. */
   private async restoreObjects({ parts, accounts: valid, at }: SiteObjects): Promise<void> {
     const { scope, withAccess, dryRun, request } = this;
-    const accounts = new Map(
-      [...this.tenants].filter(([name]) => valid.has(name)).map(([name, { accountId }]) => [name, { accountId }]),
-    );
+    const accounts = new Map<string, RestoredAccount>();
+    for (const { name, accountId, isReserved } of this.tenants.values()) {
+      const isInUse = !isReserved && !request.reuse?.includes(name);
+      if (valid.has(name)) accounts.set(name, { accountId, keepsRevocations: isInUse && !request.withAccess });
+    }
     const trusted = new Set(accounts.keys());
     // A name that is free now could be taken by any tenant later.
     const others = withAccess ? [...valid].filter((name) => !this.tenants.has(name)) : [];
@@ -179,6 +181,7 @@ class SiteRestorer {
         ...(scope.kind === 'objects' && { bucket: scope.bucket, object: scope.object }),
         withAccess,
         trusted,
+        undelete: scope.kind !== 'site',
         replacedUsers: await this.usersChangedSince(at),
         dryRun,
         acceptLoss: request.acceptLoss,

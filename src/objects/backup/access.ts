@@ -1,5 +1,5 @@
 /** Decides which keys and grants a restore returns. It only ever removes access. */
-import { TEMPORARY_URL_KEY } from '../auth/acl.ts';
+import { grantsAccess, TEMPORARY_URL_KEY } from '../auth/acl.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
@@ -18,6 +18,15 @@ export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: nu
   const kept = Object.entries(headers).filter(([name]) => !TEMPORARY_URL_KEY.test(name));
   omitted.temporaryUrlKeys += Object.keys(headers).length - kept.length;
   return Object.fromEntries(kept);
+}
+
+export const REVOKED_ACCESS = 'it lacks keys, links or grants of the backup; --with-access restores them';
+
+/** Returns the keys, ACLs and groups of `wanted` that `present` has no value for. */
+export function missingAccess(wanted: Headers, present: Headers): [name: string, value: string][] {
+  return Object.entries(wanted).filter(
+    ([name, value]) => !(name in present) && (name.startsWith(GROUP_HEADER) || grantsAccess({ [name]: value })),
+  );
 }
 
 export class AccessFilter {

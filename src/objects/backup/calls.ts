@@ -2,7 +2,7 @@
 import type { Generation, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
 import type { NewContent } from '../calls.ts';
-import type { ObjectBlocks } from '../core/records.ts';
+import type { Headers, ObjectBlocks } from '../core/records.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { AccountRow, BucketRow, VersionRow } from './rows.ts';
@@ -13,7 +13,10 @@ export interface BucketIdentity extends ContainerName {
   readonly tenancy: number;
 }
 
-export type NamedVersion = Pick<VersionRow, 'name' | 'settings' | 'isLatest'>;
+export interface NamedVersion extends Pick<VersionRow, 'name' | 'settings' | 'isLatest'> {
+  /** If the name has no current object, this version becomes it, if necessary as a copy with a new number. */
+  readonly undelete: boolean;
+}
 
 export interface RestoredVersion extends NamedVersion {
   /** A new id, because a tombstone may still have the original one. */
@@ -23,13 +26,20 @@ export interface RestoredVersion extends NamedVersion {
 
 export type Placement =
   /** The index lacks the version, or lacked it before this request. */
-  | { readonly state: 'absent'; readonly isLatest: boolean }
-  | { readonly state: 'present'; readonly isLatest: boolean; readonly content: ObjectBlocks; readonly holder: string }
+  | { readonly state: 'absent'; readonly isLatest: boolean; readonly isCopy?: true }
+  | {
+      readonly state: 'present';
+      readonly isLatest: boolean;
+      readonly content: ObjectBlocks;
+      readonly holder: string;
+      /** Its number, if it is public only in the backup. */
+      readonly privateVersion?: number;
+    }
   | { readonly state: 'conflict'; readonly problem: string };
 
 type InBucket<Request> = Request & { readonly bucket: BucketIdentity };
 
-/** Sent from feature level 5. All are idempotent, and none replaces a record or a setting that exists. */
+/** Sent from feature level 5. All are idempotent, and none replaces an object or removes a setting. */
 export interface BackupCalls {
   /** Returns entries in their stored form. Keys and values are in base64. */
   scanEntries(request: { readonly from: string; readonly to: string }): Promise<{
@@ -38,13 +48,16 @@ export interface BackupCalls {
   }>;
   /** Returns false if the metadata does not fit beside that which the account has. */
   restoreAccount(request: Pick<AccountRow, 'account' | 'settings'>): Promise<boolean>;
-  /** Creates a bucket together with its configurations. An existing one can only get `missingPolicy`. */
+  /** Creates a bucket together with its configurations. An existing one stays as it is. */
   restoreBucket(
     request: Pick<BucketRow, 'account' | 'container' | 'settings' | 'configurations'> & {
       readonly lastVersion: number;
-      readonly missingPolicy: string | null;
     },
   ): Promise<null>;
+  /** Adds headers, and sets the policy if its revision is still `replaces`. Returns false if the headers do not fit. */
+  completeBucket(
+    request: InBucket<{ readonly headers: Headers; readonly policy: string | null; readonly replaces: string | null }>,
+  ): Promise<boolean>;
   /** Returns what `restoreVersions` would do. */
   placeVersions(request: InBucket<{ readonly versions: readonly NamedVersion[] }>): Promise<Placement[]>;
   restoreVersions(request: InBucket<{ readonly versions: readonly RestoredVersion[] }>): Promise<Placement[]>;

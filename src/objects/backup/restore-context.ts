@@ -21,10 +21,13 @@ export interface RestoreContext {
   readonly index: IndexCaller;
   readonly access: AccessFilter;
   readonly dryRun: boolean;
+  readonly undelete: boolean;
   /** A dry run must not create the index, which any call would. */
   readonly hasIndex: boolean;
   readonly totals: { readonly restored: Counts; readonly present: Counts; pausedBuckets: number };
   report(list: 'conflicts' | 'lost' | 'changed', key: ObjectKey, problem: string): void;
+  /** Whether the access that the account and its existing buckets lack counts as revoked. */
+  keepsRevocations(account: string): boolean;
   /** Throws if the name has passed to another tenant. */
   confirmTenant(account: string): Promise<void>;
 }

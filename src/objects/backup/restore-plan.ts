@@ -2,6 +2,7 @@
 import type { ObjectKey } from '../core/keys.ts';
 import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
+import { missingAccess, REVOKED_ACCESS } from './access.ts';
 import type { NamedVersion, Placement } from './calls.ts';
 import type { RestoreContext, RestoreScope } from './restore-context.ts';
 import type { RestoredBlocks } from './restored-blocks.ts';
@@ -81,7 +82,7 @@ export class RestorePlanner {
       else if (row.kind === 'gap') this.addGap(row);
       else if (row.kind === 'account') await this.addAccount(row, scope);
       else if (row.kind === 'bucket') await this.beginBucket(row, scope).open(this.lastVersionOf(row));
-      else if (row.kind === 'share') (await this.bucketOf(row, scope)).addShare(row.path);
+      else if (row.kind === 'share') (await this.bucketOf(row, scope)).shares.add(row.path);
       else begun.push(...this.addVersion(row, await this.bucketOf(row, scope)));
     }
     if (rows.length === 0) this.endBucket();
@@ -92,11 +93,17 @@ export class RestorePlanner {
   }
 
   private async addAccount(row: AccountRow, scope: RestoreScope): Promise<void> {
-    const { index, access, dryRun, confirmTenant, report } = this.context;
+    const { index, access, dryRun, hasIndex, confirmTenant, keepsRevocations, report } = this.context;
     this.account = row;
     if (scope.level !== 'account') return;
     const { account } = row;
-    const settings = { ...row.settings, headers: access.headers(row.settings.headers) };
+    const settings = { ...row.settings, headers: { ...access.headers(row.settings.headers) } };
+    if (hasIndex && keepsRevocations(account)) {
+      const { account: present } = await index('look', { account, container: null, name: null });
+      const revoked = present === null ? [] : missingAccess(settings.headers, present.headers);
+      for (const [name] of revoked) delete settings.headers[name];
+      if (revoked.length > 0) report('changed', row, REVOKED_ACCESS);
+    }
     if (dryRun) return;
     await confirmTenant(account);
     if (!(await index('restoreAccount', { account, settings })))
@@ -173,9 +180,8 @@ export class RestorePlanner {
       const versions = step.map(({ version }) => version);
       const placements = await this.context.index('placeVersions', { bucket: bucket.identity!, versions });
       for (const [place, each] of step.entries()) {
-        const placement = placements[place]!;
+        const placement = await bucket.review(each.version, placements[place]!);
         each.placement = placement;
-        bucket.checkRename(each.version, placement);
         if (placement.state === 'present' && hasPieces(placement.content))
           each.presentPieces = this.blocks.reader.pieces(placement.content, placement.holder);
       }

@@ -1,21 +1,28 @@
 /** One bucket of a restore. Its policy is in force before its first object, and its shares follow its last one. */
+
+import { revisionOf } from '../buckets/records.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { usesLock } from '../core/locks.ts';
 import { isManifest } from '../core/manifests.ts';
-import type { ContainerRecord } from '../core/records.ts';
+import type { ContainerRecord, Headers } from '../core/records.ts';
+import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
-import { NO_GRANT } from '../sharing/grants.ts';
-import { pathsAbove, type SharedPath } from '../sharing/paths.ts';
+import { missingAccess, REVOKED_ACCESS } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
 import { adaptPolicy, escapesDenial, hasDenials } from './policies.ts';
 import type { RestoreContext, RestoreScope } from './restore-context.ts';
+import { RestoredShares } from './restored-shares.ts';
 import type { BucketRow, VersionRow } from './rows.ts';
+
+/** Null is a lost policy, and undefined none. */
+type PolicyText = string | null | undefined;
 
 export class RestoredBucket {
   readonly row: BucketRow;
   /** The names in this cluster. */
   readonly key: ObjectKey;
+  readonly shares: RestoredShares;
   /** Null if a dry run has found no bucket. */
   identity: BucketIdentity | null = null;
   /** The restore has created the bucket, so it need not look for its objects. */
@@ -26,12 +33,12 @@ export class RestoredBucket {
   private record: Pick<ContainerRecord, 'versioning' | 'lock' | 'createdAtMs'>;
   private hasLifecycle = false;
   private isPaused = false;
-  private readonly shares = new Map<string, { readonly path: SharedPath; object?: 'restored' | 'other' }>();
   private readonly notes = new Set<string>();
 
   constructor(row: BucketRow, scope: RestoreScope, context: RestoreContext) {
     this.row = row;
     this.key = { account: row.account, container: scope.newBucket ?? row.container, name: '' };
+    this.shares = new RestoredShares(row.shares, scope);
     this.scope = scope;
     this.context = context;
     this.record = row.settings;
@@ -47,12 +54,10 @@ export class RestoredBucket {
       return this.refuse(`a Deny of its policy covers '${names.from}', but not '${names.to}'; choose another name`);
     const settings = { ...row.settings, headers: context.access.headers(row.settings.headers) };
     const before = await this.lookUp();
-    // Only the restore of a whole bucket may change what its other objects are subject to.
-    const missingPolicy = (scope.level !== 'object' && before?.configurations?.policy === undefined && denials) || null;
     if (!context.dryRun) {
       await context.confirmTenant(key.account);
       const configurations = { ...others, ...(policy !== undefined && { policy }) };
-      await context.index('restoreBucket', { ...key, settings, configurations, lastVersion, missingPolicy });
+      await context.index('restoreBucket', { ...key, settings, configurations, lastVersion });
     }
     const after = context.dryRun ? before : await this.lookUp();
     if (after === null && !context.dryRun) return this.refuse('it was deleted during the restore');
@@ -60,7 +65,12 @@ export class RestoredBucket {
     this.isNew = before === null && this.isOriginal;
     this.hasLifecycle = (after ?? row).configurations?.lifecycle !== undefined;
     if (after?.deletionPauses || (this.isNew && this.hasLifecycle)) this.countPause();
-    if (!this.isNew) return this.checkExisting(denials, missingPolicy !== null);
+    if (after?.hasShares && row.shares > 0) await this.shares.readPresent(context.index, key);
+    if (!this.isNew) {
+      // Only the restore of a whole bucket may change what its other objects are subject to.
+      const getsPolicy = scope.level !== 'object' && (await this.complete(after!, settings.headers, policy, denials));
+      return this.checkExisting(denials, getsPolicy);
+    }
     context.totals.restored.buckets++;
     if (policy === null) this.note('its policy is lost, so it is closed until an owner sets or deletes the policy');
     if (settings.hasClaim && after !== null && !after.hasClaim)
@@ -69,15 +79,13 @@ export class RestoredBucket {
       );
   }
 
-  addShare(path: SharedPath): void {
-    if (this.shares.size <= this.row.shares) this.shares.set(path.name, { path });
-  }
-
   /** Returns the version as this bucket can hold it, or null. */
   adapt(row: VersionRow): NamedVersion | null {
     const { scope, record } = this;
     const name = scope.renamedObject?.to ?? row.name;
     let settings = this.context.access.version(row.settings);
+    if (scope.level === 'object' && row.isLatest && settings.isMarker)
+      this.context.report('changed', row, 'it was deleted before this backup; use --version-id, or an earlier --at');
     if (record.versioning === undefined && (!row.isLatest || settings.isMarker)) {
       this.note('it has no versioning, so old versions and delete markers were not restored', 'conflicts');
       return null;
@@ -93,20 +101,28 @@ export class RestoredBucket {
     }
     if (scope.level === 'bucket' && isManifest(settings))
       this.note('its large objects still name their original segments; restore the buckets of those too');
-    return { name, settings, isLatest: row.isLatest };
+    const undelete = this.context.undelete && row.isLatest && !settings.isMarker && !scope.renamedObject;
+    return { name, settings, isLatest: row.isLatest, undelete };
   }
 
-  /** A renamed object must not become a part of another object's history. */
-  checkRename({ isLatest, name }: NamedVersion, placement: Placement): void {
+  /** Returns the placement of a version in a bucket that existed. A present one gets its public ACL back. */
+  async review({ isLatest, name }: NamedVersion, placement: Placement): Promise<Placement> {
+    const { index, dryRun } = this.context;
+    // A renamed object must not become a part of another object's history.
     if (this.scope.renamedObject && isLatest && (placement.state === 'conflict' || !placement.isLatest))
       this.refuse(`it has an object '${name}' already; choose another name`);
+    const version = placement.state === 'present' && !this.isRefused ? placement.privateVersion : undefined;
+    if (version !== undefined && this.mayAddAccess() && !dryRun)
+      await index('changeAttributes', { ...this.key, name, version, change: { isPublic: true } });
+    const problem = placement.state === 'absent' ? this.shares.findExposure(name) : null;
+    return problem === null ? placement : { state: 'conflict', problem };
   }
 
   /** Counts or reports the final outcome of a version. */
   settle({ name, settings, isLatest }: NamedVersion, placement: Placement): void {
     const { totals, report } = this.context;
-    const share = this.shares.get(this.scope.renamedObject?.from ?? name);
-    if (share && isLatest) share.object = placement.state !== 'conflict' && placement.isLatest ? 'restored' : 'other';
+    if (isLatest)
+      this.shares.setOccupant(name, placement.state !== 'conflict' && placement.isLatest ? 'restored' : 'other');
     if (placement.state === 'conflict') {
       report('conflicts', { ...this.key, name }, placement.problem);
       return;
@@ -116,17 +132,21 @@ export class RestoredBucket {
     counts.bytes += settings.size;
     if (placement.state === 'absent' && (this.hasLifecycle || settings.deleteAt !== null)) this.countPause();
     if (isLatest && !placement.isLatest && !settings.isMarker)
-      report('changed', { ...this.key, name }, 'it is an old version, below a newer object or a delete marker');
+      report(
+        'changed',
+        { ...this.key, name },
+        `it is the old version ${idOf(settings)}, below a newer one; read that id, or restore it under a new name`,
+      );
   }
 
   async restoreShares(): Promise<void> {
     const { access, index, dryRun, confirmTenant } = this.context;
     if (this.isRefused || this.row.shares === 0) return;
-    const paths = this.selectShares();
+    const paths = this.shares.select(access).filter((path) => !this.shares.isPresent(path));
     if (paths.length === 0) return;
-    if (this.shares.size !== this.row.shares) return this.note('a share is lost, so none was restored', 'lost');
+    if (!this.shares.isComplete) return this.note('a share is lost, so none was restored', 'lost');
     if (!this.isOriginal) return this.note('it was created again after the backup, so no share or link was restored');
-    if (dryRun) return;
+    if (!this.mayAddAccess() || dryRun) return;
     await confirmTenant(this.key.account);
     for (const path of paths) {
       const result = await index('restoreShare', { bucket: this.identity!, path });
@@ -135,21 +155,11 @@ export class RestoredBucket {
     }
   }
 
-  /** The nearest share decides, so each path precedes those above it. */
-  private selectShares(): SharedPath[] {
-    const { access } = this.context;
-    const { level, renamedObject } = this.scope;
-    const selected = [...this.shares.values()].filter(({ object }) => level !== 'object' || object === 'restored');
-    const paths = selected.map(({ path, object }) => {
-      const admitted = access.grants(path.grants);
-      const grants = object === 'other' && !path.isFolder ? [] : admitted;
-      const hasShareAbove = pathsAbove(path.name).some((name) => name !== path.name && this.shares.has(name));
-      if (access.withAccess && grants.length === 0 && path.grants.length > 0 && hasShareAbove) grants.push(NO_GRANT);
-      const link = access.withAccess && object === 'restored' ? path.link : '';
-      if (link !== path.link) access.omitted.publicLinks++;
-      return { ...path, name: renamedObject?.to ?? path.name, grants, link };
-    });
-    return paths.filter(({ grants, link }) => grants.length > 0 || link).sort((a, b) => b.name.length - a.name.length);
+  /** Whether access that the bucket lacks may return. Reports it otherwise. */
+  private mayAddAccess(): boolean {
+    const isRevoked = !this.isNew && this.context.keepsRevocations(this.key.account);
+    if (isRevoked) this.note(REVOKED_ACCESS);
+    return !isRevoked;
   }
 
   /** Whether the bucket is that of the backup, or a restore of it, and not another one with its name. */
@@ -157,7 +167,26 @@ export class RestoredBucket {
     return this.record.createdAtMs === this.row.settings.createdAtMs;
   }
 
-  private async checkExisting(denials: string | null | undefined, getsDenials: boolean): Promise<void> {
+  /**
+   * Gives an existing bucket the Deny statements, and the access that a restore without grants has left out. Returns
+   * whether it gets a policy.
+   */
+  private async complete(present: ContainerRecord, wanted: Headers, whole: PolicyText, denials: PolicyText) {
+    const replaces = present.configurations?.policy ?? null;
+    const missing = missingAccess(wanted, present.headers);
+    const lacksAllow = whole !== denials && (replaces === null || replaces === (denials && revisionOf(denials)));
+    const getsAccess = this.isOriginal && (missing.length > 0 || lacksAllow) && this.mayAddAccess();
+    const policy = (getsAccess && lacksAllow && whole) || (replaces === null && denials) || null;
+    if (replaces === null && denials) this.note('it had no policy, and gets the Deny statements of the backup');
+    if ((getsAccess || policy !== null) && !this.context.dryRun) {
+      const headers = Object.fromEntries(getsAccess ? missing : []);
+      if (!(await this.context.index('completeBucket', { bucket: this.identity!, headers, policy, replaces })))
+        this.note('its keys and ACLs do not fit beside its present metadata', 'conflicts');
+    }
+    return policy !== null;
+  }
+
+  private async checkExisting(denials: PolicyText, getsDenials: boolean): Promise<void> {
     const { index, dryRun, totals } = this.context;
     const stored = await index('configuration', { ...this.key, kind: 'policy' }).catch((error: unknown) => {
       if (!isDamageError(error)) throw error;
@@ -166,7 +195,7 @@ export class RestoredBucket {
     if (!(dryRun && getsDenials) && !hasDenials(stored?.text, denials)) {
       if (!this.isOriginal) return this.refuse('its policy lacks a Deny of the backup; restore into a new bucket');
       this.note('it keeps its present policy, which lacks a Deny of the backup');
-    } else if (getsDenials) this.note('it had no policy, and gets the Deny statements of the backup');
+    }
     if (!this.isOriginal) this.note('it is not the bucket of the backup, and keeps its own settings and grants');
     totals.present.buckets++;
   }

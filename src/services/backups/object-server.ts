@@ -72,10 +72,10 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
   let restorer: ObjectRestorer;
   return {
     beginRestore(options) {
-      const { dryRun, acceptLoss } = options;
-      const tenants = new Map(options.accounts.map(({ name, accountId }) => [name, accountId]));
+      const { dryRun, acceptLoss, undelete } = options;
+      const tenants = new Map(options.accounts.map((account) => [account.name, account]));
       const confirmTenant = async (account: string) => {
-        const accountId = tenants.get(account);
+        const accountId = tenants.get(account)?.accountId;
         if (accountId) await host.confirmTenant(account, accountId);
       };
       access = new AccessFilter(options);
@@ -87,7 +87,9 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
           dryRun,
           hasIndex,
           totals,
+          undelete,
           confirmTenant,
+          keepsRevocations: (account) => tenants.get(account)?.keepsRevocations === true,
           report: (list, ...problem) => lists[list].add(...problem),
         },
       );

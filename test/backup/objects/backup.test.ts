@@ -209,3 +209,21 @@ it.each([
   const row = { kind: 'piece', ...keyOf('anna/box/a'), offset: 0, length: 10, id: 'id', at: [null] };
   expect([isValidRow(row), isValidRow({ ...row, ...change })]).toEqual([true, false]);
 });
+
+it.each(['a', 'b'])('stores equal objects although the block of %s is lost', async (name) => {
+  const { site, fresh } = await twoSites();
+  const content = await site.put('anna/box/b', await site.put('anna/box/a'));
+  await site.loseBlock(`anna/box/${name}`);
+  await fresh.restore(await site.backUp());
+  expect([await fresh.get('anna/box/a'), await fresh.get('anna/box/b')]).toEqual([content, content]);
+});
+
+it.each([false, true])('keeps names whose order differs between encodings; versioning: %s', async (isVersioning) => {
+  const { site, fresh } = await twoSites({ isVersioning });
+  const long = 'ä'.repeat(511);
+  const names = ['a', 'a\x01', 'a\n', 'a/', '/', '..', 'ÿ', '\ufeffa', '\uffff', '😀', '__proto__', long, `${long}z`];
+  for (const name of [...names, ...names]) await site.put(`anna/box/${name}`);
+  const backup = await site.backUp({ partWeight: 8192 });
+  for (const name of names) await fresh.restore(backup, { bucket: { name: 'box' }, object: { name } });
+  expect({ ...(await fresh.dump()), aanna: null }).toEqual({ ...(await site.dump()), aanna: null });
+});

@@ -236,3 +236,72 @@ it('restores the segments of a large object with it', async () => {
   expect((await fresh.restore(await site.backUp(), { bucket, object: { name: 'large' } })).restored.objects).toBe(3);
   expect(await fresh.get('anna/parts/other')).toBeNull();
 });
+
+it.each([true, false])('undeletes an object once, and keeps its history; versioning: %s', async (isVersioning) => {
+  const { site } = await twoSites({ isVersioning: true });
+  await site.put('anna/box/a');
+  await site.createBucket('anna/box', { isVersioning });
+  const content = await site.put('anna/box/a');
+  const backup = await site.backUp();
+  await site.put('anna/box/a');
+  await site.delete('anna/box/a');
+  const { versions } = (await site.look('anna/box')).container!;
+  await site.restore(backup);
+  expect(await site.get('anna/box/a')).toBeNull();
+  for (const objects of [1, 0]) {
+    const result = await site.restore(backup, { bucket, undelete: true });
+    expect(result).toMatchObject({ restored: { objects }, conflicts: { count: 0 }, changed: { count: 0 } });
+  }
+  expect(await site.get('anna/box/a')).toEqual(content);
+  expect(await site.dump()).toMatchObject({ 'canna\0box': { versions } });
+});
+
+it('reports that an object was deleted before its backup', async () => {
+  const { site } = await twoSites({ isVersioning: true });
+  await site.put('anna/box/a');
+  await site.delete('anna/box/a');
+  const { changed } = await site.restore(await site.backUp(), { bucket, object: { name: 'a' }, undelete: true });
+  expect(changed.first).toMatchObject([{ problem: expect.stringContaining('deleted before') }]);
+});
+
+it('does not take another dynamic large object for that of the backup', async () => {
+  const { site } = await twoSites();
+  const put = (path: string) => site.put('anna/box/a', Buffer.alloc(0), { headers: { 'x-object-manifest': path } });
+  await put('parts/monday');
+  const backup = await site.backUp();
+  await put('parts/tuesday');
+  expect(await site.restore(backup)).toMatchObject({ present: { objects: 0 }, conflicts: { count: 1 } });
+});
+
+it('returns all access when a restore without it is repeated with it', async () => {
+  const { site, fresh } = await sharedSites();
+  const backup = await site.backUp();
+  await fresh.restore(backup, { withAccess: false });
+  await fresh.restore(backup);
+  expect(await fresh.dump()).toEqual(await site.dump());
+});
+
+it('returns no revoked access to an account that is in use', async () => {
+  const { site, fresh } = await sharedSites();
+  const backup = await site.backUp();
+  const accounts = new Map([['anna', { accountId: 'anna', keepsRevocations: true }]]);
+  await fresh.restore(backup, { withAccess: false });
+  const revoked = await fresh.dump();
+  const { changed } = await fresh.restore(backup, { accounts });
+  expect(await fresh.dump()).toEqual(revoked);
+  expect(changed.first).toMatchObject([{ path: '/anna' }, { path: '/anna/box' }]);
+  expect((await site.restore(backup, { accounts })).changed.count).toBe(0);
+});
+
+it('does not open an object to the share of its folder, which its own share had excluded', async () => {
+  const { site } = await sharedSites();
+  const backup = await site.backUp();
+  const restoreAs = async (newName: string) =>
+    (await site.restore(backup, { bucket, object: { name: 'dir/file', newName }, withAccess: false })).restored.objects;
+  expect([await restoreAs('dir/old'), await restoreAs('old')]).toEqual([0, 1]);
+  await site.delete('anna/box/dir/file');
+  await share(site, 'anna/box/dir/file', '');
+  expect(await restoreAs('dir/file')).toBe(0);
+  await share(site, 'anna/box/dir/file', 'read=.none');
+  expect(await restoreAs('dir/file')).toBe(1);
+});

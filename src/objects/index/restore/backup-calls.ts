@@ -5,7 +5,7 @@ import type { Request } from '../../calls.ts';
 import { encodeBytes } from '../../record-codec.ts';
 import type { ObjectService } from '../object-service.ts';
 import { resumeExpiry, resumeLifecycle } from './paused-deletion.ts';
-import { restoreAccount, restoreBucket, restoreShare } from './settings.ts';
+import { completeBucket, restoreAccount, restoreBucket, restoreShare } from './settings.ts';
 import { placeVersions, restoreDisk, restoreVersions } from './versions.ts';
 
 const PAGE_ENTRIES = 500;
@@ -17,6 +17,7 @@ export function backupCalls(service: ObjectService): BackupCalls {
     scanEntries: (request) => scanEntries(service.options.table, request),
     restoreAccount: (request) => restoreAccount(service, request),
     restoreBucket: (request) => restoreBucket(service, request),
+    completeBucket: (request) => completeBucket(service, request),
     restoreShare: (request) => restoreShare(service, request),
     placeVersions: (request) => placeVersions(service, request),
     restoreVersions: (request) => restoreVersions(service, request),

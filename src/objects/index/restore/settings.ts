@@ -49,7 +49,7 @@ export function restoreAccount({ steps, clock }: ObjectService, { account, setti
 }
 
 export function restoreBucket({ steps, clock }: ObjectService, request: Request<'restoreBucket'>): Promise<null> {
-  const { account, container, missingPolicy } = request;
+  const { account, container } = request;
   return steps.run(null, [...bucketKeys(request), bucketKey(container)], (step) => {
     const before = containerOf(step.get(containerKey(account, container)));
     const owner = readAccount(step, account, clock);
@@ -58,9 +58,21 @@ export function restoreBucket({ steps, clock }: ObjectService, request: Request<
     const containers = owner.containers + Number(before === null);
     step.put(accountEntry(accountKey(account), { ...owner, lastVersion, containers }));
     if (before === null) createBucket(step, request);
-    else if (missingPolicy !== null && before.configurations?.policy === undefined)
-      changeConfiguration(step, { account, container, kind: 'policy', text: missingPolicy });
     return null;
+  });
+}
+
+export function completeBucket({ steps }: ObjectService, { bucket, ...request }: Request<'completeBucket'>) {
+  const { account, container } = bucket;
+  return steps.run(null, bucketKeys(bucket), (step) => {
+    const before = expectBucket(step, bucket);
+    const headers = { ...request.headers, ...before.headers };
+    const fits = headersProblem(headers) === null;
+    step.grow();
+    if (fits) step.put(containerEntry(containerKey(account, container), { ...before, headers }));
+    if (request.policy !== null && (before.configurations?.policy ?? null) === request.replaces)
+      changeConfiguration(step, { account, container, kind: 'policy', text: request.policy });
+    return fits;
   });
 }
 

@@ -2,14 +2,16 @@
  * The steps that restore versions with their numbers and times. They only add records, so locks do not matter to them.
  * Quotas do not apply, and no version gets the bucket's default retention.
  */
-import { ArchipelagoError } from '../../../base/index.ts';
+import { hash } from 'node:crypto';
+import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import type { BucketIdentity, NamedVersion, Placement } from '../../backup/calls.ts';
 import type { Request } from '../../calls.ts';
 import { accountEntry, containerEntry, containerOf, snapshotReferenceEntry } from '../../codec.ts';
 import { accountKey, containerKey, listKey, type ObjectKey, objectKey, snapshotKey } from '../../core/keys.ts';
+import { MANIFEST_HEADER } from '../../core/manifests.ts';
 import { holderOf } from '../../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../../core/records.ts';
-import { hasId, idOf, numberOf } from '../../core/versions.ts';
+import { hasId, idOf, nextNumber, numberOf } from '../../core/versions.ts';
 import { objectOf } from '../../object-codec.ts';
 import { historyKey, historyOf, versionKey } from '../../version-codec.ts';
 import { addToCount } from '../account-counts.ts';
@@ -20,6 +22,8 @@ import { readAccount, readObject, setCurrent } from '../replace-object.ts';
 import type { Step } from '../step.ts';
 import { bucketKeys, expectBucket } from './settings.ts';
 
+type Settings = NamedVersion['settings'];
+type PlacedVersion = NamedVersion & Extract<Placement, { state: 'absent' }>;
 type Content = ObjectBlocks & Pick<ObjectRecord, 'upload' | 'snapshot' | 'merkle'>;
 
 const conflict = (problem: string): Placement => ({ state: 'conflict', problem });
@@ -102,27 +106,60 @@ function inStep<Result>(
   });
 }
 
-function place(step: Step, key: ObjectKey, { settings, isLatest }: NamedVersion): Placement {
+function place(step: Step, key: ObjectKey, { settings, isLatest, undelete }: NamedVersion): Placement {
   const old = new OldVersions(step, key);
   const current = objectOf(step.get(objectKey(key)));
   const number = numberOf(settings);
   const { marker, count } = old.history;
-  const isCurrent = current !== null && (hasId(current, number) || hasId(current, idOf(settings)));
+  const isCopy = undelete && current?.firstUpload === identityOfCopy(settings) && hasContent(current, settings);
+  const isCurrent = current !== null && (isCopy || hasId(current, number) || hasId(current, idOf(settings)));
   const existing = isCurrent ? current : (old.get(number) ?? old.get(idOf(settings)));
+  if (undelete && current === null && (existing !== null || marker > number))
+    return { state: 'absent', isLatest: true, isCopy: true };
   if (existing !== null) {
-    const { etag, size, blockBytes, pieces, list } = existing;
-    if (etag !== settings.etag || size !== settings.size) return conflict('the name has an object with other content');
-    const content = { size, blockBytes, blocks: [], ...(pieces && { pieces }), ...(list && { list }) };
-    const holder = holderOf(isCurrent ? objectKey(key) : versionKey(key, numberOf(existing)));
-    return { state: 'present', isLatest: isCurrent || marker === numberOf(existing), content, holder };
+    if (!hasContent(existing, settings))
+      return conflict('the name has an object with other content; delete that, or restore this one under a new name');
+    const { size, blockBytes, pieces, list, attributes } = existing;
+    const isClosed = settings.attributes?.isPublic && !attributes?.isPublic && (isCopy || hasId(existing, number));
+    return {
+      state: 'present',
+      isLatest: isCurrent || marker === numberOf(existing),
+      content: { size, blockBytes, blocks: [], ...(pieces && { pieces }), ...(list && { list }) },
+      holder: holderOf(isCurrent ? objectKey(key) : versionKey(key, numberOf(existing))),
+      ...(isClosed && { privateVersion: numberOf(existing) }),
+    };
   }
   if (number < (current === null ? marker : numberOf(current))) return { state: 'absent', isLatest: false };
   if (current !== null) return conflict('the name has an older object, which this version would replace');
   return { state: 'absent', isLatest: isLatest || (settings.isMarker === true && (count === 0 || marker !== 0)) };
 }
 
-function insert({ clock, lists }: ObjectService, step: Step, key: ObjectKey, version: NamedVersion, content: Content) {
-  const { settings, isLatest } = version;
+/** All dynamic manifests are empty, so their ETags are equal. */
+function hasContent({ etag, size, headers }: ObjectRecord, settings: Settings): boolean {
+  return (
+    etag === settings.etag && size === settings.size && headers[MANIFEST_HEADER] === settings.headers[MANIFEST_HEADER]
+  );
+}
+
+/** A repeated restore recognizes its copy by this. */
+const identityOfCopy = (settings: Settings) =>
+  hash('sha256', `${settings.firstUpload}/${numberOf(settings)}`, 'base64url');
+
+function settingsOfCopy(clock: Clock, step: Step, { account }: ObjectKey, settings: Settings): Settings {
+  return {
+    ...settings,
+    firstUpload: identityOfCopy(settings),
+    version: nextNumber(readAccount(step, account, clock).lastVersion, step.epoch),
+    // With suspended versioning, a `null` version would replace another one.
+    isVersioned: true,
+    // Lifecycle rules date the older versions by this time. That of a dynamic manifest limits what it may read.
+    modifiedAtMs: MANIFEST_HEADER in settings.headers ? settings.modifiedAtMs : clock.wallMs(),
+  };
+}
+
+function insert({ clock, lists }: ObjectService, step: Step, key: ObjectKey, version: PlacedVersion, content: Content) {
+  const { isLatest, isCopy } = version;
+  const settings = isCopy ? settingsOfCopy(clock, step, key, version.settings) : version.settings;
   const { deleteAt, isMarker } = settings;
   const record: ObjectRecord = {
     ...settings,

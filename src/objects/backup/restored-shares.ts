@@ -1,0 +1,79 @@
+/** The shares and links that a backup has for one bucket, compared with those that the bucket has now. */
+import type { IndexCaller } from '../calls.ts';
+import { accessOf, EVERY_USER, NO_GRANT } from '../sharing/grants.ts';
+import { nearestShare, pathsAbove, type SharedPath } from '../sharing/paths.ts';
+import { type ContainerName, sharedPathOf, tallyKey } from '../sharing/records.ts';
+import type { AccessFilter } from './access.ts';
+import { entriesBelow } from './entries.ts';
+import type { RestoreScope } from './restore-context.ts';
+
+/** Whether the current object of a path is that of the backup. */
+type Occupant = 'restored' | 'other';
+
+export class RestoredShares {
+  private readonly expectedCount: number;
+  private readonly scope: RestoreScope;
+  private readonly shares = new Map<string, { readonly path: SharedPath; object?: Occupant }>();
+  private readonly present = new Map<string, SharedPath>();
+
+  constructor(expectedCount: number, scope: RestoreScope) {
+    this.expectedCount = expectedCount;
+    this.scope = scope;
+  }
+
+  get isComplete(): boolean {
+    return this.shares.size === this.expectedCount;
+  }
+
+  async readPresent(index: IndexCaller, bucket: ContainerName): Promise<void> {
+    for await (const entry of entriesBelow(index, tallyKey(bucket))) {
+      const path = entry.key.at(-1) === 0 ? null : sharedPathOf(entry);
+      if (path !== null) this.present.set(path.name, path);
+    }
+  }
+
+  add(path: SharedPath): void {
+    if (this.shares.size <= this.expectedCount) this.shares.set(path.name, { path });
+  }
+
+  setOccupant(name: string, object: Occupant): void {
+    const share = this.shares.get(this.scope.renamedObject?.from ?? name);
+    if (share) share.object = object;
+  }
+
+  /** A share also excludes the grantees of those above it. Returns the problem if the object would escape that. */
+  findExposure(name: string): string | null {
+    if (this.present.size === 0) return null;
+    const inner = nearestShare(this.scope.renamedObject?.from ?? name, (path) => this.shares.get(path)?.path);
+    const outer = nearestShare(name, (path) => this.present.get(path));
+    if (inner === null || outer === null || !pathsAbove(inner.name).slice(1).includes(outer.name)) return null;
+    const gainsAccess = (audience: string) =>
+      audience !== NO_GRANT.audience && accessOf(inner.grants, [audience, EVERY_USER]) === null;
+    if (!outer.grants.some(({ audience }) => gainsAccess(audience))) return null;
+    return (
+      `the share of '${outer.name}' would open it to users whom that of '${inner.name}' excluded; ` +
+      'give its path a share, or restore it elsewhere'
+    );
+  }
+
+  isPresent({ name, grants, link }: SharedPath): boolean {
+    const path = this.present.get(name);
+    return path !== undefined && (grants.length === 0 || path.grants.length > 0) && (link === '' || link === path.link);
+  }
+
+  /** The nearest share decides, so each path precedes those above it. */
+  select(access: AccessFilter): SharedPath[] {
+    const { level, renamedObject } = this.scope;
+    const selected = [...this.shares.values()].filter(({ object }) => level !== 'object' || object === 'restored');
+    const paths = selected.map(({ path, object }) => {
+      const admitted = access.grants(path.grants);
+      const grants = object === 'other' && !path.isFolder ? [] : admitted;
+      const hasShareAbove = pathsAbove(path.name).some((name) => name !== path.name && this.shares.has(name));
+      if (access.withAccess && grants.length === 0 && path.grants.length > 0 && hasShareAbove) grants.push(NO_GRANT);
+      const link = access.withAccess && object === 'restored' ? path.link : '';
+      if (link !== path.link) access.omitted.publicLinks++;
+      return { ...path, name: renamedObject?.to ?? path.name, grants, link };
+    });
+    return paths.filter(({ grants, link }) => grants.length > 0 || link).sort((a, b) => b.name.length - a.name.length);
+  }
+}
