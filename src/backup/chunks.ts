@@ -10,7 +10,7 @@ import { constants, zstdCompress, zstdCompressSync, zstdDecompress } from 'node:
 import { MAX_BLOCK_BYTES } from '../base/index.ts';
 import { freeBuffer } from './buffers.ts';
 import { hasCode } from './target/errors.ts';
-import { CHUNKS } from './target/format.ts';
+import { CHUNKS, randomId } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
 export const CHUNK_NAME = /^[0-9a-f]{64}\.[0-9a-f]{16}$/;
@@ -61,8 +61,13 @@ function isCheapToCompress(data: Uint8Array): boolean {
 export async function writeChunk(target: Target, hash: string, id: string, data: Uint8Array) {
   const content = isCheapToCompress(data) ? zstdCompressSync(data, compressionOf(data)) : await compressChunk(data);
   const sizeBytes = target.storedSize(content.length);
-  const name = `${hash}.${writerOf(id)}${hash.slice(-2)}${sizeBytes.toString(16).padStart(SIZE_DIGITS, '0')}`;
-  await target.write(chunkKey(name), content);
+  const suffix = hash.slice(-2) + sizeBytes.toString(16).padStart(SIZE_DIGITS, '0');
+  let name = `${hash}.${writerOf(id)}${suffix}`;
+  // A delayed attempt under the same name could bring the file back after its deletion.
+  await target.write(chunkKey(name), content, () => {
+    name = `${hash}.${writerOf(randomId())}${suffix}`;
+    return [chunkKey(name), content];
+  });
   // The socket of a plain target may still refer to the content.
   if (target.isEncrypted) freeBuffer(content);
   return { name, sizeBytes };

@@ -2,10 +2,12 @@
 import type { RequestListener, ServerResponse } from 'node:http';
 import { inspect } from 'node:util';
 import { beforeEach, expect, it } from 'vitest';
+import { chunkKey, readChunk, writeChunk } from '../../src/backup/chunks.ts';
 import { withRestoreLease } from '../../src/backup/restore-leases.ts';
 import { listNames } from '../../src/backup/target/format.ts';
-import { plainTarget } from '../../src/backup/target/target.ts';
-import type { Transport } from '../../src/backup/target/transport.ts';
+import { openTarget, plainTarget } from '../../src/backup/target/target.ts';
+import { forwardTo, type Transport } from '../../src/backup/target/transport.ts';
+import { MemoryFiles } from './memory-target.ts';
 import { against, skippingClock, useEnvironment } from './s3-server.ts';
 import { contextOf } from './support.ts';
 
@@ -27,6 +29,26 @@ it('follows the pages of a listing, and refuses one that is incomplete', async (
     await expect(against((_, response) => response.end(body), list)).rejects.toThrow('incomplete listing');
   const encoded = page('a', false).replace('p/d/', 'p%2Fd%2F');
   await expect(against((_, response) => response.end(encoded), list)).rejects.toThrow('outside');
+});
+
+it('repeats the upload of a chunk under a new name, because the failed attempt may arrive after a prune', async () => {
+  const keys: string[] = [];
+  const flaky: RequestListener = ({ url }, response) =>
+    response.writeHead(keys.push(/chunks[^?]+/.exec(url!)![0]) < 3 ? 504 : 200).end();
+  const upload = (target: Transport) => writeChunk(plainTarget(target), 'a'.repeat(64), '0'.repeat(16), Buffer.of(1));
+  const { name } = await against(flaky, upload);
+  expect([new Set(keys).size, keys.at(-1)]).toEqual([3, chunkKey(name)]);
+});
+
+it('encrypts a repeated upload for its new name', async () => {
+  const files = new MemoryFiles().connect();
+  const write: Transport['write'] = (key, content, substitute) => files.write(...(substitute?.() ?? [key, content]));
+  const target = await openTarget({ ...forwardTo(files), write }, { key: Buffer.from('passphrase') });
+  await target.identity.initialize();
+  const data = Buffer.of(1);
+  const { name } = await writeChunk(target, await target.hash(data), '0'.repeat(16), data);
+  expect(name).not.toContain('.0000000');
+  expect(await readChunk(target, name)).toMatchObject({ data });
 });
 
 const partly = (then: (response: ServerResponse) => unknown) => (response: ServerResponse) =>

@@ -41,9 +41,9 @@ export function limitBandwidth(transport: Transport, options: BandwidthOptions):
       await take(content?.length ?? 0);
       return content;
     },
-    async write(key, content) {
+    async write(key, content, substitute) {
       await take(content.length);
-      await transport.write(key, content);
+      await transport.write(key, content, substitute);
     },
   };
 }

@@ -8,7 +8,7 @@ import { KeyError } from './errors.ts';
 import { sha256 } from './format.ts';
 import { TargetIdentity } from './identity.ts';
 import type { TargetKeys } from './inspect.ts';
-import { forwardTo, type Transport, type TransportOptions, withTransport } from './transport.ts';
+import { forwardTo, type Transport, type TransportOptions, type Upload, withTransport } from './transport.ts';
 
 /** A read throws `corrupt` if the file fails its authentication. Listings report stored sizes. */
 export interface Target extends Transport {
@@ -71,9 +71,11 @@ function targetOver(transport: Transport, identity: TargetIdentity): Target {
         hint: 'the file was altered, truncated or swapped; replace it with an intact copy',
       });
     },
-    async write(key, content) {
+    async write(key, content, substitute) {
       const { master } = identity;
-      return transport.write(key, master === null || content.length === 0 ? content : master.encrypt(key, content));
+      if (master === null || content.length === 0) return transport.write(key, content, substitute);
+      const seal = (upload: Upload): Upload => [upload[0], master.encrypt(...upload)];
+      return transport.write(...seal([key, content]), substitute && (() => seal(substitute())));
     },
   };
 }

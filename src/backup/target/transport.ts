@@ -16,6 +16,8 @@ export interface FileStatus {
   readonly modifiedAtMs: number;
 }
 
+export type Upload = readonly [key: string, content: Uint8Array];
+
 export interface FileEntry {
   readonly key: string;
   /** A separate call, because it is expensive in a directory. Null if the file no longer exists. */
@@ -41,8 +43,11 @@ export interface Transport {
   read(key: string, maxBytes: number): Promise<Buffer | null>;
   /** Returns null if there is no such file. Bypasses the attribute cache of a network file system. */
   stat(key: string): Promise<FileStatus | null>;
-  /** Creates or replaces a file atomically. */
-  write(key: string, content: Uint8Array): Promise<void>;
+  /**
+   * Creates or replaces a file atomically. After a failed attempt that may still take effect, it writes the result of
+   * `substitute` instead, so that no key is written twice.
+   */
+  write(key: string, content: Uint8Array, substitute?: () => Upload): Promise<void>;
   /** Succeeds for a missing file. */
   remove(key: string): Promise<void>;
   /** Returns true once a removal has left an older version, whose space stays in use. */

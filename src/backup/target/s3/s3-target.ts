@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import type { S3 } from '@aws-sdk/client-s3';
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { Retrier } from '../retries.ts';
-import type { FileEntry, FileStatus, Transport } from '../transport.ts';
+import type { FileEntry, FileStatus, Transport, Upload } from '../transport.ts';
 import type { Bucket, SdkError } from './bucket.ts';
 
 /** A larger limit only bounds the memory for a whole file. */
@@ -56,9 +56,12 @@ export class S3Target implements Transport {
     });
   }
 
-  async write(key: string, content: Uint8Array): Promise<void> {
-    const upload = { ...this.bucket.addressOf(key), Body: content, ContentMD5: hash('md5', content, 'base64') };
-    await this.change('writing', key, (s3) => s3.putObject(upload));
+  async write(key: string, content: Uint8Array, substitute?: () => Upload): Promise<void> {
+    let attempts = 0;
+    await this.change('writing', key, (s3) => {
+      const [name, Body] = attempts++ > 0 && substitute ? substitute() : [key, content];
+      return s3.putObject({ ...this.bucket.addressOf(name), Body, ContentMD5: hash('md5', Body, 'base64') });
+    });
   }
 
   async remove(key: string): Promise<void> {
