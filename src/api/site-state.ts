@@ -11,7 +11,6 @@ const hex = (z: Zod, digits: number) => z.string().regex(new RegExp(`^[0-9a-f]{$
 const wallMs = (z: Zod) => z.int().min(0).max(8.64e15);
 const dryRun = (z: Zod) => flag(z, 'change nothing');
 
-export type SiteAccount = Infer<typeof siteAccount>;
 export const siteAccount = (z: Zod) =>
   z.object({ name: accountName(z), accountId: hex(z, 16).describe('another tenant of this name has another id') });
 

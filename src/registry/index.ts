@@ -1,8 +1,15 @@
 export type { AppliedCommand } from './applied.ts';
-export { BACKUP_BASE_LABEL, BACKUP_SESSION_LABEL, backupSnapshotName, isBackupSnapshot } from './backup-snapshots.ts';
+export {
+  BACKUP_BASE_LABEL,
+  BACKUP_PART_LABEL,
+  BACKUP_SESSION_LABEL,
+  backupSnapshotName,
+  isBackupSnapshot,
+} from './backup-snapshots.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
-export { tokensRevokedBy } from './codec.ts';
+export { MAX_COMMAND_BYTES, tokensRevokedBy } from './codec.ts';
+export { countSkippedIds, type StagingSource } from './restores.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';

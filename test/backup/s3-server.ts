@@ -8,13 +8,13 @@ import type { Clock } from '../../src/base/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 
 /** Returns the port. */
-export async function listen(server: Server): Promise<number> {
+async function listen(server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   return (server.address() as AddressInfo).port;
 }
 
-export const serve = async (listener: RequestListener) => `http://127.0.0.1:${await listen(createServer(listener))}`;
+const serve = async (listener: RequestListener) => `http://127.0.0.1:${await listen(createServer(listener))}`;
 
 /** Replaces the AWS and proxy settings of the test's user. */
 export function useEnvironment(variables: Record<string, string> = {}): void {

@@ -14,7 +14,7 @@ async function firstRun() {
   const part = await site.store(1, 0, { part: 'objects' });
   const objects = { at: at(1), parts: [part], accounts: [] };
   await site.run(1, { objects });
-  return { ...site, part, objects };
+  return Object.assign(site, { part, objects });
 }
 
 it('keeps a part until the last run that needs it is removed', async () => {

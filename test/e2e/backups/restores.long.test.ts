@@ -62,13 +62,13 @@ requireTools(['python3'])('restores', () => {
 
     const after = await integrationsOf(site);
     await after.ganeti('open', { VOL_OPEN_EXCLUSIVE: 'True' });
-    expect((await site.info('boot')).hold.nodes).toEqual(['n1']);
+    expect(await site.info('boot')).toMatchObject({ hold: { nodes: ['n1'] } });
     const restored = volumes.find((volume) => volume.oldHandle === oldHandle)!;
     const publish = (volumeId: string) =>
       after.controller.ControllerPublishVolume({ volumeId, nodeId: 'n1', volumeCapability: block() });
     await expect(publish(oldHandle)).rejects.toMatchObject({ code: status.FAILED_PRECONDITION });
     await publish(restored.newHandle!);
-    expect((await site.info('pvc')).hold.nodes).toEqual(['n1']);
+    expect(await site.info('pvc')).toMatchObject({ hold: { nodes: ['n1'] } });
     await expect(fresh.hash(`id:${restored.oldId}`)).rejects.toMatchObject({ code: 'not-found' });
   });
 

@@ -50,10 +50,12 @@ export const serveBackupWorker = jobServer(BACKUP_WORKER_JOB, async ({ call }, j
         assignment.tasks.forEach(start);
       }
     };
-    await Promise.race([receive(), ended.promise]).finally(() => {
+    try {
+      await Promise.race([receive(), ended.promise]);
+    } finally {
       failed.abort(new ArchipelagoError('cancelled', 'the backup worker has stopped'));
-      return Promise.all(running);
-    });
+      await Promise.all(running);
+    }
   });
 });
 
