@@ -15,7 +15,8 @@ import type { Target } from './target/target.ts';
 
 export const CHUNK_NAME = /^[0-9a-f]{64}\.[0-9a-f]{16}$/;
 const HASH_LENGTH = 64;
-const WRITER_DIGITS = 7;
+const WRITER_DIGITS = 5;
+const RANDOM_DIGITS = 7;
 const SIZE_DIGITS = 7;
 const COMPRESSION = { [constants.ZSTD_c_compressionLevel]: 3 };
 const SAMPLE_BYTES = 4096;
@@ -40,7 +41,7 @@ const maxFileBytes = (lengthBytes: number) => lengthBytes + (lengthBytes >> 7) +
 
 /** Returns the file size that a name records, or null. One in a thousand random tags appears to have one. */
 export function recordedSize(name: string): number | null {
-  if (!tagOf(name).startsWith(hashOf(name).slice(-2), WRITER_DIGITS)) return null;
+  if (!tagOf(name).startsWith(hashOf(name).slice(-2), RANDOM_DIGITS)) return null;
   const sizeBytes = Number.parseInt(name.slice(-SIZE_DIGITS), 16);
   return sizeBytes <= maxFileBytes(MAX_BLOCK_BYTES) ? sizeBytes : null;
 }
@@ -57,15 +58,22 @@ function isCheapToCompress(data: Uint8Array): boolean {
   return data.length <= MAX_INLINE_BYTES && zstdCompressSync(sample).length > sample.length;
 }
 
+/** Each attempt changes only the digits after those of the writer, for as long as they suffice. */
+function randomDigits(id: string, attempt: number): string {
+  if (attempt >= 16 ** (RANDOM_DIGITS - WRITER_DIGITS)) return randomId().slice(0, RANDOM_DIGITS);
+  return (Number.parseInt(id.slice(0, RANDOM_DIGITS), 16) ^ attempt).toString(16).padStart(RANDOM_DIGITS, '0');
+}
+
 /** `id` must be random, and must not be used twice for one hash. */
 export async function writeChunk(target: Target, hash: string, id: string, data: Uint8Array) {
   const content = isCheapToCompress(data) ? zstdCompressSync(data, compressionOf(data)) : await compressChunk(data);
   const sizeBytes = target.storedSize(content.length);
   const suffix = hash.slice(-2) + sizeBytes.toString(16).padStart(SIZE_DIGITS, '0');
-  let name = `${hash}.${writerOf(id)}${suffix}`;
+  let attempt = 0;
+  let name = `${hash}.${randomDigits(id, attempt)}${suffix}`;
   // A delayed attempt under the same name could bring the file back after its deletion.
   await target.write(chunkKey(name), content, () => {
-    name = `${hash}.${writerOf(randomId())}${suffix}`;
+    name = `${hash}.${randomDigits(id, ++attempt)}${suffix}`;
     return [chunkKey(name), content];
   });
   // The socket of a plain target may still refer to the content.

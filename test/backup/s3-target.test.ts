@@ -47,7 +47,7 @@ it('encrypts a repeated upload for its new name', async () => {
   await target.identity.initialize();
   const data = Buffer.of(1);
   const { name } = await writeChunk(target, await target.hash(data), '0'.repeat(16), data);
-  expect(name).not.toContain('.0000000');
+  expect(name).toContain('.0000001');
   expect(await readChunk(target, name)).toMatchObject({ data });
 });
 

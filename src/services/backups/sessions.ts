@@ -12,7 +12,7 @@ import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts'
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
-import { BACKUP_PART_LABEL } from '../../registry/backup-snapshots.ts';
+import { BACKUP_PART_LABEL } from '../../registry/index.ts';
 import {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
