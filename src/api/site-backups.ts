@@ -133,6 +133,7 @@ export const siteBackupOperations = {
         .strictObject({
           account: accountName(z).optional().describe('only the buckets of this account'),
           dryRun: flag(z, 'only list what is paused'),
+          acceptLoss: flag(z, 'resume the schedules although the restore is incomplete'),
         })
         .prefault({}),
     response: (z) =>

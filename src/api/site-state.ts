@@ -141,6 +141,11 @@ export const siteStateOperations = {
     body: (z) => z.strictObject({ secrets: z.array(siteToken(z)).max(MAX_SITE_BATCH), dryRun: dryRun(z) }),
     response: restoredSettings,
   },
+  completeSiteRestore: {
+    route: 'POST /v1/site/completion',
+    summary: 'Record that a site restore has returned everything, which allows its confirmation',
+    response: (z) => z.object({ startedAt: z.string() }),
+  },
   beginSiteSession: {
     route: 'POST /v1/site-sessions',
     summary: 'List the site backup or restore that a client performs as a job',

@@ -12,6 +12,8 @@ const MAX_IDS = 2000;
 
 export const siteRestoreRecord = z.strictObject({
   startedAt: time,
+  /** The restore has ended without a failure or a conflict. */
+  isComplete: z.boolean(),
   isConfirmed: z.boolean(),
   /** The paused schedules that the confirmation resumes. */
   scheduleIds: z.array(z.string()),
@@ -29,7 +31,7 @@ export const siteRestoreCommands = {
       checkTime(startedAt);
       const { scheduleIds: earlier = [], tokenIds = [] } = state.siteRestore ?? {};
       const scheduleIds = [...new Set([...earlier, ...added])].slice(-MAX_IDS);
-      return state.putSiteRestore({ startedAt, isConfirmed: false, scheduleIds, tokenIds });
+      return state.putSiteRestore({ startedAt, isComplete: false, isConfirmed: false, scheduleIds, tokenIds });
     },
     FEATURES.siteBackups,
   ),
@@ -45,6 +47,17 @@ export const siteRestoreCommands = {
       tokenCommands.createToken.execute(state, { token }, term);
       state.putSiteRestore({ ...restore, tokenIds: [...restore.tokenIds, token.tokenId].slice(-MAX_IDS) });
       return token;
+    },
+    FEATURES.siteBackups,
+  ),
+
+  completeSiteRestore: command(
+    {},
+    siteRestoreRecord,
+    (state) => {
+      const restore = state.siteRestore;
+      if (restore === null) throw refusal('conflict', 'no site restore has begun');
+      return restore.isComplete ? restore : state.putSiteRestore({ ...restore, isComplete: true });
     },
     FEATURES.siteBackups,
   ),

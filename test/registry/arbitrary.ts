@@ -402,6 +402,7 @@ const TYPES: [Command['type'], number][] = [
   ['addRestoredUsers', 2],
   ['beginSiteRestore', 2],
   ['restoreToken', 2],
+  ['completeSiteRestore', 2],
   ['confirmSiteRestore', 2],
   ['recordHealing', 1],
   ['createTable', 2],
@@ -712,6 +713,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, startedAt: NOON, scheduleIds: [RUN.scheduleId] };
     case 'restoreToken':
       return { ...commandFor({ ...intent, type: 'createToken' }, registry), type } as Command;
+    case 'completeSiteRestore':
+      return { type };
     case 'confirmSiteRestore':
       return { type, startedAt: NOON };
     case 'keepDamage':

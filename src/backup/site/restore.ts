@@ -96,6 +96,7 @@ class SiteRestorer {
     if (selection.hasUsers && this.withAccess) await this.restoreUsers();
     // A token that the backed-up cluster itself lacks has been revoked.
     if (isSite && (!isSameCluster || this.request.withAccess)) await this.restoreTokens();
+    if (isSite && !dryRun && isSuccess(result)) await this.context.client.request('completeSiteRestore');
     const run = (contents.site ?? source.runs.at(-1))?.view ?? null;
     const unfinished =
       run?.finishedAt === null ? [`run ${run.id} had not finished; what it lacks comes from earlier backups`] : [];
@@ -233,6 +234,8 @@ class SiteRestorer {
     if (name === null) return volume;
     const tenant = this.tenants.get(name);
     if (tenant === undefined) return withoutAccount(volume, 'the name may belong to another tenant now');
+    if (volume.description.accountId === null && !this.request.reuse?.includes(name))
+      return withoutAccount(volume, `its backup does not identify the tenant, which \`--reuse ${name}\` would accept`);
     return { ...volume, description: { ...volume.description, accountId: tenant.accountId } };
   }
 

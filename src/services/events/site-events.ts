@@ -20,5 +20,6 @@ export const SITE_EVENTS = {
     details: { name: token.name, role: token.role },
   }),
   beginSiteRestore: () => ({ type: 'cluster.restoreStarted', message: 'A site restore started' }),
+  completeSiteRestore: null,
   confirmSiteRestore: () => ({ type: 'cluster.restoreConfirmed', message: 'The site restore was confirmed' }),
 } satisfies Partial<Describers>;

@@ -47,6 +47,10 @@ export function settingHandlers(cluster: ClusterAccess, files: IndexCaller, back
         results.push(await resultOf('token', token.name, restoreToken(cluster, token, dryRun)));
       return results;
     },
+    async completeSiteRestore() {
+      const { startedAt } = await cluster.propose({ type: 'completeSiteRestore' });
+      return { startedAt };
+    },
     confirmSiteRestore: ({ body }) =>
       startJob('site-confirm', body.account ?? null, (job) => {
         job.commit();
@@ -132,10 +136,15 @@ async function confirm(
   await cluster.barrier();
   const restore = body.account === undefined ? registry.siteRestore : null;
   if (!body.dryRun) await refuseRunningRestore(cluster);
-  const { buckets } = await resumeObjectDeletion(cluster, files, body);
   const paused = (restore?.scheduleIds ?? [])
     .flatMap((id) => registry.schedules.get(id) ?? [])
     .filter((schedule) => schedule.paused);
+  const mayPruneBackups = paused.some(({ target }) => target !== null);
+  if (mayPruneBackups && !restore?.isComplete && !body.dryRun && !body.acceptLoss)
+    throw new ArchipelagoError('conflict', 'the restore is incomplete, and its schedules would prune what it lacks', {
+      hint: 'repeat `archipelago backup restore --all` until it succeeds, or add --i-accept-loss',
+    });
+  const { buckets } = await resumeObjectDeletion(cluster, files, body);
   if (restore !== null && !body.dryRun) {
     for (const { scheduleId } of paused)
       await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() });

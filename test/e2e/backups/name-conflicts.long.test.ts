@@ -1,6 +1,7 @@
 /** Site restores in which several volumes, tenants or restores compete for one name. */
 import { expect } from 'vitest';
 import { createBackup } from '../../../src/backup/create.ts';
+import { encodeManifest, readManifest } from '../../../src/backup/manifest.ts';
 import { createSiteBackup } from '../../../src/backup/site/create.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { backupsAt } from '../support/backups.ts';
@@ -80,4 +81,19 @@ daemonTest('completes two restores that run at once', async () => {
     expect.soft(results.map((states) => states[name]).sort(), name).toEqual(['present', 'restored']);
   expect(await next.api('volumeInfo', { name: 'vm2' })).toMatchObject({ origin: 'image' });
   expect(await next.hash('vm2')).toBe(await lost.hash('vm2'));
+});
+
+daemonTest('returns a backup that does not identify its tenant to an account only on request', async () => {
+  const { lost, next, backUp, restore } = withNewTarget();
+  const { target } = lost.context;
+  await lost.fill('unidentified', { account: 'bert' });
+  const { header, table } = (await readManifest(target, (await backUp('unidentified')).id))!;
+  // Version 0.4.0 records no settings.
+  await target.write(`manifests/${header.id}`, encodeManifest({ header: { ...header, settings: undefined }, table }));
+  const labels = async () => (await next.api('volumeInfo', { name: 'unidentified' })).labels;
+  await restore();
+  expect(await labels()).toEqual({});
+  await next.api('removeVolume', { name: 'unidentified', query: { permanent: true } });
+  await restoreSite({ all: true, reuse: ['bert'] }, next.context);
+  expect(await labels()).toEqual({ 'archipelago/account': 'bert' });
 });

@@ -195,6 +195,9 @@ daemonTest('restores through a node, and the confirmed schedule adopts its backu
   );
   const log = readFileSync(join(next.cluster.directory, 'n1', 'node.log'), 'utf8');
   expect([log.includes('/v1/site/users'), log.includes(anna.user.s3.secretKey)]).toEqual([true, false]);
+  // The first step of a restore that is then interrupted.
+  await next.api('beginSiteRestore', { body: { schedules: [], trashRetentionMs: 0 } });
+  await expect(next.api('confirmSiteRestore')).rejects.toThrow('incomplete');
   await next.api('removeToken', { name: 'reader' });
   await next.api('removeUser', { account: 'anna', user: 'admin' });
   expect(statesOf(await next.restore('--all'))).toMatchObject({ reader: 'skipped', 'anna:admin': 'skipped' });

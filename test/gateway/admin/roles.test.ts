@@ -144,6 +144,7 @@ const EXPECTED = {
     'POST /v1/site/describe',
     'POST /v1/site/settings',
     'POST /v1/site/tokens',
+    'POST /v1/site/completion',
     'POST /v1/site/users',
     'GET /v1/site/volumes',
     'POST /v1/tokens',

@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
 
-export const confirmCommand = (): LeafCommand<{ account?: string; dryRun?: true }> => ({
+export const confirmCommand = (): LeafCommand<{ account?: string; dryRun?: true; iAcceptLoss?: true }> => ({
   usage: 'confirm',
   summary: 'Resume the schedules, lifecycle rules and expiry that a restore has paused',
   details:
@@ -12,10 +12,11 @@ export const confirmCommand = (): LeafCommand<{ account?: string; dryRun?: true 
   options: [
     new Option('--account <account>', 'only the buckets of this account'),
     new Option('--dry-run', 'list what is paused, and change nothing'),
+    new Option('--i-accept-loss', 'confirm an incomplete restore; schedules may then prune what has not returned'),
   ],
   examples: ['backup confirm --dry-run', 'backup confirm'],
-  async run({ api, options: { account, dryRun } }) {
-    const resumed = await api('confirmSiteRestore', { body: { account, dryRun } });
+  async run({ api, options: { account, dryRun, iAcceptLoss: acceptLoss } }) {
+    const resumed = await api('confirmSiteRestore', { body: { account, dryRun, acceptLoss } });
     const verb = dryRun ? 'Would resume' : 'Resumed';
     const lines = [
       ...resumed.schedules.map((name) => `${verb} the schedule ${name}.`),
