@@ -9,7 +9,6 @@ export {
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
 export { MAX_COMMAND_BYTES, tokensRevokedBy } from './codec.ts';
-export { countSkippedIds, type StagingSource } from './restores.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
@@ -46,6 +45,7 @@ export type {
 } from './records.ts';
 export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
+export { countSkippedIds, type StagingSource } from './restores.ts';
 export {
   latestStartOf,
   type OptionalSetting,

@@ -34,8 +34,7 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   list: (_, context) => listBackups(context),
   create: createBackup,
   verify: (call, context) => verifyBackups(call.ids, context),
-  remove: (call, context) =>
-    removeWithParts(call.ids, context, { onRemoved: (ids) => releaseBases(ids, context) }),
+  remove: (call, context) => removeWithParts(call.ids, context, { onRemoved: (ids) => releaseBases(ids, context) }),
   restore: restoreBackup,
   restoreGroup,
   createSite: createSiteBackup,

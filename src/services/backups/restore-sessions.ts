@@ -6,9 +6,14 @@ import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../..
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
-import { MAX_COMMAND_BYTES } from '../../registry/index.ts';
-import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
-import { countSkippedIds, type StagingSource } from '../../registry/index.ts';
+import {
+  ACCOUNT_LABEL,
+  countSkippedIds,
+  MAX_COMMAND_BYTES,
+  refuseDoubtful,
+  type StagingSource,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
 import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';

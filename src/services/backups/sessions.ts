@@ -12,10 +12,10 @@ import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts'
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
-import { BACKUP_PART_LABEL } from '../../registry/index.ts';
 import {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
+  BACKUP_PART_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   GROUP_LABEL,
