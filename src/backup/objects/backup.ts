@@ -109,7 +109,7 @@ class SeriesWriter {
     return pieces;
   }
 
-  private headerOf({ isLast }: ScannedPart): Omit<Header, 'size' | 'dataBytes'> {
+  private headerOf({ isLast, isSplit = false }: ScannedPart): Omit<Header, 'size' | 'dataBytes'> {
     const { clock, clusterId } = this.context;
     const { run, schedule } = this.request;
     const createdAt = new Date(clock.wallMs()).toISOString();
@@ -125,7 +125,7 @@ class SeriesWriter {
       labels: {},
       blockSize: CHUNK_BYTES,
       chunkSize: CHUNK_BYTES,
-      snapshotId: partName({ series: this.series, number: this.result.parts.length, isLast }),
+      snapshotId: partName({ series: this.series, number: this.result.parts.length, isLast, isSplit }),
       snapshotRoot: null,
       snapshotAt: createdAt,
     };

@@ -18,6 +18,7 @@ export interface ScannedPart {
   /** The groups that continue in another part. */
   readonly split: Set<ScannedRow[]>;
   isLast: boolean;
+  isSplit?: boolean;
 }
 
 /** The keys decide where a part ends, so that later runs find the same packs in the same part. */
@@ -33,7 +34,7 @@ export async function* scanParts({ call }: TransferContext, usualWeight: number)
         isNewKey && weight >= usualWeight / 2 && crc32(Buffer.from(key)) % (usualWeight / 2) < groupWeight;
       if (isBoundary || (isNewKey ? weight >= 2 * usualWeight : rowBytes >= 3 * usualWeight)) {
         if (!isNewKey) part.split.add(part.groups.at(-1)!);
-        yield part;
+        yield { ...part, isSplit: !isNewKey };
         const groups = isNewKey ? [] : [[]];
         part = { groups, split: new Set(groups), isLast: false };
         [weight, rowBytes] = [0, 0];

@@ -21,7 +21,7 @@ export const END_OF_KEYS = '\xff';
 const SECTION_BYTES = { least: 48 << 10, mean: 96 << 10, most: CHUNK_BYTES - 64 };
 /** A directory has only the start of a longer key, so that it fits into its chunk. */
 const DIRECTORY_KEY_BYTES = 360;
-const PART_NAME = /^([0-9a-f]{16})\.(\d{1,9})(\.last)?$/;
+const PART_NAME = /^([0-9a-f]{16})\.(\d{1,9})(\.last|\.split)?$/;
 
 const directorySchema = z.array(z.tuple([z.base64(), z.base64(), z.boolean()]));
 
@@ -41,6 +41,8 @@ export interface PartPosition {
   readonly series: string;
   readonly number: number;
   readonly isLast: boolean;
+  /** The rows of its last name continue in the next part. */
+  readonly isSplit: boolean;
 }
 
 export interface Part extends PartPosition {
@@ -51,7 +53,8 @@ export interface Part extends PartPosition {
 
 export const overlaps = (a: KeyRange, b: KeyRange): boolean => a.from <= b.to && b.from <= a.to;
 export const includesKey = ({ from, to }: KeyRange, key: string): boolean => from <= key && key <= to;
-export const partName = ({ series, number, isLast }: PartPosition) => `${series}.${number}${isLast ? '.last' : ''}`;
+export const partName = ({ series, number, isLast, isSplit }: PartPosition) =>
+  `${series}.${number}${isLast ? '.last' : isSplit ? '.split' : ''}`;
 
 export async function putPadded(sink: ChunkSink, index: number, data: Uint8Array): Promise<string | null> {
   if (data.byteLength === CHUNK_BYTES) return sink.put(index, data);
@@ -107,7 +110,7 @@ export async function readParts(
   for (const id of new Set(ids)) {
     signal.throwIfAborted();
     const manifest = await readIntactManifest(target, id);
-    const [, series, number, last] = PART_NAME.exec(manifest?.header.snapshotId ?? '') ?? [];
+    const [, series, number, ending] = PART_NAME.exec(manifest?.header.snapshotId ?? '') ?? [];
     if (manifest?.header.part !== 'objects' || series === undefined) continue;
     const { table } = manifest;
     const directory = directorySchema.safeParse(table.has(0) && (await readItems(reader, table.get(0)!))).data;
@@ -117,7 +120,15 @@ export async function readParts(
       const [from, to, hasLargePieces] = directory?.[index - 1] ?? ['', btoa(END_OF_KEYS), true];
       sections.push({ from: atob(from), to: atob(to), hasLargePieces, hash: table.get(index)! });
     }
-    parts.push({ id, series, number: Number(number), isLast: last !== undefined, chunkCount: table.size, sections });
+    parts.push({
+      id,
+      series,
+      number: Number(number),
+      isLast: ending === '.last',
+      isSplit: ending === '.split',
+      chunkCount: table.size,
+      sections,
+    });
   }
   return parts;
 }

@@ -119,7 +119,11 @@ export class StoredObjects {
       if (series.at(-1)!.isLast) return;
       const last = this.extents.at(-1);
       const row = last && (await this.readExtent(last, [last])).at(-1);
-      if (row) from = `${sortKeyOf(row)}\0`;
+      if (!row) continue;
+      const key = sortKeyOf(row);
+      const problem = 'the backup was cut short in the versions of this name; an earlier run may have the others';
+      if (series.at(-1)!.isSplit) this.extents.push({ from: key, to: key, problem });
+      from = `${key}\0`;
     }
     this.extents.push({ from, to: END_OF_KEYS, problem: 'the backup was cut short, or its last manifest is lost' });
   }

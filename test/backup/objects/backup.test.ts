@@ -167,6 +167,15 @@ it('keeps the order of versions across pages and parts', async () => {
   expect(await fresh.dump()).toEqual(await site.dump());
 });
 
+it('reports a name in whose versions a run was cut short', async () => {
+  const { site, fresh } = await twoSites({ isVersioning: true });
+  for (let count = 0; count < 30; count++) await site.put('anna/box/a');
+  const first = await site.backUp();
+  const { parts } = await site.backUp(SMALL_PARTS);
+  const { lost } = await fresh.restore({ parts: [...parts.slice(0, -1), ...first.parts] });
+  expect(lost.first).toContainEqual({ path: '/anna/box/a', problem: expect.stringContaining('versions of this name') });
+});
+
 it('restores what a run has finished, and the rest from an earlier run', async () => {
   const { site, fresh } = await twoSites();
   const paths = await site.fill(20, 10);
