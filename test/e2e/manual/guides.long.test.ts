@@ -101,8 +101,8 @@ requireTools(['qemu-img', 'qemu-io', 'jq', 'swift'])('the guide to data protecti
     });
     await reader.type(`
       qemu-io -f raw -c 'write -P 7 0 64k' db.raw
-      for target in backups s3://backups/site1; do
-        id=$(archipelago backup ls --from $target --json | jq -r last.id)
+      for target in 'backups-site --key-file backup.key' s3://backups/site1; do
+        id=$(archipelago backup ls db --from $target --json | jq -r last.id)
         archipelago backup restore $id copy-$id --from $target
         qemu-img compare db.raw "$(archipelago volume uri copy-$id)"
       done`);
