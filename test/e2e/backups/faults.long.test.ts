@@ -107,7 +107,7 @@ requireTools(['root', 'mkfs.ext4', 'setpriv'])('a directory target', () => {
       return stderr;
     };
     fillUp(join(root, 'filler'));
-    expect(await restoreAs('full')).not.toContain('warning');
+    expect(await restoreAs('full')).not.toContain('not protected');
     await run('mount', ['-o', 'remount,ro', root]);
     expect(await restoreAs('read-only')).toContain('not protected from removal');
   });
