@@ -96,7 +96,7 @@ requireTools(['chromium'])('the Schedules and Backups pages', () => {
     };
     const backupsAfterRun = async (state: string) => {
       await click('Actions for nightly', 'Run now', 'Run');
-      await page.getByRole('table').getByText(state).waitFor();
+      await page.getByRole('table').locator('.status', { hasText: state }).waitFor();
       return (await request('listBackups', { query: { target } })).backups;
     };
     await sees(page, 'Not pruning');
@@ -110,7 +110,7 @@ requireTools(['chromium'])('the Schedules and Backups pages', () => {
     await click('Save');
     await sees(page, /to change Keep/);
     await field(page, 'Keep').fill('1');
-    await page.getByRole('checkbox').check();
+    await page.getByRole('checkbox', { name: 'Resume pruning' }).check();
     await click('Save');
     expect(await backupsAfterRun('OK, 1 volume')).toHaveLength(1);
   });
