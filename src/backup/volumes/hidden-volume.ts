@@ -17,6 +17,8 @@ import { countWindows, readBackup, readWindow, type StoredDisk, type Window, win
 
 /** In the place of a hash: the chunk may have any data. */
 const UNKNOWN = '';
+/** Early flushes let the store write back while later chunks are fetched. */
+const FLUSH_BYTES = 64 * 1024 ** 2;
 
 /** The chunk tables of one content, by chunk size. The clones of a snapshot share them, so only one reads it. */
 export type KnownContent = Map<number, Promise<ChunkHashes>>;
@@ -77,11 +79,16 @@ export class HiddenVolume {
     this.totalBytes += dataBytes;
     this.advance(dataBytes - totalLength(header, changed.keys()));
     const lost = new Map<number, string>();
+    let unflushedBytes = 0;
     const write = async (offset: number, data: Uint8Array) => {
       const index = offset / header.chunkSize;
       await patch(disk, offset, hashes.has(index) ? await disk.read(offset, data.length) : null, data);
       hashes.set(index, table.get(index)!);
       this.advance(data.length);
+      unflushedBytes += data.length;
+      if (unflushedBytes < FLUSH_BYTES) return;
+      unflushedBytes = 0;
+      await disk.flush();
     };
     const onLoss = (index: number, problem: string) => {
       lost.set(index, problem);
