@@ -39,10 +39,11 @@ daemonTest('the next leader finishes the runs of a killed one, and repeats no vo
   const { request } = cluster.admin(survivor);
   const target = temporaryDirectory();
   const volumes = [...'abcdef'];
-  for (const name of volumes) await request('createVolume', { body: { name, size: 4 * MIB, labels } });
-  // The limit keeps this volume's backup in flight after the others have finished.
+  for (const name of volumes)
+    await request('createVolume', { body: { name, size: (name === 'f' ? 4 : 8) * MIB, labels } });
+  // The smallest volume comes last, and the bandwidth limit keeps its backup in flight.
   await backupsAt(cluster.admin(survivor)).write('f', 0, 4 * MIB);
-  await request('createSchedule', { body: { ...SCHEDULE, target, bytesPerSecond: MIB / 4 } });
+  await request('createSchedule', { body: { ...SCHEDULE, target, parallel: 1, bytesPerSecond: MIB / 4 } });
   await request('createSchedule', { body: { ...SCHEDULE, name: 'hourly' } });
   await request('runSchedule', { name: 'nightly' });
   const { id } = await runningJob(cluster, 'schedule', survivor);
