@@ -14,8 +14,9 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
+import { startCeph, startManager, stopCeph } from '../chaos/ceph/cluster.ts';
 import type { SiteBackup } from '../src/api/site-backups.ts';
+import { measureDirectory, measurePools } from './disks/counters.ts';
 import type { BenchResult } from './main.ts';
 import { collect } from './support/collection.ts';
 import { figure, note } from './support/figures.ts';
@@ -105,12 +106,12 @@ async function backUp(site: Site, size: SiteSize, commands: Commands) {
   );
   const inventory = await takeInventory(site, tenants, false);
   progress(`recorded ${inventory.size} items`);
-  return { results, size, busy, tenants, firstRunAt, inventory, spaceMib: await spaceMibOf(site) };
+  return { results, size, busy, tenants, firstRunAt, inventory, space: await measureSpace(site) };
 }
 
 async function restoreFirstRun(site: Site, original: Original, commands: Commands): Promise<BenchResult[]> {
   const results = figuresOf('restore', await measure(site, ...commands.restore, '--at', original.firstRunAt));
-  results.push(figure('restore: space', await spaceMibOf(site), original.spaceMib, 'MiB', SPACE));
+  results.push(...(await compareSpace('restore', site, original)));
   expectEqual(original.inventory, await takeInventory(site, original.tenants, true), (item) => !item.includes(BUSY));
   await expectConsistent(site, original.busy);
   progress('the restored site is equal, and consistent where it was changing');
@@ -131,7 +132,7 @@ async function restoreWithKills(site: Site, original: Original, commands: Comman
   await cluster.killAll();
   await cluster.up();
   const results = figuresOf('restore after two kills', await measure(site, ...commands.restore));
-  results.push(figure('restore after two kills: space', await spaceMibOf(site), original.spaceMib, 'MiB', SPACE));
+  results.push(...(await compareSpace('restore after two kills', site, original)));
   expectEqual(original.inventory, await takeInventory(site, original.tenants, true));
   progress('the restored site is equal');
   return results;
@@ -166,11 +167,29 @@ async function roundTrip(undoing: Undoing, count: number) {
   return { backup, restore };
 }
 
-/** Leaves out garbage, of which the load has created some. */
-async function spaceMibOf({ admin }: Site): Promise<number> {
+/**
+ * Both figures leave out garbage, of which the load has created some. Only the allocated space is comparable between
+ * stores: on Ceph, `store usage` reports small objects without their rounding to the allocation unit.
+ */
+async function measureSpace({ admin, config: { store } }: Site) {
   const { totalBytes, unreferencedBytes } = await admin.request('storeUsage', { query: { maxAgeMs: 0 } });
   progress(`the store has ${(unreferencedBytes / MIB).toFixed(1)} MiB of garbage`);
-  return (totalBytes - unreferencedBytes) / MIB;
+  assert(store.kind !== 'memory');
+  const { bytes } = store.kind === 'file' ? measureDirectory(store.directory) : await measureCeph(store.cephConf);
+  return { allocatedMib: (bytes - unreferencedBytes) / MIB, reportedMib: (totalBytes - unreferencedBytes) / MIB };
+}
+
+async function measureCeph(confFile: string) {
+  await startManager({ confFile });
+  return measurePools(confFile, 'blocks', 'maps');
+}
+
+async function compareSpace(name: string, site: Site, { space }: Original): Promise<BenchResult[]> {
+  const { allocatedMib, reportedMib } = await measureSpace(site);
+  return [
+    figure(`${name}: space`, allocatedMib, space.allocatedMib, 'MiB', SPACE),
+    figure(`${name}: store usage`, reportedMib, space.reportedMib, 'MiB', null),
+  ];
 }
 
 function figuresOf(name: string, { seconds, peakMib }: Measured<unknown>, peer?: Measured<unknown>): BenchResult[] {
