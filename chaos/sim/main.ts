@@ -150,11 +150,12 @@ async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Pro
   const minutes = values.minutes ?? (bug === null ? undefined : '1');
   const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : performance.now() + Number(minutes) * 60_000;
   const startedCpu = process.cpuUsage();
+  const first = Number(values.seed ?? 1);
   let failed: Outcome | null = null;
   await runSeries(
     {
       scenarios,
-      first: Number(values.seed ?? 1),
+      first,
       count: Number(
         values.seeds ??
           (bug !== null || minutes !== undefined ? Number.POSITIVE_INFINITY : values.seed === undefined ? 1_000 : 1),
@@ -172,7 +173,7 @@ async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Pro
   const { user, system } = process.cpuUsage(startedCpu);
   const cpuSeconds = (user + system) / 1e6;
   const exit = failed === null ? 0 : await report(failed, bug);
-  if (exit === 0 && bug !== null) console.log(`${bug} was not found`);
+  if (exit === 0) console.log(bug === null ? `continue with --seed ${first + totals.seeds}` : `${bug} was not found`);
   console.log(`faults: ${JSON.stringify(counts)}`);
   console.log(
     `${totals.events} events in ${cpuSeconds.toFixed(1)} CPU seconds: ` +
