@@ -1,11 +1,9 @@
 /** The work that a store has done for all its clients, and the space that it has allocated. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ceph } from '../../chaos/ceph/cluster.ts';
+import { countOsds, measurePoolBytes } from '../../chaos/ceph/counters.ts';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
-import { eventually } from '../../chaos/process/wait.ts';
 import { BLOCKS, PAGES, VOLUMES } from '../../src/blocker/file/layout.ts';
-import { callDaemon } from '../support/ceph.ts';
 
 export interface StoreCounts {
   readonly operations: number;
@@ -21,9 +19,8 @@ export interface StoreSpace {
 const SECTOR_BYTES = 512;
 
 export async function countOsd(confFile: string): Promise<StoreCounts> {
-  type Counters = { osd: { op: number; op_in_bytes: number; op_out_bytes: number } };
-  const { osd } = await callDaemon<Counters>(confFile, 'osd.0', { prefix: 'perf dump', logger: 'osd' });
-  return { operations: osd.op, bytes: osd.op_in_bytes + osd.op_out_bytes };
+  const { operations, bytes } = await countOsds(confFile);
+  return { operations, bytes };
 }
 
 /** Counts the requests of the block device under a directory. The counts are NaN if it has none, as on tmpfs. */
@@ -42,15 +39,9 @@ export function measureDirectory(store: string): StoreSpace {
   return { bytes: allocatedBytes(join(store, BLOCKS)) + metadataBytes, metadataBytes };
 }
 
-/** Counts BlueStore's allocations for the pools, without its own database. The cluster must have a manager. */
 export async function measurePools(confFile: string, dataPool: string, metadataPool?: string): Promise<StoreSpace> {
-  const report = Number(await ceph(confFile, 'tell', 'osd.0', 'flush_pg_stats'));
-  const hasArrived = async () => Number(await ceph(confFile, 'osd', 'last-stat-seq', '0')) >= report;
-  await eventually("the monitor has the OSD's statistics", hasArrived);
-  const { pools } = JSON.parse(await ceph(confFile, 'df', 'detail', '--format', 'json')) as {
-    pools: { name: string; stats: { data_bytes_used: number } }[];
-  };
-  const read = (pool?: string) => pools.find(({ name }) => name === pool)?.stats.data_bytes_used ?? Number.NaN;
+  const pools = await measurePoolBytes(confFile);
+  const read = (pool = '') => pools.get(pool) ?? Number.NaN;
   const metadataBytes = read(metadataPool);
   return { bytes: read(dataPool) + (metadataPool === undefined ? 0 : metadataBytes), metadataBytes };
 }

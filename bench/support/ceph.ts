@@ -1,8 +1,7 @@
 /** A real Ceph cluster with one OSD and a pool for RBD images. */
-import { connect } from 'node:net';
-import { dirname, join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { join } from 'node:path';
 import { ceph, startCeph, stopCeph } from '../../chaos/ceph/cluster.ts';
+import { callDaemon } from '../../chaos/ceph/counters.ts';
 import { run } from '../../chaos/process/programs.ts';
 import { createDirectory, type Undoing } from './interruptible.ts';
 
@@ -24,18 +23,6 @@ export async function startBenchCeph({ atEnd, signal }: Undoing, osdEnvironment 
   await ceph(confFile, 'osd', 'pool', 'create', RBD_POOL, PLACEMENT_GROUPS, PLACEMENT_GROUPS, 'replicated');
   await ceph(confFile, 'osd', 'pool', 'application', 'enable', RBD_POOL, 'rbd');
   return confFile;
-}
-
-/** Uses a daemon's admin socket directly, because the `ceph` command takes a third of a second to start. */
-export async function callDaemon<Response>(
-  confFile: string,
-  daemon: 'osd.0' | 'mon.a',
-  command: object,
-): Promise<Response> {
-  const socket = connect(join(dirname(confFile), `run/ceph-${daemon}.asok`));
-  socket.write(`${JSON.stringify(command)}\0`);
-  // The response starts with its length in four bytes.
-  return JSON.parse((await buffer(socket)).toString('utf8', 4)) as Response;
 }
 
 /** By default the monitor commits one RBD snapshot per second, and the OSD pauses for seconds while it trims them. */

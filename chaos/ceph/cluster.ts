@@ -261,7 +261,7 @@ osd memory target = 1073741824
 `;
 }
 
-function osdNumbers(directory: string): number[] {
+export function osdNumbers(directory: string): number[] {
   if (!existsSync(directory)) return [];
   const numbers = readdirSync(directory).flatMap((name) => /^osd(\d+)$/.exec(name)?.[1] ?? []);
   return numbers.map(Number).sort((a, b) => a - b);

@@ -314,6 +314,11 @@ export class Cluster {
       .map((each) => each.pid);
   }
 
+  /** Returns all processes of a node, including its front. */
+  processesOf(name: string): ProcessEntry[] {
+    return processesNaming(nodePaths(this.directory, name).config);
+  }
+
   /** Kills a node's data process with SIGKILL and returns its pid. The control process starts a new one. */
   async killData(name: string): Promise<number> {
     const pid = await eventually(`node ${name} has a data process`, () => this.dataPid(name));

@@ -1,0 +1,67 @@
+/** Measures the files of the nodes and of the backup targets. */
+import { cpSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { Level } from 'level';
+import type { NodePaths } from '../../../../src/daemon/layout.ts';
+import { machineKey } from '../../../../src/raft/applier.ts';
+import { decodeStateValue } from '../../../../src/raft/storage/records.ts';
+import { STATE_PREFIX, statePrefix } from '../../../../src/raft/storage/recovery.ts';
+import { decodeEntry } from '../../../../src/registry/entries.ts';
+import { isBackupSnapshot } from '../../../../src/registry/index.ts';
+import { filesBelow } from '../../store-files.ts';
+import type { BackupSchedule } from '../context.ts';
+import { type Breakdown, type Measurements, sumBy } from './series.ts';
+
+export function measureTargets(schedules: readonly BackupSchedule[]): Measurements {
+  const files = schedules.flatMap(({ name, target }) => listSizes(name, target));
+  return { targetBytes: sumBy(files), targetFiles: sumBy(files.map(([part]) => [part, 1])) };
+}
+
+/** Leaves out `node.log`: it is the node's standard output, which the journal of an installed host rotates. */
+export function measureNodeFiles(nodes: readonly NodePaths[]): Breakdown {
+  return sumBy(
+    nodes.flatMap(({ name, directory }) => listSizes(name, directory)).filter(([part]) => !part.endsWith(' node.log')),
+  );
+}
+
+/** Returns the size of each file, under the name of its top-level entry. Throws if the directory is missing. */
+function listSizes(owner: string, directory: string): [string, number][] {
+  statSync(directory);
+  return filesBelow(directory).map((path) => [
+    `${owner} ${relative(directory, path).split('/')[0]}`,
+    statSync(path, { throwIfNoEntry: false })?.size ?? 0,
+  ]);
+}
+
+/** Reads the live records from a copy of a node's LevelDB. It throws if a compaction has disturbed the copy. */
+export async function measureRaft({ directory }: NodePaths): Promise<Measurements> {
+  const copy = mkdtempSync(join(tmpdir(), 'raft-'));
+  try {
+    cpSync(join(directory, 'raft/log'), copy, { recursive: true });
+    const database = new Level<string, Uint8Array>(copy, { valueEncoding: 'view', createIfMissing: false });
+    const records = await database
+      .iterator()
+      .all()
+      .finally(() => database.close());
+    const { state = [], log = [] } = Object.groupBy(records, ([key]) =>
+      key.startsWith(STATE_PREFIX) ? 'state' : 'log',
+    );
+    return {
+      registry: sumBy(state.map(([key, record]) => [tableOf(key, record), record.byteLength])),
+      raftLog: sumBy(log.map(([, record]) => ['entries', record.byteLength])),
+    };
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+function tableOf(storedKey: string, record: Uint8Array): string {
+  const key = storedKey.slice(statePrefix(0).length);
+  if (!key.startsWith(machineKey(''))) return 'Raft sessions';
+  const entry = decodeEntry(key.slice(machineKey('').length), decodeStateValue(key, record, 'the copy').value);
+  if (entry.kind !== 'volume') return entry.kind;
+  const volume = entry.value.record;
+  if (volume.trashed) return `trashed ${volume.kind}`;
+  return isBackupSnapshot(volume) ? 'backup snapshot' : volume.kind;
+}

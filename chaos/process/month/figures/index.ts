@@ -1,0 +1,152 @@
+/** Records the figures of each day in dist/month-SEED.json, draws them in dist/month-SEED.svg, and checks them. */
+import { mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { loadConfig } from '../../../../src/daemon/config.ts';
+import { nodePaths } from '../../../../src/daemon/layout.ts';
+import { table } from '../../../../src/terminal/output.ts';
+import { countOsds } from '../../../ceph/counters.ts';
+import { FINISH_DAY, type Month } from '../context.ts';
+import { drawChart } from './chart.ts';
+import { measureNodeFiles, measureRaft, measureTargets } from './files.ts';
+import { countDescriptors, listProcesses, measureMemory } from './processes.ts';
+import {
+  BASE_DAY,
+  type DayRecord,
+  FIGURE_NAMES,
+  FIGURES,
+  type FigureName,
+  findGrowth,
+  formatFigure,
+  LAST_DAY,
+  type Measurements,
+  ratioOf,
+  sumBy,
+  totalOf,
+} from './series.ts';
+import { measureStore } from './store.ts';
+
+const OUTPUT_DIRECTORY = join(import.meta.dirname, '../../../../dist');
+/** No fault kills this node, so no restart hides a leak in it. */
+const OLDEST_NODE = 'n1';
+/** A measurement can collide with a compaction, or with the exit of a process. */
+const ATTEMPTS = 3;
+
+export class Figures {
+  private readonly month: Month;
+  private readonly records: DayRecord[] = [];
+
+  constructor(month: Month) {
+    this.month = month;
+  }
+
+  /** Counts all operations of the OSDs during `work`, so no other load and no fault may overlap it. */
+  async measure<Result>(name: 'guests' | 'backup', work: () => Promise<Result>): Promise<Result> {
+    const { month } = this;
+    const count = () => this.attempt('the store operations', () => countOsds(month.ceph.confFile));
+    const before = await count();
+    const earlierRequests = month.guestRequests;
+    const result = await work();
+    const units = name === 'guests' ? month.guestRequests - earlierRequests : 1;
+    const after = await count();
+    if (before && after) {
+      const reads = (after.reads - before.reads) / units;
+      this.today.figures[name] = { reads, writes: (after.operations - before.operations) / units - reads };
+    }
+    return result;
+  }
+
+  /** Ends the day. Its fault must have been repaired, and GC must have finished. */
+  async record(): Promise<void> {
+    const { cluster, day, liveBytes, diskBackups, siteBackups, note } = this.month;
+    const { today } = this;
+    const nodes = cluster.names.map((name) => nodePaths(cluster.directory, name));
+    const oldest = nodePaths(cluster.directory, OLDEST_NODE);
+    const measured = await Promise.all([
+      this.attempt('the processes', () => this.measureProcesses()),
+      this.attempt('the store', () => measureStore(loadConfig(oldest.config), liveBytes)),
+      this.attempt('the Raft log', () => measureRaft(oldest)),
+      this.attempt('the node directories', () => ({ nodeFiles: measureNodeFiles(nodes) })),
+      this.attempt('the targets', () => measureTargets(day < FINISH_DAY ? [diskBackups] : [diskBackups, siteBackups])),
+    ]);
+    Object.assign(today.figures, ...measured);
+    today.context['load'] = { liveBytes };
+    today.context['outputBytes'] = sumBy(nodes.map(({ name, log }) => [name, statSync(log).size]));
+    note(`day ${day}: ${FIGURE_NAMES.map((name) => `${FIGURES[name].column} ${cellOf(today, name)}`).join(', ')}`);
+    // Each day, so that a month that fails leaves its figures too.
+    this.save();
+  }
+
+  finish(): void {
+    const { note, violation, days } = this.month;
+    const { records } = this;
+    const header = ['day', ...FIGURE_NAMES.map((name) => FIGURES[name].column)];
+    const rows = records.map((record) => [String(record.day), ...FIGURE_NAMES.map((name) => cellOf(record, name))]);
+    const ratios = [`${LAST_DAY}/${BASE_DAY}`, ...FIGURE_NAMES.map((name) => ratioOf(name, records).toFixed(2))];
+    note(table(header, days < LAST_DAY ? rows : [...rows, ratios], header));
+    note(`the figures with their parts, and their chart: ${this.save()}.{json,svg}`);
+    for (const message of days < LAST_DAY ? this.findUnknown() : [...findGrowth(records), ...this.findRestarts()])
+      violation('growth', message);
+  }
+
+  /** A shortened month does not reach its retention, and shows only that the measurements work. */
+  private findUnknown(): string[] {
+    const { day, figures } = this.records.at(-1)!;
+    const unknown = day < FINISH_DAY ? [] : FIGURE_NAMES.filter((name) => Number.isNaN(totalOf(figures[name])));
+    return unknown.map((name) => `${FIGURES[name].title}: unknown on day ${day}`);
+  }
+
+  private findRestarts(): string[] {
+    const pids = [BASE_DAY, LAST_DAY].map(
+      (day) => this.records.find((each) => each.day === day)?.context['oldestPids'],
+    );
+    if (isDeepStrictEqual(pids[0], pids[1])) return [];
+    return [
+      `a process of ${OLDEST_NODE} has restarted since day ${BASE_DAY}, which hides leaks: ${JSON.stringify(pids)}`,
+    ];
+  }
+
+  private measureProcesses(): Measurements {
+    const { cluster } = this.month;
+    const all = cluster.names.flatMap((node) => listProcesses(cluster, node));
+    // The index process comes and goes with the leadership and the object index.
+    const oldest = all.filter(({ name }) => name.startsWith(`${OLDEST_NODE} `) && !name.endsWith(' index'));
+    this.today.context['oldestPids'] = Object.fromEntries(oldest.map(({ name, pid }) => [name, pid]));
+    return {
+      memory: measureMemory(all),
+      oldestMemory: measureMemory(oldest),
+      descriptors: countDescriptors(all),
+      oldestDescriptors: countDescriptors(oldest),
+    };
+  }
+
+  /** Returns null if the measurement keeps failing. Its figures are then unknown, and the month continues. */
+  private async attempt<Result>(subject: string, measure: () => Result | Promise<Result>): Promise<Result | null> {
+    for (let count = 0; count < ATTEMPTS; count++) {
+      try {
+        return await measure();
+      } catch (error) {
+        this.month.note(`day ${this.month.day}: cannot measure ${subject}: ${error}`);
+      }
+    }
+    return null;
+  }
+
+  private get today(): DayRecord {
+    const { day } = this.month;
+    if (this.records.at(-1)?.day !== day) this.records.push({ day, figures: {}, context: {} });
+    return this.records.at(-1)!;
+  }
+
+  /** Returns the path of the files without their extension. */
+  private save(): string {
+    const { seed } = this.month;
+    const path = join(OUTPUT_DIRECTORY, `month-${seed}`);
+    mkdirSync(OUTPUT_DIRECTORY, { recursive: true });
+    writeFileSync(`${path}.json`, `${JSON.stringify({ seed, days: this.records }, null, 2)}\n`);
+    writeFileSync(`${path}.svg`, drawChart(this.records));
+    return path;
+  }
+}
+
+const cellOf = ({ figures }: DayRecord, name: FigureName) => formatFigure(name, totalOf(figures[name]));

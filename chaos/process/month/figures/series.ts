@@ -1,0 +1,104 @@
+/** The daily figures of the month, and the check that none of them grows with age. */
+import { formatSize } from '../../../../src/terminal/sizes.ts';
+
+export const BASE_DAY = 15;
+export const LAST_DAY = 30;
+export const MAX_RATIO = 1.2;
+/** The days up to `BASE_DAY` on which the whole load runs. */
+export const PEAK_DAYS = 10;
+const NAMED_PARTS = 4;
+
+export interface Figure {
+  readonly title: string;
+  readonly column: string;
+  readonly isBytes?: true;
+  /**
+   * Set for a log, which fills up until it is compacted. Two single days would compare two phases of that cycle, so the
+   * check compares the peaks of the `PEAK_DAYS` that end with them. Steady growth has the same ratio either way.
+   */
+  readonly isSawtooth?: true;
+}
+
+const TABLE = {
+  space: { title: 'Space over live data', column: 'space' },
+  storeObjects: { title: 'Store objects', column: 'objects' },
+  targetBytes: { title: 'Backup targets', column: 'targets', isBytes: true },
+  targetFiles: { title: 'Files in backup targets', column: 'files' },
+  registry: { title: 'Registry', column: 'registry', isBytes: true },
+  raftLog: { title: 'Raft log entries', column: 'raft', isBytes: true, isSawtooth: true },
+  nodeFiles: { title: 'Node directories', column: 'nodes', isBytes: true, isSawtooth: true },
+  journals: { title: 'Journals', column: 'journals', isBytes: true, isSawtooth: true },
+  memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
+  oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
+  descriptors: { title: 'Descriptors, all nodes', column: 'fds' },
+  oldestDescriptors: { title: 'Descriptors, oldest node', column: 'oldest-fds' },
+  guests: { title: 'Store operations per guest request', column: 'ops/request' },
+  backup: { title: 'Store operations per site backup', column: 'ops/backup' },
+} as const;
+
+export type FigureName = keyof typeof TABLE;
+export const FIGURES: Readonly<Record<FigureName, Figure>> = TABLE;
+export const FIGURE_NAMES = Object.keys(FIGURES) as FigureName[];
+
+/** The parts of a figure, which is their sum. */
+export type Breakdown = Readonly<Record<string, number>>;
+
+/** A missing figure is unknown. */
+export type Measurements = Partial<Record<FigureName, Breakdown>>;
+
+export interface DayRecord {
+  readonly day: number;
+  readonly figures: Measurements;
+  /** Measurements that help to explain the figures, and are not checked. */
+  readonly context: Record<string, Breakdown>;
+}
+
+export function sumBy(amounts: Iterable<readonly [part: string, amount: number]>): Breakdown {
+  const sums: Record<string, number> = {};
+  for (const [part, amount] of amounts) sums[part] = (sums[part] ?? 0) + amount;
+  return sums;
+}
+
+/** Returns NaN for an unknown figure. */
+export function totalOf(breakdown: Breakdown | undefined): number {
+  const total = Object.values(breakdown ?? {}).reduce((sum, amount) => sum + amount, 0);
+  // No figure of a running site is zero, so a zero has measured nothing.
+  return total > 0 && Number.isFinite(total) ? total : Number.NaN;
+}
+
+/** Returns what the check takes as the figure of a day. It is unknown if that day has no measurement. */
+export function comparedOn(day: number, name: FigureName, records: readonly DayRecord[]): Breakdown | undefined {
+  const own = records.find((each) => each.day === day)?.figures[name];
+  if (!FIGURES[name].isSawtooth) return own;
+  return records
+    .filter((each) => each.day > day - PEAK_DAYS && each.day < day)
+    .reduce((peak, { figures }) => (totalOf(figures[name]) > totalOf(peak) ? figures[name] : peak), own);
+}
+
+export function ratioOf(name: FigureName, records: readonly DayRecord[]): number {
+  return totalOf(comparedOn(LAST_DAY, name, records)) / totalOf(comparedOn(BASE_DAY, name, records));
+}
+
+/** Describes each figure that is unknown or has grown too much, the latter with the parts that have grown most. */
+export function findGrowth(records: readonly DayRecord[]): string[] {
+  return FIGURE_NAMES.flatMap((name) => {
+    const { title } = FIGURES[name];
+    const ratio = ratioOf(name, records);
+    if (ratio <= MAX_RATIO) return [];
+    if (Number.isNaN(ratio)) return `${title}: unknown on day ${BASE_DAY} or ${LAST_DAY}`;
+    const before = comparedOn(BASE_DAY, name, records)!;
+    const parts = Object.entries(comparedOn(LAST_DAY, name, records)!)
+      .map(([part, amount]) => ({ part, growth: amount - (before[part] ?? 0) }))
+      .filter(({ growth }) => growth > 0)
+      .sort((a, b) => b.growth - a.growth)
+      .slice(0, NAMED_PARTS)
+      .map(({ part, growth }) => `${part} +${formatFigure(name, growth)}`);
+    return `${title}: day ${LAST_DAY} has ${ratio.toFixed(2)} times day ${BASE_DAY} (${parts.join(', ')})`;
+  });
+}
+
+export function formatFigure(name: FigureName, value: number): string {
+  if (Number.isNaN(value)) return '?';
+  if (FIGURES[name].isBytes) return formatSize(value);
+  return value.toFixed(value >= 100 || Number.isInteger(value) ? 0 : 2);
+}

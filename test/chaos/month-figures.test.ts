@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest';
+import { drawChart } from '../../chaos/process/month/figures/chart.ts';
+import { type DayRecord, FIGURE_NAMES, type FigureName, findGrowth } from '../../chaos/process/month/figures/series.ts';
+
+/** All other figures are constant. A null is a day without a measurement. */
+function monthWith(name: FigureName, valueOn: (day: number) => number | null): DayRecord[] {
+  return Array.from({ length: 30 }, (_, index) => {
+    const value = valueOn(index + 1);
+    const others = FIGURE_NAMES.filter((other) => other !== name).map((other) => [other, { all: 100 }]);
+    const own = value === null ? [] : [[name, { idle: 0, pages: value }]];
+    return { day: index + 1, figures: Object.fromEntries([...others, ...own]), context: {} };
+  });
+}
+
+it('accepts 1.2 times day 15, and names the part that exceeds it', () => {
+  expect(findGrowth(monthWith('storeObjects', (day) => (day === 30 ? 120 : 100)))).toEqual([]);
+  expect(findGrowth(monthWith('storeObjects', (day) => (day === 30 ? 121 : 100)))).toEqual([
+    'Store objects: day 30 has 1.21 times day 15 (pages +21)',
+  ]);
+});
+
+it.each(FIGURE_NAMES)('detects the steady growth of %s', (name) => {
+  expect(findGrowth(monthWith(name, (day) => 50 + day))).toEqual([expect.stringContaining('1.23 times')]);
+});
+
+it('compares the peaks of a log that is compacted, and of nothing else', () => {
+  const sawtooth = (day: number) => 10 + 10 * (day % 7);
+  expect(findGrowth(monthWith('raftLog', sawtooth))).toEqual([]);
+  expect(findGrowth(monthWith('memory', sawtooth))).toHaveLength(1);
+  expect(findGrowth(monthWith('raftLog', (day) => (day === 30 ? 1 : day * sawtooth(day))))).toHaveLength(1);
+});
+
+it.each([null, 0, Number.NaN, Number.POSITIVE_INFINITY])('takes %s for an unknown figure, which fails', (value) => {
+  for (const name of ['space', 'journals'] as const)
+    for (const unknownDay of [15, 30]) {
+      const records = monthWith(name, (day) => (day === unknownDay ? value : 100));
+      expect(findGrowth(records)).toEqual([expect.stringContaining('unknown')]);
+      expect(drawChart(records)).not.toMatch(/NaN|Infinity/);
+    }
+});
+
+it('interrupts the line of the chart on an unknown day', () => {
+  const [, line] = /"series" d="(.*)"/.exec(drawChart(monthWith('space', (day) => (day === 7 ? null : 2))))!;
+  expect(line!.replace(/[^ML]/g, '')).toBe(`M${'L'.repeat(5)}M${'L'.repeat(22)}`);
+});
