@@ -29,10 +29,7 @@ export async function serveObjects(
   addressOf = (_node: string): string | undefined => undefined,
 ): Promise<FileService> {
   const { key, s3 } = await cluster.json<Pick<FileService, 'key' | 's3'>>('account', 'create', ACCOUNT, '--user', NAME);
-  const origins = cluster.names.map((node) => {
-    const { host, port } = loadConfig(nodePaths(cluster.directory, node).config).objects!;
-    return `http://${addressOf(node) ?? host}:${port}`;
-  });
+  const origins = gatewayOrigins(cluster, addressOf);
   for (const origin of origins) await eventually(`objects are served at ${origin}`, () => isGatewayUp(origin));
   const authUrls = origins.map((origin) => `${origin}/auth/v1.0`);
   const { headers } = await fetch(authUrls[0]!, { headers: { 'x-auth-user': USER, 'x-auth-key': key } });
@@ -46,7 +43,14 @@ export async function serveObjects(
   return { key, authUrls, storageUrls, token, s3 };
 }
 
-function isGatewayUp(origin: string): Promise<boolean> {
+export function gatewayOrigins(cluster: Cluster, addressOf?: (node: string) => string | undefined): string[] {
+  return cluster.names.map((node) => {
+    const { host, port } = loadConfig(nodePaths(cluster.directory, node).config).objects!;
+    return `http://${addressOf?.(node) ?? host}:${port}`;
+  });
+}
+
+export function isGatewayUp(origin: string): Promise<boolean> {
   return fetch(`${origin}/healthcheck`).then(
     ({ ok }) => ok,
     () => false,

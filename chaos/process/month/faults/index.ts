@@ -1,0 +1,90 @@
+/** Causes and repairs one fault during each day's work. */
+import type { Prng } from '../../../../src/base/index.ts';
+import { shuffled } from '../../faults.ts';
+import { sleepUntilAborted } from '../../wait.ts';
+import type { Month } from '../context.ts';
+import { HealthChecker } from './health.ts';
+import { FAULTS, type Fault, type FaultKind } from './kinds.ts';
+
+/** The plan repeats, so that the days whose figures are compared have the same faults behind them. */
+const PERIOD_DAYS = 15;
+const MAX_DELAY_MS = 4000;
+/** A fault outlasts a lease. A long one also outlasts a write's wait for space. */
+const DURATION_MS = { least: 5000, spread: 8000 };
+
+/** It lasts from before its fault until all nodes are ready again. */
+interface Incident {
+  readonly kind: FaultKind;
+  readonly nodes: readonly string[];
+  endMs: number;
+}
+
+export class DailyFaults {
+  private readonly month: Month;
+  private readonly prng: Prng;
+  private readonly plan: FaultKind[] = [];
+  private readonly incidents: Incident[] = [];
+  private readonly stopped = new AbortController();
+  private health: HealthChecker | null = null;
+  private watching: Promise<void> | null = null;
+
+  constructor(month: Month, prng: Prng) {
+    this.month = month;
+    this.prng = prng;
+    while (this.plan.length < PERIOD_DAYS) this.plan.push(...shuffled(prng, Object.keys(FAULTS) as FaultKind[]));
+  }
+
+  /** Resolves when `work` has ended, the fault is repaired, and its finding has cleared. */
+  async during(work: () => Promise<unknown>): Promise<void> {
+    const kind = this.plan[(this.month.day - 1) % PERIOD_DAYS]!;
+    const fault = await FAULTS[kind](this.month, this.prng.fork());
+    const injection = this.inject(kind, fault);
+    // A repair that follows the cleanup would leave its daemon behind.
+    await Promise.all([injection, work()]).finally(() => injection);
+  }
+
+  /** Returns the incidents that have lasted beyond this value of `performance.now()`. */
+  since(startMs: number): Incident[] {
+    return this.incidents.filter(({ endMs }) => endMs >= startMs);
+  }
+
+  /** From now on, every finding needs a cause. */
+  watchHealth(): void {
+    this.health = new HealthChecker(this.month);
+    this.watching = this.health.watch(AbortSignal.any([this.stopped.signal, this.month.signal]));
+  }
+
+  /** Must follow the day's last runs of the schedules, GC and the scrub. */
+  async expectHealthy(): Promise<void> {
+    await this.health?.expectHealthy();
+  }
+
+  async stop(): Promise<void> {
+    this.stopped.abort();
+    await this.watching;
+  }
+
+  private async inject(kind: FaultKind, fault: Fault): Promise<void> {
+    const { month, prng, health } = this;
+    const { subjects } = fault;
+    const durationMs = DURATION_MS.least + prng.below(DURATION_MS.spread);
+    await sleepUntilAborted(prng.below(MAX_DELAY_MS), month.signal);
+    const startedMs = performance.now();
+    const steps: string[] = [];
+    const record = (step: string) => steps.push(`${step} ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+    const incident = { kind, nodes: month.cluster.names.filter((node) => subjects.includes(node)), endMs: Infinity };
+    this.incidents.push(incident);
+    health?.announce(fault);
+    await fault.strike();
+    const naming = health?.expectNamed(fault).then(() => record('named'));
+    await Promise.all([naming, sleepUntilAborted(durationMs, month.signal)]);
+    month.signal.throwIfAborted();
+    await fault.repair();
+    await month.cluster.ready();
+    incident.endMs = performance.now();
+    record('repaired');
+    await health?.expectCleared(fault).then(() => record('cleared'));
+    month.count('faults');
+    month.note(`fault ${[kind, ...subjects].join(' ')}: ${steps.join(', ')}`);
+  }
+}
