@@ -13,6 +13,8 @@ export class Coverage {
   private readonly registry: Registry;
   private readonly wallMs: number;
   private readonly schedules: { schedule: Schedule; isOverdue?: boolean }[];
+  /** The labels of the bases whose target is lost. They stay, because the target may only be unmounted. */
+  private readonly lostLabels: readonly string[];
 
   constructor(registry: Registry, wallMs: number) {
     this.registry = registry;
@@ -20,6 +22,7 @@ export class Coverage {
     this.schedules = [...registry.schedules.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .map((schedule) => ({ schedule }));
+    this.lostLabels = this.schedules.flatMap(({ schedule }) => lostLabelOf(schedule) ?? []);
   }
 
   /** Returns the number of records that a query about this one may visit, for `visitInSlices`. */
@@ -54,7 +57,7 @@ export class Coverage {
   lastBackupOf(volume: VolumeRecord): CoverageView['lastBackup'] {
     for (const { labels, createdAt } of this.allChildrenOf(volume).reverse())
       for (const key in labels)
-        if (key.startsWith(BACKUP_BASE_LABEL) && BACKUP_ID.test(labels[key]!))
+        if (key.startsWith(BACKUP_BASE_LABEL) && BACKUP_ID.test(labels[key]!) && !this.lostLabels.includes(key))
           return { id: labels[key]!, snapshotAt: createdAt };
     return null;
   }
@@ -86,4 +89,11 @@ export class Coverage {
     const children = registry.indexes.byOrigin.ids(id).map((childId) => registry.byId(childId));
     return children.filter((child): child is VolumeRecord => child !== null && isListed(child));
   }
+}
+
+/** Returns the label of a schedule's bases if its last run has found the target missing or empty. */
+function lostLabelOf({ last, target }: Schedule): string | null {
+  if (last?.bases === undefined || last.bases.targetId !== target?.id || last.succeeded > 0) return null;
+  const isMissing = last.failures.some(({ volume, error }) => volume === null && error.code === 'not-found');
+  return isMissing ? BACKUP_BASE_LABEL + last.bases.key : null;
 }

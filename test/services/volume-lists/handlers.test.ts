@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { LoadView, VolumeRow } from '../../../src/api/admin.ts';
 import type { Input } from '../../../src/api/handlers.ts';
-import type { Clock } from '../../../src/base/index.ts';
+import type { Clock, ErrorCode } from '../../../src/base/index.ts';
 import { visitInSlices } from '../../../src/cluster/slices.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import {
@@ -30,9 +30,9 @@ function newCluster() {
   const { registry } = harness;
   for (const name of ['a', 'b']) {
     const addresses = { peerId: `peer${name}`, controlAddresses: [], dataAddresses: [] };
-    harness.do({ type: 'startNode', name, ...addresses, version: versionOf(4) });
+    harness.do({ type: 'startNode', name, ...addresses, version: versionOf(5) });
   }
-  for (const level of [2, 3, 4]) harness.do({ type: 'raiseLevel', level });
+  for (const level of [2, 3, 4, 5]) harness.do({ type: 'raiseLevel', level });
   const live = { hours: 0, stats: [] as VolumeStats[], rates: [] as object[] };
   const clock: Clock = Object.create(systemClock, { wallMs: { value: () => Date.parse(at(live.hours)) } });
   const access = fakeClusterAccess({
@@ -69,18 +69,22 @@ function newCluster() {
       const target = kind === 'backup' ? { location: '/mnt/backups', id: scheduleId } : null;
       const schedule = { scheduleId, name: kind, labels, cron: '@hourly', keep: 2, target, createdAt: NOON };
       harness.do({ type: 'createSchedule', schedule });
-      return (hours: number, succeeded: number, failed: number, named: (string | null)[]) => {
+      return (
+        hours: number,
+        succeeded: number,
+        failed: number,
+        named: (string | null)[],
+        code: ErrorCode = 'io-error',
+      ) => {
         const run = { scheduleId, startedAt: at(hours) };
-        const failures = named.map((volume) => ({
-          volume,
-          error: { code: 'io-error', message: 'm', hint: null } as const,
-        }));
+        const failures = named.map((volume) => ({ volume, error: { code, message: 'm', hint: null } }));
+        const bases = target && { location: target.location, targetId: target.id, key: 't' };
         harness.do({ type: 'beginRun', run, after: latestStartOf(registry.schedules.get(scheduleId)!) });
         harness.do({
           type: 'finishRun',
           run,
           finishedAt: at(hours),
-          outcome: { succeeded, failed, pruned: 0, failures },
+          outcome: { succeeded, failed, pruned: 0, failures, ...(bases && { bases }) },
         });
         live.hours = hours;
       };
@@ -185,6 +189,20 @@ test('a schedule is not active for a volume while it fails for it, is overdue or
   Object.defineProperty(harness.registry, 'awaitsAdoption', { value: true });
   expect(await states()).toBe('paused paused paused');
   expect(await names({ without: 'schedule' })).toBe('good named unnamed');
+});
+
+test('a backup does not count while its target is missing', async () => {
+  const { harness, names, backUp, snapshot, schedule } = newCluster();
+  const volumes = ['once', 'twice'].map((name) => harness.create(name, { labels: GOLD }));
+  const recordRun = schedule('backup', GOLD);
+  snapshot(volumes[1]!, 'elsewhere', 1, { [`${BACKUP_BASE_LABEL}other`]: hexId(1) });
+  for (const volume of volumes) backUp(volume, 2);
+  recordRun(3, 0, 0, [null], 'unavailable');
+  expect(await names({ without: 'backup' })).toBe('');
+  recordRun(4, 0, 0, [null], 'not-found');
+  expect(await names({ without: 'backup' })).toBe('once');
+  recordRun(5, 0, 2, ['once', 'twice'], 'not-found');
+  expect(await names({ without: 'backup' })).toBe('');
 });
 
 test('a scan yields after a few costly items', async () => {
