@@ -65,6 +65,10 @@ const clusterView = (z: Zod) =>
         .literal(true)
         .exactOptional()
         .describe('only if this node has no status of the store, so that `usedBytes` means nothing; since 0.5.0'),
+      downOsds: z
+        .array(z.number())
+        .exactOptional()
+        .describe("Ceph's OSDs that are down and not marked out; absent if there are none, and before 0.5.0"),
       silent: z
         .boolean()
         .exactOptional()

@@ -14,6 +14,10 @@ const workerStatus = (z: Zod) =>
     consecutiveErrors: z.number().describe('since the last success or election'),
     failing: z.boolean().describe('its runs have failed for ten seconds or more, and still do'),
     stalled: z.boolean().describe('a run has made no progress for too long'),
+    waiting: z
+      .array(z.object({ name: z.string(), error: z.string() }))
+      .exactOptional()
+      .describe('only for `schedules`: those whose runs have waited for their backup targets for ten seconds or more'),
   });
 
 export type NodeDiagnostics = Infer<typeof nodeDiagnostics>;

@@ -43,6 +43,7 @@ export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): R
   return [
     ...checkStore(cluster),
     checkSpace(cluster),
+    checkOsds(cluster),
     ...checkProcesses(cluster),
     isIndexDoubtful ? DOUBTFUL_INDEX : checkObjectIndex(cluster),
     ...checkCertificates(cluster, nowMs),
@@ -110,6 +111,14 @@ function checkSpace(cluster: ClusterView): HealthProblem | false {
       'When it is full, writes of new data fail.',
     hint,
   };
+}
+
+function checkOsds({ store: { downOsds = [] } }: ClusterView): HealthProblem | false {
+  const osds = downOsds.map((id) => ({ name: `osd.${id}` }));
+  return problemOf('osd-down', 'osd', osds, () => ({
+    message: `Ceph reports ${listOf(osds)} as down. Data has less redundancy, and a further failure may block I/O.`,
+    hint: 'Find the hosts with `ceph osd tree down`, and start or replace the OSDs.',
+  }));
 }
 
 function checkProcesses(cluster: ClusterView): RuleResults {

@@ -130,6 +130,7 @@ function checkLeader(facts: HealthFacts): RuleResults {
     .filter(({ name, failing, awaitsAdoption }) => failing && !awaitsAdoption && !reported.includes(name))
     .map(({ name, lastError }) => ({ name, error: name === 'scrub' ? lastError?.code : lastError?.message }));
   const stalled = workers.filter((worker) => worker.stalled);
+  const waiting = workers.flatMap((worker) => worker.waiting ?? []);
   const hint = `Check the store and the other findings, then read the log of the leader, ${cluster.leader}.`;
   return [
     gcIntervalMs === 0 && {
@@ -145,6 +146,10 @@ function checkLeader(facts: HealthFacts): RuleResults {
       message: 'The registry backup in the store is more than a minute behind. A recovery would lack recent changes.',
       hint,
     },
+    problemOf('backup-waiting', 'schedule', waiting, () => ({
+      message: `${subjectOf('Schedule', waiting, 'is')} waiting for an unavailable backup target.${causeOf(waiting)}`,
+      hint: 'Repair the target or the network. The run then continues by itself.',
+    })),
     problemOf('worker-failing', 'worker', failing, () => ({
       message: `${subjectOf('Leader worker', failing, 'is')} failing repeatedly.${causeOf(failing)}`,
       hint,

@@ -17,7 +17,7 @@ const healthFinding = (z: Zod) =>
     affected: z
       .array(
         z.object({
-          kind: z.enum(['node', 'zone', 'volume', 'snapshot', 'account', 'schedule', 'worker', 'check']),
+          kind: z.enum(['node', 'zone', 'osd', 'volume', 'snapshot', 'account', 'schedule', 'worker', 'check']),
           name: z.string(),
         }),
       )

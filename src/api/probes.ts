@@ -69,6 +69,11 @@ const logDiskProbe = (z: Zod) =>
     error: cause(z),
   });
 
+const peersByLink = (z: Zod) => z.object({ control: z.array(z.string()), data: z.array(z.string()) });
+
+const volumeErrors = (z: Zod) =>
+  z.array(z.object({ kind: z.enum(['volume', 'snapshot']), name: z.string(), code: z.string() }));
+
 export type NodeProbes = Infer<typeof nodeProbes>;
 export const nodeProbes = (z: Zod) =>
   z.object({
@@ -78,11 +83,11 @@ export const nodeProbes = (z: Zod) =>
     objectIndex: indexProbe(z).describe("this node's part; the cluster status has the overall state"),
     store: storeProbe(z),
     logDisk: logDiskProbe(z).describe('the file system of the Raft log'),
-    linksDown: z
-      .object({ control: z.array(z.string()), data: z.array(z.string()) })
-      .describe('the first 20 nodes with a lease to which a needed link stays down'),
-    ioErrors: z
-      .array(z.object({ kind: z.enum(['volume', 'snapshot']), name: z.string(), code: z.string() }))
-      .describe("the first 20 on which requests of this node's clients have failed within 5 minutes"),
+    linksDown: peersByLink(z).describe('the first 20 nodes with a lease to which a needed link stays down'),
+    linksFlapping: peersByLink(z).describe('the first 20 nodes to which a link keeps losing its connection'),
+    ioErrors: volumeErrors(z).describe(
+      "the first 20 on which requests of this node's clients have failed within 5 minutes",
+    ),
+    attachErrors: volumeErrors(z).describe('the first 20 whose last attach at this node has failed, within 5 minutes'),
     certificates: z.array(certificateProbe(z)),
   });

@@ -164,6 +164,11 @@ export class ClusterLinks implements Handler, RaftTransport {
     return [...this.links].flatMap(([name, { connected, dormant }]) => (connected || dormant ? [] : name));
   }
 
+  /** Returns the number of lost connections, for each member that has any. */
+  losses(): [string, number][] {
+    return [...this.links].flatMap(([name, { losses }]) => (losses > 0 ? [[name, losses]] : []));
+  }
+
   /** Returns the states of the links that are not dormant. */
   states(): LinkState[] {
     return [...this.links.values()].filter(({ dormant }) => !dormant).map(({ state }) => state);

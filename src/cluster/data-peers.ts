@@ -69,6 +69,11 @@ export class Peers {
     return [...links.filter(({ connected }) => connected), ...links.filter(isWorthDialling)];
   }
 
+  /** Returns the number of lost connections, for each node that has any. */
+  losses(): [string, number][] {
+    return this.links().flatMap(({ name, losses }) => (losses > 0 ? [[name, losses]] : []));
+  }
+
   private links(): Link[] {
     return [...this.nodes.keys()].flatMap((name) => this.link(name) ?? []);
   }

@@ -34,6 +34,8 @@ export interface LeaderWorker {
   registryChanged?(change: RegistryChange): void;
   /** Runs on every node until it stops, to collect what the worker needs if this node becomes the leader. */
   watch?(signal: AbortSignal): Promise<void>;
+  /** Returns the runs that wait for a service outside the cluster. */
+  waiting?(): NonNullable<WorkerStatus['waiting']>;
   /** The last work of a worker that outlasts the drain. Called only within a tenure. */
   flush?(): Promise<void>;
 }
@@ -140,6 +142,7 @@ export class LeaderWorkers {
         errors.lastMs - errors.firstMs >= FAILING_AFTER_MS &&
         (runs.size > 0 || nowMs - errors.lastMs < ERROR_EXPIRY_MS),
       stalled: [...runs].some(({ progressedMs }) => nowMs - progressedMs > (worker.stallMs ?? DEFAULT_STALL_MS)),
+      ...(worker.waiting && { waiting: worker.waiting() }),
     }));
   }
 

@@ -138,9 +138,11 @@ export interface NodeStatus extends MemberStatus {
   readonly store: ClusterView['store'];
 }
 
-export interface DataProbes extends Pick<NodeProbes, 'objectIndex' | 'certificates' | 'ioErrors'> {
+export interface DataProbes extends Pick<NodeProbes, 'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors'> {
   /** The peers whose data links are needed, and have no connection at the moment. */
   readonly disconnected: readonly string[];
+  /** The lost connections of this process, by peer. */
+  readonly losses: readonly [string, number][];
   readonly isLogOnStoreDisk: boolean;
 }
 

@@ -44,6 +44,7 @@ export class PeerLink implements Link, SessionOwner {
   readonly traffic: Traffic;
   name: string;
   incarnation = 0;
+  losses = 0;
   state: LinkState = { status: 'idle', error: null };
   keepAliveFactor = 1;
   /** Null while the peer is not in the list. */
@@ -336,6 +337,7 @@ export class PeerLink implements Link, SessionOwner {
     const incarnation = this.incarnation;
     this.session = null;
     const wasIdle = session.closing;
+    if (!wasIdle) this.losses++;
     this.state = { status: 'idle', error: wasIdle ? null : error };
     const reason = wasIdle ? 'idle' : error.message;
     this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation, reason }, 'link down');

@@ -221,6 +221,8 @@ export interface Link {
   readonly connected: boolean;
   /** True for an on-demand link that is closed and has not been needed lately. The peer's state is then unknown. */
   readonly dormant: boolean;
+  /** Counts the connections that have ended, unless they were closed for being idle. */
+  readonly losses: number;
   /**
    * Counts connections. A request belongs to the connection on which it was sent and fails with it; it is never resent.
    */

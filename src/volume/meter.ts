@@ -1,5 +1,6 @@
 /** Collects statistics of client I/O and store latency in this process, without allocating per request. */
 import {
+  ArchipelagoError,
   BoundedMap,
   type Clock,
   type ErrorCode,
@@ -39,7 +40,7 @@ export interface IoStatistics {
   readonly handoverPauses: TimingStatistics;
 }
 
-/** The latest failed request of a volume. */
+/** The latest failed request or attach of a volume. */
 interface VolumeFailure {
   readonly id: VolumeId;
   readonly code: ErrorCode;
@@ -59,6 +60,7 @@ export class IoMeter {
   private readonly bytes = new Float64Array(IO_NAMES.length);
   private readonly failures = new Float64Array(IO_NAMES.length * FAILURES.length);
   private readonly lastFailures = new BoundedMap<VolumeId, VolumeFailure>(MAX_FAILED_VOLUMES);
+  private readonly lastRefusals = new BoundedMap<VolumeId, VolumeFailure>(MAX_FAILED_VOLUMES);
   /** The submission time of each I/O in flight, by slot. The array grows to the peak number in flight. */
   private beganMs = new Float64Array(INITIAL_SLOTS).fill(FREE);
   /**
@@ -109,6 +111,16 @@ export class IoMeter {
     this.store.add(kind, this.clock.nowMs() - beganMs);
   }
 
+  attached(id: VolumeId): void {
+    this.lastRefusals.delete(id);
+  }
+
+  /** Records that no node could serve the volume to a new client. */
+  refused(id: VolumeId, { code, cause }: ArchipelagoError): void {
+    if (cause instanceof ArchipelagoError && cause.code === 'no-space') return;
+    this.lastRefusals.set(id, { id, code, atMs: this.clock.nowMs() });
+  }
+
   handedOver(pauseMs: number): void {
     this.handoverPauses.add(0, pauseMs);
   }
@@ -129,9 +141,10 @@ export class IoMeter {
   }
 
   /** Omits `no-space`: the store reports that itself, and the request may only be waiting for space. */
-  failedVolumes(withinMs: number): VolumeFailure[] {
+  failedVolumes(step: 'io' | 'attach', withinMs: number): VolumeFailure[] {
     const sinceMs = this.clock.nowMs() - withinMs;
-    return [...this.lastFailures.values()].filter(({ atMs }) => atMs > sinceMs);
+    const failures = step === 'io' ? this.lastFailures : this.lastRefusals;
+    return [...failures.values()].filter(({ atMs }) => atMs > sinceMs);
   }
 
   private failed(io: VolumeIo, kind: number, code: ErrorCode): void {

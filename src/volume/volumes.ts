@@ -187,8 +187,11 @@ export class Volumes implements DeviceDirectory {
       volume.clientsChanged(-1);
       if (volume.record.trashed) await this.closeUnused(volume);
       if (volume.removed || volume.record.trashed) throw notFound(name);
-      throw volume.whyNotServed;
+      const error = volume.whyNotServed;
+      this.context.meter?.refused(record.id, error);
+      throw error;
     }
+    this.context.meter?.attached(record.id);
     return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
   }
 

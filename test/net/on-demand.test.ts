@@ -55,6 +55,7 @@ it('dials at first use from either end, and closes when idle without an error', 
     expect([ab.dormant, ba.dormant, ab.state.error, ba.state.error]).toEqual([true, true, null, null]);
   }
   expect([ab.incarnation, ba.incarnation]).toEqual([2, 2]);
+  expect([ab.losses, ba.losses]).toEqual([0, 0]);
 });
 
 it('makes one connection when both ends dial at once, and fails no call', async () => {

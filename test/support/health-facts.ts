@@ -12,7 +12,9 @@ export const PROBES: NodeProbes = {
   store: { state: 'ok', usedBytes: 10, availableBytes: 90 },
   logDisk: { state: 'ok', holdsStore: false },
   linksDown: { control: [], data: [] },
+  linksFlapping: { control: [], data: [] },
   ioErrors: [],
+  attachErrors: [],
   certificates: [],
 };
 

@@ -11,7 +11,7 @@ import { ArchipelagoError, silentLog, Turns } from '../../src/base/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { ClosedLogs, GcCycle, PageCache } from '../../src/mapper/index.ts';
 import { type Command, doubtLabel, LOG_IS_MISSING, UNKNOWN_LOG_END } from '../../src/registry/index.ts';
-import { type Device, Volumes } from '../../src/volume/index.ts';
+import { type Device, IoMeter, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../blocker/support.ts';
 import { KIB, MIB, NOON, RegistryHarness } from '../registry/harness.ts';
@@ -24,6 +24,7 @@ class Host {
   readonly story = new RegistryHarness();
   readonly id = this.story.create('disk', { sizeBytes: MIB, blockSizeBytes: BLOCK }).id;
   readonly logs = join(this.directory, 'volumes');
+  readonly meter = new IoMeter(systemClock);
   volumes!: Volumes;
   store!: Awaited<ReturnType<typeof openFiles>>;
   private readonly devices: Device[] = [];
@@ -70,6 +71,7 @@ class Host {
       bootId: 'boot',
       clock: systemClock,
       log: silentLog,
+      meter: this.meter,
       linkTo: () => null,
       ioTimeoutMs: 30_000,
     });
@@ -278,4 +280,21 @@ it('records the end of an adopted log when the volume is first opened', async ()
   await host.boot();
   await host.volumes.own(host.id);
   expect(host.record.logEnd).not.toEqual(UNKNOWN_LOG_END);
+});
+
+it('records a refused attach for the health assessment, until one succeeds', async () => {
+  const host = await Host.start(4);
+  const refusals = () => host.meter.failedVolumes('attach', Number.POSITIVE_INFINITY);
+  await host.fill(0);
+  await host.volumes.release(host.id);
+  await host.halt();
+  const undo = host.damage(DAMAGES['the header is missing']!);
+  await host.boot();
+  await expect(host.attach()).rejects.toThrow();
+  expect(refusals()).toMatchObject([{ id: host.id, code: 'corrupt' }]);
+  await host.halt();
+  undo();
+  await host.boot();
+  await host.attach();
+  expect(refusals()).toEqual([]);
 });

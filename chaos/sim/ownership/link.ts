@@ -19,6 +19,7 @@ export class SimLink implements Link {
   incarnation = 0;
   connected = false;
   readonly dormant = false;
+  readonly losses = 0;
   /** The other end. */
   peer: SimLink | null = null;
   handler: Handler | null = null;

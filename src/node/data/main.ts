@@ -37,7 +37,7 @@ import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
-import { recentIoErrors } from '../../services/probes/io-errors.ts';
+import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
@@ -237,8 +237,9 @@ function probe(): DataProbes {
   return {
     objectIndex: index.sample(),
     certificates: certificatesInUse(systemClock.wallMs()),
-    ioErrors: recentIoErrors(meter, volumes.catalog),
+    ...recentErrors(meter, volumes.catalog),
     disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
+    losses: peers.losses(),
     isLogOnStoreDisk: data().isLogOnStoreDisk,
   };
 }

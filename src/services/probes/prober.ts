@@ -9,6 +9,7 @@ import type { FrontLink } from '../../daemon/front/link.ts';
 import { ProcessWatch, SAMPLE_MS, type WatchedProcess } from '../../daemon/process-watch.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import type { GatewayWatch } from '../object-gateway/watch.ts';
+import { FlapWatch } from './flapping.ts';
 import { FrontWatch } from './front.ts';
 import { LinkWatch, type PeerRecords } from './links.ts';
 import type { LogDiskWatch } from './log-disk.ts';
@@ -23,7 +24,7 @@ export interface ProberOptions {
   readonly front: Pick<FrontLink, 'outlives' | 'pid' | 'version'>;
   readonly gateway: Pick<GatewayWatch, 'sample' | 'probe' | 'certificates'>;
   readonly admission: Pick<RaftAdmission, 'isStoreUnresponsive' | 'storeError'>;
-  readonly links: Pick<ClusterLinks, 'disconnected'>;
+  readonly links: Pick<ClusterLinks, 'disconnected' | 'losses'>;
   readonly registry: PeerRecords;
   readonly logDisk: LogDiskWatch;
 }
@@ -34,6 +35,8 @@ export class Prober {
   private readonly front: FrontWatch;
   private readonly controlLinks: LinkWatch;
   private readonly dataLinks: LinkWatch;
+  private readonly controlFlaps: FlapWatch;
+  private readonly dataFlaps: FlapWatch;
   /** The consecutive responses of the data process during which the store was unresponsive. */
   private storeMisses = 0;
 
@@ -42,11 +45,14 @@ export class Prober {
     this.front = new FrontWatch(options.front, options.version, options.clock);
     this.controlLinks = new LinkWatch(options.registry);
     this.dataLinks = new LinkWatch(options.registry);
+    this.controlFlaps = new FlapWatch(options.registry);
+    this.dataFlaps = new FlapWatch(options.registry);
     // Its start has no limit, because it waits for a quorum.
     this.data = new ProcessWatch(options.child, async () => {
       const probes = await options.child.request('probe', {});
       this.storeMisses = options.admission.isStoreUnresponsive ? this.storeMisses + 1 : 0;
       this.dataLinks.sample(probes.disconnected);
+      this.dataFlaps.sample(probes.losses);
       return probes;
     });
   }
@@ -56,6 +62,7 @@ export class Prober {
     const { gateway, logDisk, links, clock } = this.options;
     for (const watch of [this.data, this.front, gateway, logDisk]) watch.sample();
     this.controlLinks.sample(links.disconnected());
+    this.controlFlaps.sample(links.losses());
     // A new data process gets a new grace period.
     if (this.data.latest === null) this.dataLinks.sample([]);
     clock.setTimer(SAMPLE_MS, () => this.start());
@@ -75,7 +82,9 @@ export class Prober {
       store: { ...(isServing ? this.storeState() : { state: 'unknown' }), usedBytes: null, availableBytes: null },
       logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
       linksDown: { control: this.controlLinks.unreachablePeers, data: this.dataLinks.unreachablePeers },
+      linksFlapping: { control: this.controlFlaps.flappingPeers, data: this.dataFlaps.flappingPeers },
       ioErrors: latest?.ioErrors ?? [],
+      attachErrors: latest?.attachErrors ?? [],
       certificates: [...certificatesInUse(clock.wallMs()), ...(latest?.certificates ?? []), ...gateway.certificates],
     };
   }

@@ -65,6 +65,8 @@ export class ScheduledRun {
   /** The earlier outcome of this run, if it is being repeated. */
   readonly repeated: RunOutcome | null;
   readonly job: JobControl;
+  /** Set while the run waits for its backup target. */
+  outage: { readonly error: string; readonly sinceMs: number } | null = null;
   private readonly log: Log;
   private hasSkippedPruning = false;
 
@@ -81,6 +83,11 @@ export class ScheduledRun {
     this.signal = job.signal;
     this.job = job;
     this.log = log;
+  }
+
+  /** Null ends the outage. */
+  recordOutage(error: string | null): void {
+    this.outage = error === null ? null : { error, sinceMs: this.outage?.sinceMs ?? this.cluster.clock.nowMs() };
   }
 
   /** Calls `work` for each group of volumes, whether or not others fail. */

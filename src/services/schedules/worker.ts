@@ -16,6 +16,8 @@ import { runSnapshots } from './snapshot-run.ts';
 /** The wall clock may be set, so due times are computed again at this interval. */
 const PLAN_MS = 60_000;
 const RETRY_MS = 500;
+/** A busy target often delays a request for less than this. */
+const OUTAGE_MS = 10_000;
 
 export interface ScheduleWorkerOptions {
   readonly cluster: ClusterAccess;
@@ -35,6 +37,7 @@ export class ScheduleWorker implements LeaderWorker {
   /** By schedule id. On the leader, each schedule has either a job or a timer. */
   private readonly jobs = new Map<string, { readonly job: Job<unknown>; readonly schedule: Schedule }>();
   private readonly timers = new Map<string, Timer>();
+  private readonly runs = new Set<ScheduledRun>();
 
   constructor(options: ScheduleWorkerOptions) {
     this.options = options;
@@ -49,6 +52,13 @@ export class ScheduleWorker implements LeaderWorker {
   registryChanged(change: RegistryChange): void {
     if (change.kind === 'schedule') this.plan(change.scheduleId);
     if (change.kind === 'reset') this.planAll();
+  }
+
+  waiting() {
+    const nowMs = this.options.cluster.clock.nowMs();
+    return [...this.runs].flatMap(({ schedule: { name }, outage }) =>
+      outage !== null && nowMs - outage.sinceMs >= OUTAGE_MS ? { name, error: outage.error } : [],
+    );
   }
 
   private planAll(): void {
@@ -115,6 +125,7 @@ export class ScheduleWorker implements LeaderWorker {
     const run = new ScheduledRun(cluster, schedule, job, log);
     const { target } = schedule;
     await currentSchedule(cluster, run.id);
+    this.runs.add(run);
     try {
       tenure?.admitRun();
       if (isPausedBackup(schedule)) throw schedulePaused();
@@ -124,6 +135,8 @@ export class ScheduleWorker implements LeaderWorker {
       if (job.signal.aborted && job.signal.reason.code !== 'cancelled') throw job.signal.reason;
       if (!cluster.registry.schedules.has(schedule.scheduleId)) throw scheduleRemoved();
       run.recordFailure(null, error);
+    } finally {
+      this.runs.delete(run);
     }
     const { outcome } = run;
     await cluster.propose({ type: 'finishRun', run: run.id, finishedAt: cluster.now(), outcome });

@@ -34,6 +34,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'store-full': { check: 'space' },
   'store-nearly-full': { check: 'space', severity: 'warning' },
   'store-space-unknown': { check: 'space' },
+  'osd-down': { check: 'store' },
   'data-damaged': { check: 'data', reason: 'Reads of damaged objects fail, and volumes may return wrong data.' },
   'writes-lost': { check: 'data', reason: 'Writes that were not yet flushed may be missing.' },
   'node-down': {
@@ -48,6 +49,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
     }),
   },
   'link-down': { check: 'node' },
+  'link-flapping': { check: 'node' },
   'log-disk-failing': { check: 'log-disk' },
   'data-process-failing': { check: 'node' },
   'front-failing': { check: 'node' },
@@ -62,6 +64,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
     }),
   },
   'io-errors': { check: 'data' },
+  'attach-failing': { check: 'data' },
   'client-limit': {
     check: 'file-limits',
     severity: 'error',
@@ -82,6 +85,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'schedule-overdue': SCHEDULE,
   'schedule-empty': SCHEDULE,
   'schedule-paused': { check: 'schedules', reason: 'Its volumes get no snapshots or backups.' },
+  'backup-waiting': SCHEDULE,
   'backup-damaged': { check: 'schedules', reason: 'A restore of these backups would fail.' },
   'schedule-not-pruning': { check: 'schedules', reason: 'Snapshots or backups accumulate.' },
   'gc-failing': { check: 'gc' },

@@ -23,7 +23,8 @@ import {
   UNFINISHED_UPGRADE,
 } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
-import { failedWriteBack, MISSING_MANAGER, STORE_FAULTS } from '../support/health/store-faults.ts';
+import { failedWriteBack, KILLED_OSD, MISSING_MANAGER, STORE_FAULTS } from '../support/health/store-faults.ts';
+import { UNREACHABLE_TARGET } from '../support/health/target-faults.ts';
 import { LAUNCHER } from '../support/processes.ts';
 
 const STATUSES = ['ok', 'warning', 'critical'];
@@ -141,7 +142,11 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
 });
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
-  testFaults([MISSING_MANAGER], () => startCluster({ store: 'rados', nodes: 1 })),
+  testFaults([MISSING_MANAGER, KILLED_OSD], () => startCluster({ store: 'rados', nodes: 1 })),
+);
+
+requireTools(['root', 'minio', ...DISK_TOOLS])('health findings with S3', () =>
+  testFaults([UNREACHABLE_TARGET], () => startCluster(SINGLE)),
 );
 
 it('the table has a fault for every code', () => expect([...caused].sort()).toEqual(Object.keys(HEALTH_CODES).sort()));

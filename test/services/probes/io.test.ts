@@ -2,7 +2,8 @@ import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { type ErrorCode, type LivenessEpoch, nextTurn, type VolumeId } from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
-import { recentIoErrors } from '../../../src/services/probes/io-errors.ts';
+import { FlapWatch } from '../../../src/services/probes/flapping.ts';
+import { recentErrors } from '../../../src/services/probes/io-errors.ts';
 import { LinkWatch } from '../../../src/services/probes/links.ts';
 import { LogDiskWatch } from '../../../src/services/probes/log-disk.ts';
 import type { VolumeIo } from '../../../src/volume/device.ts';
@@ -21,6 +22,24 @@ it('reports a link only after it has stayed down within one liveness epoch of it
   expect([after(7), after(1)]).toEqual(['', 'n2']);
   peer.alive = false;
   expect(after(20)).toBe('');
+});
+
+it('reports a link that keeps losing its connection, but neither one burst nor the restarts of its peer', () => {
+  const peer = { alive: true, livenessEpoch: 1 as LivenessEpoch };
+  const watch = new FlapWatch({ node: (name) => (name === 'n2' ? peer : null) });
+  let total = 0;
+  const after = (samples: number, losses: number) => {
+    for (let count = 0; count < samples; count++) {
+      total += losses;
+      watch.sample(Object.entries({ n2: total, removed: total }));
+    }
+    return watch.flappingPeers.join();
+  };
+  expect([after(1, 9), after(2, 1), after(1, 1), after(56, 0), after(1, 0)]).toEqual(['', '', 'n2', 'n2', '']);
+  peer.livenessEpoch++;
+  expect([after(3, 1), after(1, 1)]).toEqual(['', 'n2']);
+  peer.livenessEpoch++;
+  expect(after(1, 1)).toBe('');
 });
 
 it('reports a log disk that fails twice, is full or hangs, with one test in flight', async () => {
@@ -56,7 +75,7 @@ it('lists I/O errors for five minutes, without invalid requests, lack of space a
   }
   const catalog = new VolumeCatalog(records, new Map());
   clock.advance(299_000);
-  expect(recentIoErrors(meter, catalog)).toEqual([{ kind: 'volume', name: 'v2', code: 'corrupt' }]);
+  expect(recentErrors(meter, catalog).ioErrors).toEqual([{ kind: 'volume', name: 'v2', code: 'corrupt' }]);
   clock.advance(1000);
-  expect(recentIoErrors(meter, catalog)).toEqual([]);
+  expect(recentErrors(meter, catalog).ioErrors).toEqual([]);
 });

@@ -17,7 +17,7 @@ class FakeProcess {
   readonly request = async () => {
     this.calls++;
     await this.stall?.promise;
-    return { disconnected: [], ...this.sample } as never;
+    return { disconnected: [], losses: [], ...this.sample } as never;
   };
 }
 
@@ -29,7 +29,7 @@ function setUp() {
   const children = [first, second];
   const gateway = new GatewayWatch({ url: null, children, isNeeded: () => true, listenError: () => null, clock });
   const io = {
-    links: { disconnected: () => [] },
+    links: { disconnected: () => [], losses: () => [] },
     registry: { node: () => null },
     logDisk: new LogDiskWatch(async () => 2 ** 30),
   };

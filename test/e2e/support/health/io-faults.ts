@@ -1,13 +1,15 @@
 /** Faults of links, of a Raft log disk, and of the I/O of a guest. */
 import { rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import type { PrepareDirectory } from '../../../../chaos/process/cluster.ts';
+import { volumePath } from '../../../../src/blocker/file/layout.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import type { Cluster } from '../cluster.ts';
 import { run } from '../processes.ts';
-import { configOf, type Fault, freeze, ownDisk, restart, storeOf } from './fault.ts';
+import { sleep } from '../wait.ts';
+import { configOf, type Fault, freeze, ownDisk, PATIENCE, restart, storeOf } from './fault.ts';
 
 const NAMESPACE = `archipelago-health-${process.pid}`;
 const ENTER = `--net=/run/netns/${NAMESPACE}`;
@@ -27,9 +29,10 @@ export async function moveToNamespace(cluster: Cluster): Promise<void> {
   await cluster.ready();
 }
 
+const iptables = (...rule: string[]) => run('nsenter', [ENTER, 'iptables', ...rule]);
+
 /** Drops packets to a port of n2 and n3, which can still dial n1. */
 async function blockPorts(cluster: Cluster, key: 'listen' | 'dataListen', ...match: string[]) {
-  const iptables = (...rule: string[]) => run('nsenter', [ENTER, 'iptables', ...rule]);
   for (const node of ['n2', 'n3']) {
     const port = loadConfig(configOf(cluster, node))[key].split('/').at(-1)!;
     await iptables('-A', 'INPUT', '-p', 'tcp', ...match, '--dport', port, '-j', 'DROP');
@@ -79,6 +82,30 @@ export const IO_FAULTS: readonly Fault[] = [
       };
     },
   },
+  {
+    name: 'a firewall that resets connections',
+    findings: { 'link-flapping': 'warning' },
+    affects: 'n3',
+    async cause(cluster) {
+      const ports = cluster.nodes.map(({ listen }) => listen.split('/').at(-1)).join();
+      const match = ['-p', 'tcp', '-m', 'multiport', '--dports', ports];
+      const isReported = async () =>
+        (await cluster.admin('n1').request('health')).findings.some(
+          ({ code, count }) => code === 'link-flapping' && count === cluster.names.length,
+        );
+      await vi.waitUntil(
+        async () => {
+          await iptables('-A', 'INPUT', ...match, '-j', 'REJECT', '--reject-with', 'tcp-reset');
+          await sleep(300);
+          await iptables('-F', 'INPUT');
+          await cluster.ready();
+          return isReported();
+        },
+        { ...PATIENCE, interval: 4000 },
+      );
+      return () => undefined;
+    },
+  },
   logDiskFault('a full log disk', async (directory) => {
     const { bavail, bsize } = statfsSync(directory);
     await run('fallocate', ['-l', String(bavail * bsize - (8 << 20)), join(directory, 'filler')]);
@@ -86,6 +113,24 @@ export const IO_FAULTS: readonly Fault[] = [
   }),
   logDiskFault('a log disk that refuses a write', (directory) => refuseWrites(join(directory, 'raft', 'probe'))),
   logDiskFault('a frozen log disk', freeze),
+  {
+    name: 'a guest whose volume has lost its log',
+    findings: { 'attach-failing': 'critical' },
+    affects: 'unopenable',
+    async cause(cluster) {
+      const { id } = await cluster.createVolume('unopenable', '8M');
+      const attach = () => NbdClient.connect(cluster.uri('unopenable', 'n1'));
+      const guest = await attach();
+      await guest.write(0, Buffer.alloc(512, 1), { fua: true });
+      await guest.close();
+      await cluster.killAll();
+      rmSync(volumePath(storeOf(cluster), Number(id)), { recursive: true });
+      await Promise.all(cluster.names.map((node) => cluster.start(node)));
+      await cluster.ready();
+      await expect(attach()).rejects.toThrow();
+      return () => cluster.json('volume', 'rm', 'unopenable', '--permanent');
+    },
+  },
   {
     name: 'a failed write of a guest',
     findings: { 'io-errors': 'critical' },

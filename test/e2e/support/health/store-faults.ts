@@ -1,7 +1,7 @@
 /** Faults of the store of a single node. */
 import { rmSync, statfsSync } from 'node:fs';
 import { expect } from 'vitest';
-import { startManager } from '../../../../chaos/ceph/cluster.ts';
+import { ceph, startManager } from '../../../../chaos/ceph/cluster.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import type { OvercommittedDisk } from '../../../support/overcommitted-disk.ts';
 import { fillUp } from '../../../support/small-disk.ts';
@@ -80,4 +80,18 @@ export const MISSING_MANAGER: Fault = {
   findings: { 'store-space-unknown': 'note' },
   // The Ceph cluster of the tests starts without one.
   cause: async () => async () => startManager(await sharedCeph()),
+};
+
+export const KILLED_OSD: Fault = {
+  name: 'a killed OSD',
+  findings: { 'osd-down': 'warning' },
+  affects: 'osd.0',
+  async cause() {
+    const shared = await sharedCeph();
+    await startManager(shared);
+    process.kill(shared.osdPids[0]!, 'SIGKILL');
+    // The only OSD has no peer that would report it.
+    await ceph(shared.confFile, 'osd', 'down', '0');
+    return () => sharedCeph();
+  },
 };
