@@ -39,8 +39,12 @@ export class DailyFaults {
     const kind = this.plan[(this.month.day - 1) % PERIOD_DAYS]!;
     const fault = await FAULTS[kind](this.month, this.prng.fork());
     const injection = this.inject(kind, fault);
-    // A repair that follows the cleanup would leave its daemon behind.
-    await Promise.all([injection, work()]).finally(() => injection);
+    try {
+      await Promise.all([injection, work()]);
+    } finally {
+      // A repair that follows the cleanup would leave its daemon behind.
+      await injection;
+    }
   }
 
   /** Returns the incidents that have lasted beyond this value of `performance.now()`. */
