@@ -2,12 +2,9 @@
  * The lifecycle soak. In each round the operators work first without faults and then under faults, and everything is
  * read through every node. At the end all nodes are killed, everything is read again, and the space must return.
  */
-import { copyFileSync, mkdtempSync, readFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.ts';
-import { nodePaths } from '../../../src/daemon/layout.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
+import { crashesOf, saveLogs } from '../node-logs.ts';
 import { countFor, type SoakOptions, type SoakResult } from '../soak.ts';
 import { sleep } from '../wait.ts';
 import { ACTIVITIES } from './activities/index.ts';
@@ -52,18 +49,6 @@ export async function runLifecycle(options: SoakOptions): Promise<SoakResult> {
   } finally {
     if (result?.violations !== 0) options.note(`the logs of the nodes are in ${saveLogs(cluster)}`);
   }
-}
-
-/** To its clients, a crash looks like one of the injected kills. */
-function crashesOf({ directory, names }: Cluster): string[] {
-  const lines = names.flatMap((node) => readFileSync(nodePaths(directory, node).log, 'utf8').split('\n'));
-  return lines.filter((line) => line.includes('stopping: unexpected error'));
-}
-
-function saveLogs({ directory, names }: Cluster): string {
-  const saved = mkdtempSync(join(tmpdir(), 'lifecycle-'));
-  for (const node of names) copyFileSync(nodePaths(directory, node).log, join(saved, `${node}.log`));
-  return saved;
 }
 
 class LifecycleRun implements Site {
