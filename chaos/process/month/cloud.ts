@@ -1,0 +1,120 @@
+/** The cloud on top of the site, and its daily routine. */
+import { FIRST_VOLUME, type Prng } from '../../../src/base/index.ts';
+import type { AtEnd } from '../ending.ts';
+import { FINISH_DAY, UPGRADE_DAY } from './context.ts';
+import type { DailyFaults } from './faults/index.ts';
+import type { Figures } from './figures/index.ts';
+import { Database } from './guests/database.ts';
+import { Fleet, type FleetContext } from './guests/fleet.ts';
+import type { Phases } from './phases.ts';
+import { Schedules } from './schedules.ts';
+import { configureHosts, upgradeNodes } from './site.ts';
+import { Tenants } from './tenants/index.ts';
+import { awaitTrashExpiry, collectGarbage, scrub } from './upkeep.ts';
+
+/** For each disk, once in the morning and once during the fault. */
+const REQUESTS = 6;
+const WORKDAY_MS = 16_000;
+const DATABASE_BATCHES = 8;
+const VERIFY_DAYS = 5;
+
+export interface CloudContext extends FleetContext {
+  readonly faults: DailyFaults;
+  readonly figures: Figures;
+  readonly phases: Phases;
+}
+
+export interface Cloud {
+  readonly tenants: Tenants;
+  readonly fleet: Fleet;
+  readonly database: Database;
+  readonly schedules: Schedules;
+}
+
+export async function createCloud(month: CloudContext, prng: Prng, atLoss: AtEnd): Promise<Cloud> {
+  const { phases, cluster, request } = month;
+  await phases.require('hosts', () => configureHosts(cluster));
+  await request('removeVolume', { name: FIRST_VOLUME.name, query: { permanent: true } });
+  const tenants = await phases.require('tenants', () => Tenants.create(month, prng.fork()));
+  const fleet = new Fleet(month, prng.fork(), tenants);
+  await phases.require('disks', () => fleet.populate());
+  const database = await phases.require('database', () => Database.create(month, atLoss));
+  const schedules = new Schedules(month, fleet);
+  await phases.require('schedules', () => schedules.create());
+  return { tenants, fleet, database, schedules };
+}
+
+export async function spendDay(month: CloudContext, cloud: Cloud): Promise<void> {
+  const { day, phases, figures } = month;
+  if (day === UPGRADE_DAY) await phases.require('upgrade', () => upgrade(month, cloud));
+  if (day === FINISH_DAY) await phases.require('finish', () => finishUpgrade(month, cloud));
+  await phases.run('morning', () => figures.measure('guests', () => cloud.fleet.use(REQUESTS)));
+  await phases.run('undelete', () => cloud.fleet.exchangeTrashed());
+  await phases.require('WORKDAY', () => workThroughFault(month, cloud));
+  await phases.require('NIGHT', () => spendNight(month, cloud));
+}
+
+/** Runs `work` while the busy disks and the database are written. */
+export function underLoad<Result>({ fleet, database }: Cloud, work: () => Promise<Result>): Promise<Result> {
+  return beside((until) => Promise.all([fleet.keepBusy(until), database.work(Infinity, until)]), work);
+}
+
+function upgrade({ cluster }: CloudContext, cloud: Cloud): Promise<void> {
+  const { fleet, tenants } = cloud;
+  return underLoad(cloud, () =>
+    upgradeNodes(cluster, async () => {
+      await Promise.all([fleet.use(1), fleet.migrate()]);
+      await tenants.work();
+    }),
+  );
+}
+
+async function finishUpgrade({ cluster, faults }: CloudContext, cloud: Cloud): Promise<void> {
+  await underLoad(cloud, () => cluster.json('cluster', 'upgrade', '--finish'));
+  faults.watchHealth();
+  await cloud.schedules.createSiteSchedule();
+}
+
+/** Everything runs at once, so that the fault can hit any of it. */
+async function workThroughFault(month: CloudContext, { fleet, database, tenants, schedules }: Cloud): Promise<void> {
+  const { phases, faults } = month;
+  const repaired = beside(
+    (until) => fleet.keepBusy(until),
+    () => phases.require('fault', () => faults.during(async () => undefined)),
+  );
+  const work = phases.runTogether({
+    guests: () => fleet.useSlowly(REQUESTS, WORKDAY_MS),
+    database: () => database.work(DATABASE_BATCHES).then(() => database.maintain()),
+    tenants: () => tenants.work(),
+    turnover: () => fleet.replace(),
+    migrations: () => fleet.migrate(),
+    snapshots: () => schedules.takeSnapshots(repaired),
+    'disk backups': () => schedules.backUpDisks(repaired),
+    scrub: () => scrub(month, repaired),
+    GC: () => collectGarbage(month, false),
+  });
+  await Promise.all([repaired, work]);
+}
+
+async function spendNight(month: CloudContext, { fleet, tenants, schedules }: Cloud): Promise<void> {
+  const { day, days, cluster, phases, faults, figures } = month;
+  await phases.runTogether({
+    'disk checks': () => fleet.verify(day < days ? VERIFY_DAYS : 1),
+    'snapshot checks': () => schedules.auditSnapshots(),
+    'object checks': () => tenants.verify(cluster),
+    trash: () => awaitTrashExpiry(month, fleet.trashed?.name),
+  });
+  if (day >= FINISH_DAY) await phases.run('site backup', () => figures.measure('backup', () => schedules.backUpSite()));
+  await phases.runTogether({
+    ...(day >= FINISH_DAY && { 'backup checks': () => schedules.auditSiteBackups() }),
+    GC: () => collectGarbage(month, true),
+  });
+  await phases.run('health', () => faults.expectHealthy());
+  await phases.run('figures', () => figures.record());
+}
+
+async function beside<Result>(load: (until: AbortSignal) => Promise<unknown>, work: () => Promise<Result>) {
+  const done = new AbortController();
+  const [, result] = await Promise.all([load(done.signal), work().finally(() => done.abort())]);
+  return result;
+}

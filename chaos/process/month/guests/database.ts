@@ -1,0 +1,102 @@
+/** PostgreSQL with pgbench's tables, on a disk of its own. */
+import { join } from 'node:path';
+import { type AtEnd, Ending } from '../../ending.ts';
+import { Postgres } from '../../postgres.ts';
+import { run } from '../../programs.ts';
+import { sleepUntilAborted } from '../../wait.ts';
+import { STEADY_NODE } from '../commands.ts';
+import { Drive } from './drive.ts';
+import { type FleetContext, WITH_SNAPSHOTS } from './fleet.ts';
+import { startRelay } from './relay.ts';
+
+export const DATABASE = { name: 'postgres', size: 96 << 20 };
+const CLIENTS = 2;
+const TRANSACTIONS_A_BATCH = 40;
+const BATCH_PAUSE_MS = 1000;
+/** The WAL is small and recycled, so that the used part of the disk stops growing within days. */
+const SETTINGS = `
+shared_buffers = 4MB
+min_wal_size = 8MB
+max_wal_size = 8MB
+checkpoint_completion_target = 0
+autovacuum = off
+`;
+/** Each transaction adds one row to the history, and its delta to one balance of each other table. */
+const TOTALS = `SELECT count(*), sum(delta), (SELECT sum(abalance) FROM pgbench_accounts),
+  (SELECT sum(tbalance) FROM pgbench_tellers), (SELECT sum(bbalance) FROM pgbench_branches) FROM pgbench_history`;
+
+export class Database {
+  /** Counts of transactions. */
+  readonly transactions = { acknowledged: 0, started: 0 };
+  private readonly month: FleetContext;
+  private readonly server: Postgres;
+
+  private constructor(month: FleetContext, server: Postgres) {
+    this.month = month;
+    this.server = server;
+  }
+
+  static async create(month: FleetContext, atEnd: AtEnd): Promise<Database> {
+    const { cluster, directory, request } = month;
+    const { name, size } = DATABASE;
+    const image = join(directory, 'postgres.img');
+    const shutdown = new Ending();
+    await initializeDatabase(image, shutdown.add).finally(() => shutdown.run());
+    await request('createVolume', { body: { name, size, labels: WITH_SNAPSHOTS } });
+    await run('nbdcopy', ['--destination-is-zero', '--flush', image, cluster.uri(name, STEADY_NODE)]);
+    const uri = await startRelay(new Drive(month, name, STEADY_NODE), size, join(directory, 'relay.sock'), atEnd);
+    const server = new Postgres(atEnd);
+    await server.mountExport(uri);
+    await server.start();
+    return new Database(month, server);
+  }
+
+  /** Runs this many batches of transactions, unless `until` aborts first. */
+  async work(batches: number, until = this.month.signal): Promise<void> {
+    const { seed, signal, count } = this.month;
+    const { transactions } = this;
+    const load = ['--no-vacuum', `--client=${CLIENTS}`, `--transactions=${TRANSACTIONS_A_BATCH / CLIENTS}`];
+    for (let batch = 0; batch < batches && !until.aborted; batch++) {
+      if (batch > 0) await sleepUntilAborted(BATCH_PAUSE_MS, until);
+      transactions.started += TRANSACTIONS_A_BATCH;
+      await this.server.execute(['pgbench', ...load, `--random-seed=${seed + transactions.started}`], signal);
+      transactions.acknowledged = count('transactions', TRANSACTIONS_A_BATCH);
+    }
+  }
+
+  /** Afterwards the disk is idle. */
+  async maintain(): Promise<void> {
+    await this.server.execute(['psql', '--command=VACUUM pgbench_branches, pgbench_tellers']);
+    await this.server.checkpoint(this.month.signal);
+  }
+}
+
+/** Starts the database of a restored disk, which first recovers as after a power failure. */
+export async function recoverDatabase(uri: string, atEnd: AtEnd): Promise<Postgres> {
+  const server = new Postgres(atEnd);
+  await server.mountExport(uri);
+  // Another process of this machine may have the recorded pid by now.
+  await server.execute(['rm', '-f', join(server.dataDirectory, 'postmaster.pid')]);
+  await server.start();
+  return server;
+}
+
+/** Returns the number of transactions. Throws if the database is damaged, or lacks an acknowledged one. */
+export async function verifyDatabase(server: Postgres, expected: Database['transactions']): Promise<number> {
+  await server.execute(['pg_amcheck', '--install-missing', '--heapallindexed', '--parent-check']);
+  const totals = await server.execute(['psql', '--no-align', '--tuples-only', '--command', TOTALS]);
+  const [rows = 0, ...sums] = totals.split('|').map(Number);
+  if (new Set(sums).size !== 1) throw new Error(`the balances of the database differ: ${sums.join(', ')}`);
+  if (rows < expected.acknowledged || rows > expected.started)
+    throw new Error(`the database has ${rows} transactions instead of ${expected.acknowledged} to ${expected.started}`);
+  return rows;
+}
+
+/** Creates an image with pgbench's tables, and returns its running server. */
+export async function initializeDatabase(image: string, atEnd: AtEnd): Promise<Postgres> {
+  const server = new Postgres(atEnd);
+  await server.create(image, DATABASE.size, SETTINGS, ['--data-checksums', '--wal-segsize=1']);
+  await server.start();
+  await server.execute(['pgbench', '--initialize', '--quiet', '--fillfactor=90']);
+  return server;
+}

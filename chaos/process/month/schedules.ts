@@ -1,0 +1,162 @@
+/** The product's schedules. Their cron time never comes; the operator starts one run each day. */
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ArchipelagoError } from '../../../src/base/index.ts';
+import { expectSame, isExplained, poll, STEADY_NODE } from './commands.ts';
+import { FINISH_DAY } from './context.ts';
+import { DATABASE } from './guests/database.ts';
+import { type Disk, recordStates, type States } from './guests/disk.ts';
+import { type Fleet, type FleetContext, SNAPSHOTS, WITH_BACKUPS, WITH_SNAPSHOTS } from './guests/fleet.ts';
+
+/** With the next run half a day away, each run verifies about a seventh of its target. */
+const VERIFY_DAYS = 4;
+
+/** One successful run, and the states of the busy disks meanwhile. */
+interface Capture {
+  readonly startedAt: string;
+  readonly states: ReadonlyMap<Disk, States>;
+}
+
+export class Schedules {
+  readonly keyFile: string;
+  private readonly month: FleetContext;
+  private readonly fleet: Fleet;
+  private readonly cron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+  private readonly snapshots: Capture[] = [];
+  /** The number of site backups that the target must have of each volume. */
+  private readonly siteBackupCounts = new Map<string, number>();
+
+  constructor(month: FleetContext, fleet: Fleet) {
+    this.month = month;
+    this.fleet = fleet;
+    this.keyFile = join(month.directory, 'backup.key');
+  }
+
+  async create(): Promise<void> {
+    const { request, plan, diskBackups } = this.month;
+    const { cron } = this;
+    await request('createSchedule', {
+      body: { name: SNAPSHOTS, labels: WITH_SNAPSHOTS, cron, keep: plan.keptSnapshots },
+    });
+    await request('createSchedule', { body: { ...diskBackups, labels: WITH_BACKUPS, cron, keep: plan.keptBackups } });
+  }
+
+  /** Needs feature level 5. */
+  async createSiteSchedule(): Promise<void> {
+    const { request, plan, siteBackups } = this.month;
+    const key = randomBytes(32);
+    writeFileSync(this.keyFile, key, { mode: 0o600 });
+    const settings = { cron: this.cron, keep: plan.keptBackups, verifyDays: VERIFY_DAYS };
+    await request('createSchedule', { body: { ...siteBackups, ...settings, all: true, key: key.toString('base64') } });
+  }
+
+  /** `repaired` resolves when the day's fault has ended. */
+  async takeSnapshots(repaired: Promise<void>): Promise<void> {
+    const { result, states } = await recordStates(this.fleet.busy, () => this.run(SNAPSHOTS, repaired));
+    if (this.snapshots.push({ startedAt: result, states }) > this.month.plan.keptSnapshots) this.snapshots.shift();
+  }
+
+  /** Also restores one of the new backups, and compares it. */
+  async backUpDisks(repaired: Promise<void>): Promise<void> {
+    const { request, cluster, day, diskBackups } = this.month;
+    const { target } = diskBackups;
+    const disk = this.fleet.busy[day % this.fleet.busy.length]!;
+    // A fault of the target starts runs of its own.
+    const { states } = await recordStates([disk], () => Promise.all([this.run(diskBackups.name, repaired), repaired]));
+    const { backups } = await request('listBackups', { query: { target, volume: disk.name } });
+    const name = `${disk.name}-restored`;
+    await request('restoreBackup', { body: { target, id: backups.at(-1)!.id, name } });
+    await disk.verifyCopy(cluster.uri(name, STEADY_NODE), states.get(disk)!);
+    await request('removeVolume', { name, query: { permanent: true } });
+  }
+
+  async backUpSite(): Promise<void> {
+    const { siteBackups, plan } = this.month;
+    await this.run(siteBackups.name, Promise.resolve());
+    for (const { name } of [DATABASE, ...this.fleet.disks])
+      this.siteBackupCounts.set(name, Math.min(plan.keptBackups, (this.siteBackupCounts.get(name) ?? 0) + 1));
+  }
+
+  /** Checks the retention, and removes the backups of removed disks, because `--keep-removed` counts real days. */
+  async auditSiteBackups(): Promise<void> {
+    const { request, violation, siteBackups } = this.month;
+    const { target } = siteBackups;
+    const { backups, unreadable } = await request('listBackups', { query: { target } });
+    if (unreadable.length > 0) violation('state', `unreadable backups: ${JSON.stringify(unreadable)}`);
+    expectSame(this.month, 'backups', countEach(backups.map(({ volume }) => volume)), this.siteBackupCounts);
+    const names = this.volumeNames();
+    const obsolete = backups.filter(({ volume }) => !names.has(volume));
+    if (obsolete.length > 0) await request('removeBackups', { body: { target, ids: obsolete.map(({ id }) => id) } });
+    for (const { volume } of obsolete) this.siteBackupCounts.delete(volume);
+  }
+
+  /** Checks the list of volumes, the retention of snapshots, and the bytes of the oldest and newest ones. */
+  async auditSnapshots(): Promise<void> {
+    const { request, cluster, plan, day, violation } = this.month;
+    const views = await request('listVolumes', { query: { fields: 'name,kind' } });
+    const namesOf = (kind: string) => views.filter((view) => view.kind === kind).map(({ name }) => name);
+    const expected = [DATABASE, ...this.fleet.disks].map(({ name }) => name);
+    expectSame(this.month, 'volumes', countEach(namesOf('volume')), countEach(expected));
+    const [volumes, snapshots] = [this.volumeNames(), namesOf('snapshot')];
+    for (const [prefix, names] of Map.groupBy(snapshots, (name) => name.split('-')[0]!)) {
+      const [volume, kind] = prefix.split('@');
+      // The others are the base snapshots of the two targets.
+      const limit = kind === SNAPSHOTS ? plan.keptSnapshots : 2;
+      if (!volumes.has(volume!) || names.length > limit) violation('state', `surplus snapshots: ${names.join(', ')}`);
+    }
+    for (const { startedAt, states } of new Set([this.snapshots[0]!, this.snapshots.at(-1)!])) {
+      for (const [place, [disk, candidates]] of [...states].entries()) {
+        const snapshot = `${disk.name}@${SNAPSHOTS}-${startedAt.replace(/[-:]|\.\d+/g, '')}`;
+        const content = await disk.verifyCopy(cluster.uri(snapshot, cluster.names[place % 3]!), candidates);
+        if (content === null) continue;
+        // A snapshot never changes.
+        candidates.splice(0, Infinity, content);
+        if (place === day % states.size) this.fleet.template = { snapshot, content };
+      }
+    }
+    // Scrubs verify only hashed snapshots.
+    if (this.fleet.template !== null) await request('hashSnapshot', { name: this.fleet.template.snapshot });
+  }
+
+  private volumeNames(): Set<string> {
+    return new Set([DATABASE, ...this.fleet.disks, this.fleet.trashed].flatMap((disk) => disk?.name ?? []));
+  }
+
+  /** Returns the start of the run. One that a fault has failed is repeated once, as it would be within a real day. */
+  private async run(name: string, repaired: Promise<void>): Promise<string> {
+    const { day, count, violation, faults } = this.month;
+    const startedMs = performance.now();
+    const first = await this.attempt(name, false);
+    if (first.ok) return first.startedAt;
+    const lacksTarget = name !== SNAPSHOTS && faults.since(startedMs).some(({ kind }) => kind === 'backup-target');
+    const unexplained = first.failures.filter(({ error }) => !isExplained(faults, startedMs, error.code));
+    if (unexplained.length > 0 && !lacksTarget) violation('schedule', `${name} failed: ${JSON.stringify(unexplained)}`);
+    await repaired;
+    count('repeatedRuns');
+    // Below level 5, only a new run is possible, which displaces an older one.
+    if (day < FINISH_DAY && name === SNAPSHOTS) this.snapshots.length = 0;
+    const second = await this.attempt(name, day >= FINISH_DAY);
+    if (!second.ok) violation('schedule', `${name} failed without a fault: ${JSON.stringify(second.failures)}`);
+    return second.startedAt;
+  }
+
+  private async attempt(name: string, failed: boolean) {
+    const { request, count } = this.month;
+    await request('runSchedule', { name, query: { failed } }).catch((error: unknown) => {
+      // An earlier attempt has started the run, or the leader has already repeated it.
+      const codes = failed ? ['in-use', 'conflict'] : ['in-use'];
+      if (!(error instanceof ArchipelagoError && codes.includes(error.code))) throw error;
+    });
+    const { lastRun } = await poll(
+      () => request('scheduleInfo', { name }),
+      ({ runningSince }) => runningSince === null,
+    );
+    count(name === SNAPSHOTS ? 'prunedSnapshots' : 'prunedBackups', lastRun!.pruned);
+    return lastRun!;
+  }
+}
+
+function countEach(names: readonly string[]): Map<string, number> {
+  return new Map([...Map.groupBy(names, String)].map(([name, { length }]) => [name, length]));
+}

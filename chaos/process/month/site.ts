@@ -1,0 +1,60 @@
+/** Three nodes on a replicated Ceph cluster of their own. */
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parse, stringify } from 'smol-toml';
+import { nodePaths } from '../../../src/daemon/layout.ts';
+import { type CephCluster, startCeph, startManager, stopCeph } from '../../ceph/cluster.ts';
+import { type Cluster, prepareCluster } from '../cluster.ts';
+import type { AtEnd } from '../ending.ts';
+import { LAUNCHER, run } from '../programs.ts';
+
+/** Small, like the disks, so that the cache is full long before memory figures are compared. */
+const CACHE_BYTES = 8 << 20;
+
+export interface Site {
+  readonly cluster: Cluster;
+  readonly ceph: CephCluster;
+}
+
+/** The steps given to `atEnd` kill all daemons, and delete their data. */
+export async function startSite(atEnd: AtEnd, launcher: string): Promise<Site> {
+  const directory = mkdtempSync(join(tmpdir(), 'ceph-'));
+  atEnd(() => stopCeph(directory, true));
+  const ceph = await startCeph({ directory, osds: 3 });
+  await startManager(ceph);
+  const cluster = await prepareCluster(atEnd);
+  await install(cluster, launcher);
+  await cluster.up('--store', 'rados', '--ceph-conf', ceph.confFile);
+  return { cluster, ceph };
+}
+
+/** Restarts the nodes with fronts, as on installed hosts. */
+export async function configureHosts(cluster: Cluster): Promise<void> {
+  const { names } = cluster;
+  await cluster.down();
+  for (const node of names) {
+    const file = nodePaths(cluster.directory, node).config;
+    const config = parse(readFileSync(file, 'utf8'));
+    writeFileSync(file, stringify({ ...config, store: { ...(config['store'] as object), cacheBytes: CACHE_BYTES } }));
+    await cluster.startFront(node);
+    await cluster.start(node);
+  }
+  await cluster.ready();
+}
+
+/** Restarts one node at a time with this version, as its package does. The fronts keep theirs. */
+export async function upgradeNodes(cluster: Cluster, afterEach: () => Promise<void>): Promise<void> {
+  await install(cluster, LAUNCHER);
+  for (const node of cluster.names) {
+    await cluster.terminate(node);
+    await cluster.start(node);
+    await cluster.ready();
+    await afterEach();
+  }
+}
+
+async function install(cluster: Cluster, launcher: string): Promise<void> {
+  await run('sh', [join(launcher, '../../scripts/build-rados.sh')]);
+  cluster.launcher = launcher;
+}

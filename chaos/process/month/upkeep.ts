@@ -1,0 +1,44 @@
+/** The trash, GC and the scrub. */
+import { isExplained, poll } from './commands.ts';
+import type { FleetContext } from './guests/fleet.ts';
+
+type ScrubContext = Pick<FleetContext, 'request' | 'faults' | 'count' | 'violation'>;
+
+/** `now` ends the two hours for which deleted objects keep their data, so no download may be in flight. */
+export async function collectGarbage({ request, faults, violation }: FleetContext, now: boolean): Promise<void> {
+  const startedMs = performance.now();
+  const { cycle } = await request('collect', { query: { now } });
+  const { last } = await poll(
+    () => request('collectionStatus'),
+    (status) => (status.last?.cycle ?? 0) >= cycle,
+  );
+  if (last?.error && !isExplained(faults, startedMs, last.error.code)) violation('gc', JSON.stringify(last));
+}
+
+/** A scrub that the day's fault has stalled is resumed once that is `repaired`, instead of five minutes later. */
+export async function scrub(month: ScrubContext, repaired?: Promise<void>): Promise<void> {
+  const { request, faults, count, violation } = month;
+  const startedMs = performance.now();
+  const { run } = await request('startScrub');
+  const { last, running } = await poll(
+    () => request('scrubStatus'),
+    (status) => (status.last?.run ?? 0) >= run || Boolean(status.running?.error),
+  );
+  if (running?.error) {
+    if (!repaired || !isExplained(faults, startedMs, running.error.code))
+      return violation('scrub', JSON.stringify(running));
+    await repaired;
+    count('resumedScrubs');
+    return scrub(month);
+  }
+  count('scrubbedBytes', last!.bytes);
+  if (!last!.ok || last!.objects === 0) violation('scrub', JSON.stringify(last));
+}
+
+/** Waits until the leader has purged all entries except `kept`. */
+export async function awaitTrashExpiry({ request }: FleetContext, kept: string | undefined): Promise<void> {
+  await poll(
+    () => request('listTrash', { query: {} }),
+    (entries) => entries.every(({ name }) => name === kept),
+  );
+}
