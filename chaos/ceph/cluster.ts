@@ -134,7 +134,7 @@ async function makeUser(directory: string, confFile: string): Promise<void> {
   appendFileSync(join(directory, 'keyring'), key);
 }
 
-function describeCeph(directory: string): CephCluster {
+export function describeCeph(directory: string): CephCluster {
   const root = resolve(directory);
   return {
     confFile: join(root, 'ceph.conf'),

@@ -32,13 +32,15 @@ function explains({ code, subjects, consequences, aftermath }: Symptoms, finding
 
 export class HealthChecker {
   private readonly month: Month;
+  private readonly oldFronts: ReadonlySet<string>;
   /** The symptoms of the day's fault. */
   private symptoms: Symptoms | null = null;
   private phase: 'fault' | 'repaired' | 'cleared' = 'cleared';
   private readonly reported = new Set<string>();
 
-  constructor(month: Month) {
+  constructor(month: Month, oldFronts: ReadonlySet<string>) {
     this.month = month;
+    this.oldFronts = oldFronts;
   }
 
   /** Queries the nodes in turn. */
@@ -104,10 +106,13 @@ export class HealthChecker {
     }
     this.month.count('healthChecks');
     const isTrue = this.truth();
-    for (const finding of response.findings)
+    const findings = response.findings.filter(
+      (finding) => finding.code !== 'front-outdated' || namesOf(finding).some((name) => !this.oldFronts.has(name)),
+    );
+    for (const finding of findings)
       if (!wasTrue(finding) && !isTrue(finding))
         this.report(finding.code, `${node} reports ${finding.code} without a cause: ${finding.message}`);
-    return response.findings;
+    return findings;
   }
 
   /** Returns a test for the findings that have a cause now. */

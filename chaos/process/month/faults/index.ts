@@ -1,10 +1,11 @@
 /** Causes and repairs one fault during each day's work. */
 import type { Prng } from '../../../../src/base/index.ts';
 import { shuffled } from '../../faults.ts';
+import { LAUNCHER } from '../../programs.ts';
 import { sleepUntilAborted } from '../../wait.ts';
 import type { Month } from '../context.ts';
 import { HealthChecker } from './health.ts';
-import { FAULTS, type Fault, type FaultKind } from './kinds.ts';
+import { FAULTS, type FaultKind } from './kinds.ts';
 
 /** The plan repeats, so that the days whose figures are compared have the same faults behind them. */
 const PERIOD_DAYS = 15;
@@ -24,27 +25,20 @@ export class DailyFaults {
   private readonly prng: Prng;
   private readonly plan: FaultKind[] = [];
   private readonly incidents: Incident[] = [];
+  /** A front keeps the first version until its host restarts after the upgrade. */
+  private readonly oldFronts: Set<string>;
   private readonly stopped = new AbortController();
   private health: HealthChecker | null = null;
+  private repair: unknown;
   private watching: Promise<void> | null = null;
 
   constructor(month: Month, prng: Prng) {
     this.month = month;
     this.prng = prng;
+    this.oldFronts = new Set(month.cluster.names);
+    // A repair that outlasts the cleanup would leave its daemon behind.
+    month.atEnd(() => Promise.allSettled([this.repair]));
     while (this.plan.length < PERIOD_DAYS) this.plan.push(...shuffled(prng, Object.keys(FAULTS) as FaultKind[]));
-  }
-
-  /** Resolves when `work` has ended, the fault is repaired, and its finding has cleared. */
-  async during(work: () => Promise<unknown>): Promise<void> {
-    const kind = this.plan[(this.month.day - 1) % PERIOD_DAYS]!;
-    const fault = await FAULTS[kind](this.month, this.prng.fork());
-    const injection = this.inject(kind, fault);
-    try {
-      await Promise.all([injection, work()]);
-    } finally {
-      // A repair that follows the cleanup would leave its daemon behind.
-      await injection;
-    }
   }
 
   /** Returns the incidents that have lasted beyond this value of `performance.now()`. */
@@ -54,7 +48,7 @@ export class DailyFaults {
 
   /** From now on, every finding needs a cause. */
   watchHealth(): void {
-    this.health = new HealthChecker(this.month);
+    this.health = new HealthChecker(this.month, this.oldFronts);
     this.watching = this.health.watch(AbortSignal.any([this.stopped.signal, this.month.signal]));
   }
 
@@ -68,8 +62,11 @@ export class DailyFaults {
     await this.watching;
   }
 
-  private async inject(kind: FaultKind, fault: Fault): Promise<void> {
+  /** Resolves when the day's fault is repaired, and its finding has cleared. */
+  async inject(): Promise<void> {
     const { month, prng, health } = this;
+    const kind = this.plan[(month.day - 1) % PERIOD_DAYS]!;
+    const fault = await FAULTS[kind](month, prng.fork());
     const { subjects } = fault;
     const durationMs = DURATION_MS.least + prng.below(DURATION_MS.spread);
     await sleepUntilAborted(prng.below(MAX_DELAY_MS), month.signal);
@@ -83,7 +80,9 @@ export class DailyFaults {
     const naming = health?.expectNamed(fault).then(() => record('named'));
     await Promise.all([naming, sleepUntilAborted(durationMs, month.signal)]);
     month.signal.throwIfAborted();
-    await fault.repair();
+    if (kind === 'host' && month.cluster.launcher === LAUNCHER) this.oldFronts.delete(subjects[0]!);
+    this.repair = fault.repair();
+    await this.repair;
     await month.cluster.ready();
     incident.endMs = performance.now();
     record('repaired');
