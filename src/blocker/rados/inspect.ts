@@ -42,6 +42,17 @@ export class RadosInspector {
     return countOsds(this.client);
   }
 
+  /** Returns the value for all OSDs in the monitors' database, or null if the user may not read that. */
+  async clientMessageCap(): Promise<number | null> {
+    try {
+      const request = { prefix: 'config get', who: 'osd', key: 'osd_client_message_cap' };
+      return Number(await monitorCommand(this.client, request));
+    } catch (error) {
+      if (error instanceof ArchipelagoError && error.code === 'forbidden') return null;
+      throw error;
+    }
+  }
+
   async pools(): Promise<PoolReport[]> {
     const names = [this.place.mapsPool, this.place.blocksPool];
     const details = (await poolDetails(this.client)).filter(({ pool_name }) => names.includes(pool_name));

@@ -1,4 +1,4 @@
-/** Checks of Ceph's keyring, pools and errors. */
+/** Checks of Ceph's keyring, pools, limits and errors. */
 
 import { isStoreScarce } from '../../api/health.ts';
 import type { ArchipelagoError } from '../../base/index.ts';
@@ -8,6 +8,8 @@ import type { Finding } from '../../gateway/cli/doctor.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
 import { error, octal, record, remedyOf, sentence, unchecked, warning } from './findings.ts';
+
+const ADVISED_MESSAGE_CAP = 4096;
 
 export type RadosLocation = ReturnType<typeof radosLocation>;
 
@@ -92,6 +94,19 @@ function checkFullness({ name, isFull, quotas }: PoolReport, subject: string): F
       `\`ceph osd pool set-quota ${quoted(name)} ${setting} ${2 * Math.max(limit, used)}\`.`;
     return (used < limit ? warning : error)('ceph', finding, reason, remedy);
   });
+}
+
+/** `cap` is 0 without a limit, and null if it is unknown. */
+export function checkMessageCap(cap: number | null): Finding[] {
+  if (cap !== null && (cap === 0 || cap >= ADVISED_MESSAGE_CAP)) return [];
+  return [
+    (cap === null ? record : warning)(
+      'ceph',
+      `Ceph's osd_client_message_cap is ${cap ?? "not readable for the node's user"}.`,
+      'With a low limit, writes that wait for one stalled OSD can stop the reads from all the others.',
+      `Run \`ceph config set osd osd_client_message_cap ${ADVISED_MESSAGE_CAP}\`.`,
+    ),
+  ];
 }
 
 /** Returns the findings for a failure that prevents the remaining Ceph checks. */

@@ -13,7 +13,14 @@ import { radosLocation } from '../../daemon/open-store.ts';
 import { becomeUser, isRoot } from '../../daemon/users.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
-import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
+import {
+  cephFailure,
+  checkKeyringMode,
+  checkMessageCap,
+  checkPool,
+  type RadosLocation,
+  shareWith,
+} from './ceph-checks.ts';
 import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
 import { type ProbeRequest, STORE_PROBE_JOB, UNUSABLE_CONSEQUENCE } from './store-checks.ts';
@@ -116,6 +123,8 @@ async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {
     const ceph = await RadosInspector.connect({ ...location, onBlocklisted }, systemClock);
     const osds = await ceph.osdCount();
     for (const pool of await ceph.pools()) report(...checkPool(pool, pool.name === location.mapsPool, osds));
+    // A single OSD waits for no replica.
+    if (osds > 1) report(...checkMessageCap(await ceph.clientMessageCap()));
     waitingFor("Ceph's OSDs");
     await ceph.checkAccess();
   } catch (cause) {

@@ -98,6 +98,9 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
     usePool('blocks');
 
     await admin('osd', 'create');
+    const cap = (await ofCeph()).at(-1)!;
+    expect(cap).toEqual(finding('warning', 'ceph', 'osd_client_message_cap is 256'));
+    await applyRemedy(cap, /^ceph config set/, asAdmin);
     expect(await ofCeph()).toEqual(
       ['maps', 'blocks'].map((pool) => finding('warning', 'ceph', `'${pool}' has size 1`)),
     );
