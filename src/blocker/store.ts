@@ -285,6 +285,8 @@ export interface StoreStatus {
   readonly usedBytes: number;
   /** Null if the store reports no limit. */
   readonly availableBytes: number | null;
+  /** Ceph's OSDs that are down; absent if there are none. */
+  readonly downOsds?: number[];
 }
 
 export type StoreKind = 'memory' | 'file' | 'rados';

@@ -4,7 +4,7 @@ import { radosError } from './errors.ts';
 
 export async function monitorCommand<Reply>(
   client: RadosClient,
-  request: Readonly<Record<string, string | number>>,
+  request: Readonly<Record<string, string | number | readonly string[]>>,
 ): Promise<Reply> {
   const json = JSON.stringify({ ...request, format: 'json' });
   const { result, text } = await client.call('monitors', (cluster, slot, binding) =>

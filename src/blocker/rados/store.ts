@@ -27,6 +27,7 @@ import { MISSING, radosError } from './errors.ts';
 import { listLogs, listNames, removeNames } from './listing.ts';
 import { countOsds } from './monitors.ts';
 import { immutableObject, restoreBlock, writeBlock } from './objects.ts';
+import { findDownOsds } from './osds.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
 import { radosSpaceMeter } from './space-meter.ts';
@@ -202,8 +203,9 @@ class RadosStore implements NodeStore {
   }
 
   async status(): Promise<StoreStatus> {
-    const { usedBytes, availableBytes } = await this.space();
-    return { kind: this.kind, location: this.location, usedBytes, availableBytes };
+    const [{ usedBytes, availableBytes }, downOsds] = await Promise.all([this.space(), findDownOsds(this.client)]);
+    const { kind, location } = this;
+    return { kind, location, usedBytes, availableBytes, ...(downOsds.length > 0 && { downOsds }) };
   }
 
   async close(): Promise<void> {
