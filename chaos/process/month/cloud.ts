@@ -80,7 +80,7 @@ async function workThroughFault(month: CloudContext, { fleet, database, tenants,
   const { phases, faults } = month;
   const repaired = beside(
     (until) => fleet.keepBusy(until),
-    () => phases.require('fault', () => faults.during(async () => undefined)),
+    () => phases.require('fault', () => faults.inject()),
   );
   const work = phases.runTogether({
     guests: () => fleet.useSlowly(REQUESTS, WORKDAY_MS),

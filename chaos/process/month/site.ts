@@ -32,7 +32,7 @@ export async function startSite(atEnd: AtEnd, launcher: string): Promise<Site> {
 /** Restarts the nodes with fronts, as on installed hosts. */
 export async function configureHosts(cluster: Cluster): Promise<void> {
   const { names } = cluster;
-  await cluster.down();
+  await Promise.all(names.map((node) => cluster.terminate(node)));
   for (const node of names) {
     const file = nodePaths(cluster.directory, node).config;
     const config = parse(readFileSync(file, 'utf8'));
