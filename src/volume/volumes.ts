@@ -248,7 +248,10 @@ export class Volumes implements DeviceDirectory {
       if (opened.clients > 0) return;
       this.snapshots.delete(record.id);
       // Prefetches may outlast the last client.
-      void opened.served.stopAdmitting().then(() => opened.served.forgetBlocks());
+      void opened.served.stopAdmitting().then(() => {
+        opened.served.forgetBlocks();
+        opened.served.pages.close();
+      });
     });
   }
 

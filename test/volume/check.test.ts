@@ -83,6 +83,19 @@ it('a client gets an error if its snapshot was removed while it attached', async
   });
 });
 
+it('the map pages of a snapshot leave the cache with its last client', async () => {
+  const { cluster, id, volumes } = await writtenVolume();
+  await cluster.until(volumes.snapshot(id, 's'));
+  const { loaded } = volumes['context'].pageCache;
+  const before = loaded.bytes;
+  for (const device of [await volumes.attach('s'), await volumes.attach('s')]) {
+    await cluster.until(device.extents(0, device.sizeBytes));
+    expect(loaded.bytes).toBeGreaterThan(before);
+    await cluster.until(device.close());
+  }
+  expect(loaded.bytes).toBe(before);
+});
+
 it('a check reports its progress, and reads no more once its signal has aborted', async () => {
   const { cluster, id, volumes, store } = await writtenVolume();
   const reports: string[] = [];
