@@ -6,12 +6,15 @@
 import { spawn } from 'node:child_process';
 import { fstatSync, readFileSync } from 'node:fs';
 import module from 'node:module';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The major version that the tests run on. Later versions are accepted. */
 const REQUIRED_MAJOR = 24;
+/** Names the child's descriptor of a pipe that closes when its launcher ends. */
+const PIPE_VARIABLE = 'ARCHIPELAGO_LAUNCHER_FD';
 
 /** Prints a fatal error and exits. In the journal, `<3>` gives each line the priority `err`. */
 function fail(message) {
@@ -30,8 +33,19 @@ function enableCompileCache() {
   module.enableCompileCache(join(tmpdir(), `node-compile-cache-${process.getuid?.()}`));
 }
 
+/** A launcher cannot forward SIGKILL, and its child would continue to change the cluster unnoticed. */
+function endWithLauncher() {
+  const fd = process.env[PIPE_VARIABLE];
+  if (fd === undefined) return;
+  // The daemons that this process starts must outlive it.
+  delete process.env[PIPE_VARIABLE];
+  const end = () => process.kill(process.pid, 'SIGKILL');
+  new Socket({ fd: Number(fd), writable: false }).on('end', end).on('error', end).resume().unref();
+}
+
 /** Runs the TypeScript sources directly. */
 function start() {
+  endWithLauncher();
   if (module.enableCompileCache) enableCompileCache();
   const prepared = import.meta.url.includes('/node_modules/') ? import('./installed.js') : Promise.resolve();
   prepared
@@ -58,7 +72,10 @@ function startUnder(node) {
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
     });
   }
-  child = spawn(node, [fileURLToPath(import.meta.url)].concat(process.argv.slice(2)), { stdio: 'inherit' });
+  child = spawn(node, [fileURLToPath(import.meta.url)].concat(process.argv.slice(2)), {
+    stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
+    env: { ...process.env, [PIPE_VARIABLE]: '3' },
+  });
   child.on('error', (error) => fail(`cannot run ${node}: ${error.message}`));
   child.on('exit', (code, signal) => {
     if (signal === null) process.exit(code);

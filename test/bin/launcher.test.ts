@@ -110,6 +110,26 @@ it('forwards signals to the pinned Node', async () => {
   expect({ code, out }).toEqual({ code: 9, out: 'ready\ntold to stop\n' });
 });
 
+it('does not leave the pinned Node running after SIGKILL', async () => {
+  pinNode(`exec '${process.execPath}' "$@"`);
+  addSource('node/main.ts', "console.log('ready'); setTimeout(() => console.log('survived'), 4000);");
+  const child = launch([], ['--import', PRETEND_OLD]);
+  child.stdout!.once('data', () => child.kill('SIGKILL'));
+  expect((await ended(child)).out).toBe('ready\n');
+});
+
+it('lets the pinned Node exit, and start the launcher again', async () => {
+  pinNode(`exec '${process.execPath}' "$@"`);
+  addSource(
+    'node/main.ts',
+    `
+    import { execFileSync } from 'node:child_process';
+    process.stdout.write(process.argv[2] ?? execFileSync(process.execPath, [process.argv[1], 'daemon']));
+  `,
+  );
+  expect(await ended(launch([], ['--import', PRETEND_OLD]))).toMatchObject({ code: 0, out: 'daemon' });
+});
+
 it('exits with the signal that ended the pinned Node', async () => {
   pinNode('kill -KILL $$');
   expect((await ended(launch([], ['--import', PRETEND_OLD]))).signal).toBe('SIGKILL');
