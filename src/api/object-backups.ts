@@ -41,6 +41,7 @@ export const objectRestore = (z: Zod) =>
   z.object({
     restored: objectCounts(z).describe('in a dry run, what would be restored'),
     present: objectCounts(z).describe('what the cluster had already'),
+    addedSettings: count(z).describe('the metadata, quotas, keys and grants that accounts and existing buckets got'),
     conflicts: objectProblems(z).describe('what was not restored, because the cluster has something else there'),
     lost: objectProblems(z).describe('what was not restored, because the backup lacks it or is damaged'),
     changed: objectProblems(z).describe('what was restored with other settings'),

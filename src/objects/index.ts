@@ -10,7 +10,7 @@ export type { RestoreScope } from './backup/restore-context.ts';
 export { ObjectRestorer, type PendingDisk } from './backup/restorer.ts';
 export { resumeDeletion } from './backup/resume-deletion.ts';
 export type { BackupRow } from './backup/rows.ts';
-export { ObjectBackupSource, type ScannedRow } from './backup/source.ts';
+export { ObjectBackupSource, type ScannedRow, storedAccounts } from './backup/source.ts';
 export { decodeRules, encodeRules, isCount, isText, listOf, shape } from './buckets/stored-rules.ts';
 export type {
   Committed,

@@ -54,12 +54,17 @@ export async function select(request: ObjectRestoreRequest, stored: StoredObject
 
 /** Omits all other versions with their pieces, and makes this one the latest. */
 export async function* onlyVersion(rows: Rows, isWanted: (row: RowOf<'version'>) => boolean): Rows {
-  let isInWanted = false;
+  let [isInWanted, isFound] = [false, false];
+  let gap: StoredRow | undefined;
   for await (const row of rows) {
     if (row.kind === 'version') isInWanted = isWanted(row);
+    isFound ||= isInWanted;
     if (row.kind === 'version' && isInWanted) yield { ...row, isLatest: true };
     else if (isInWanted || row.name === '' || (row.kind === 'gap' && row.isRange)) yield row;
+    else if (row.kind === 'gap') gap = row;
   }
+  // An unreadable record may be that of the version.
+  if (gap && !isFound) yield gap;
 }
 
 function hasId({ settings: { version, isVersioned } }: RowOf<'version'>, id: string): boolean {

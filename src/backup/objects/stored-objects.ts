@@ -43,12 +43,17 @@ export class StoredObjects {
     return stored;
   }
 
-  /** Yields the rows in any of the ranges, in key order. */
+  /** Yields the rows in any of the ranges, and the gaps that extend into one, in key order. */
   async *rows(ranges: readonly KeyRange[], extents: readonly Extent[] = this.extents): AsyncGenerator<StoredRow> {
-    const needed = extents.filter((extent) => ranges.some((range) => overlaps(extent, range)));
+    const needed = extents
+      .map((extent, place) => ({ extent, next: extents[place + 1]?.from }))
+      .filter(({ extent, next }) =>
+        ranges.some((range) => overlaps(extent, range) || startsBetween(range, extent.to, next)),
+      );
     for (const batch of batchesOf(needed, SECTIONS_AT_ONCE)) {
       this.context.signal.throwIfAborted();
-      for (const rows of await Promise.all(batch.map((extent) => this.readExtent(extent, ranges)))) yield* rows;
+      const reads = batch.map(({ extent, next }) => this.readExtent(extent, ranges, next));
+      for (const rows of await Promise.all(reads)) yield* rows;
     }
   }
 
@@ -95,16 +100,22 @@ export class StoredObjects {
     return this.packs.set(key, typeof chunk === 'string' ? chunk : Buffer.from(chunk.subarray(0, packBytes)));
   }
 
-  private async readExtent(extent: Extent, ranges: readonly KeyRange[]): Promise<StoredRow[]> {
+  /** `next` is the first key of the following extent. */
+  private async readExtent(extent: Extent, ranges: readonly KeyRange[], next?: string): Promise<StoredRow[]> {
     const rows = 'problem' in extent ? extent.problem : await readSection(this.reader, extent);
     const near = ranges.filter((range) => overlaps(extent, range));
     if (typeof rows === 'string') {
       await this.expectTarget();
-      return [{ kind: 'gap', ...parseSortKey(extent.from), problem: rows, isRange: true }];
+      return near.length === 0 ? [] : [{ kind: 'gap', ...parseSortKey(extent.from), problem: rows, isRange: true }];
     }
-    return rows.filter((row) => {
-      const key = sortKeyOf(row);
-      return includesKey(extent, key) && near.some((range) => includesKey(range, key));
+    const keys = rows.map(sortKeyOf);
+    return rows.filter((row, place) => {
+      const key = keys[place]!;
+      if (!includesKey(extent, key)) return false;
+      if (near.some((range) => includesKey(range, key))) return true;
+      return (
+        row.kind === 'gap' && row.isRange && ranges.some((range) => startsBetween(range, key, keys[place + 1] ?? next))
+      );
     });
   }
 
@@ -117,6 +128,7 @@ export class StoredObjects {
         if (extent.to >= from) this.extents.push(extent.from < from ? { ...extent, from } : extent);
       for (const { chunkCount } of series) this.chunkCount += chunkCount;
       if (series.at(-1)!.isLast) return;
+      if (extents.every(({ to }) => to < from)) continue;
       const last = this.extents.at(-1);
       const row = last && (await this.readExtent(last, [last])).at(-1);
       if (!row) continue;
@@ -128,18 +140,29 @@ export class StoredObjects {
     this.extents.push({ from, to: END_OF_KEYS, problem: 'the backup was cut short, or its last manifest is lost' });
   }
 
-  /** Returns the first key that an older series may supply. Its objects must not enter a newer bucket of that name. */
+  /**
+   * Returns the first key that an older series may supply. Its objects must not enter a newer bucket of that name, nor
+   * lose their policy.
+   */
   private async continueAt(from: string, older: readonly Extent[]): Promise<string> {
     const bucket = sortKeyOf({ ...parseSortKey(from), name: '' });
-    const createdAtMs = async (extents: readonly Extent[]) => {
+    const bucketIn = async (extents: readonly Extent[]) => {
       const rows = await collect(this.rows([{ from: bucket, to: bucket }], extents));
-      return rows.find((row) => row.kind === 'bucket')?.settings.createdAtMs;
+      return rows.find((row) => row.kind === 'bucket');
     };
     this.context.onWarning?.(`the objects after ${pathOf(parseSortKey(from))} come from an earlier backup`);
-    if ((await createdAtMs(this.extents)) === (await createdAtMs(older))) return from;
-    this.extents.push({ from, to: bucket + END_OF_KEYS, problem: 'the backup was cut short in this bucket' });
+    const [now, before] = [await bucketIn(this.extents), await bucketIn(older)];
+    const keepsPolicy = [undefined, now?.configurations.policy].includes(before?.configurations.policy);
+    if (now?.settings.createdAtMs === before?.settings.createdAtMs && keepsPolicy) return from;
+    const problem = 'the backup was cut short in this bucket, which is new or has a new policy; try an earlier --run';
+    this.extents.push({ from, to: bucket + END_OF_KEYS, problem });
     return bucket + END_OF_KEYS;
   }
+}
+
+/** Whether a gap that the backup has recorded at `key` would cover the start of a range. It ends with its account. */
+function startsBetween({ from }: KeyRange, key: string, next = END_OF_KEYS): boolean {
+  return key < from && from < next && from.startsWith(key.slice(0, key.indexOf('\0') + 1));
 }
 
 function extentsOf(series: readonly Part[]): Extent[] {

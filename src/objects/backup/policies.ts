@@ -4,16 +4,17 @@
  */
 import { InvalidPolicy } from '../policy/document.ts';
 import { parsePolicy } from '../policy/parse.ts';
-import type { Policy } from '../policy/policy.ts';
-import { compileWildcards } from '../policy/wildcards.ts';
+import { ANYONE, type Policy } from '../policy/policy.ts';
+import { compileWildcards, type Matcher } from '../policy/wildcards.ts';
 
 type Strings = string | readonly string[];
 
-/** The elements that a restore changes, in a document that has passed `parsePolicy`. */
+/** The elements that a restore changes or compares, in a document that has passed `parsePolicy`. */
 interface Statement {
   readonly Effect: 'Allow' | 'Deny';
   readonly Principal: '*' | { readonly AWS: Strings };
   readonly Resource: Strings;
+  readonly Condition?: object;
 }
 
 const RESOURCE = /^(arn:aws:s3:::)([^/]*)(.*)$/s;
@@ -39,12 +40,29 @@ export function adaptPolicy(
   return parse(adapted) && adapted;
 }
 
-/** Whether the policy `present` has every Deny of `wanted`. */
-export function hasDenials(present: string | null | undefined, wanted: string | null | undefined): boolean {
-  if (wanted === undefined || present === null) return true;
-  if (wanted === null) return false;
-  const known = new Set((present && parse(present) ? statementsOf(present) : []).map((each) => JSON.stringify(each)));
-  return statementsOf(wanted).every((each) => each.Effect === 'Allow' || known.has(JSON.stringify(each)));
+/** Returns the resources for which the policy `present` lacks a Deny of `wanted`. A lost policy denies everything. */
+export function unprotectedResources(present: string | null | undefined, wanted: string | null | undefined): Matcher[] {
+  if (present === null) return [];
+  if (wanted === null) return [() => true];
+  const remaining = denialsOf(present);
+  return denialsOf(wanted).flatMap(({ principals, permissions, condition, resources, patterns }) => {
+    const asStrict = remaining.filter(
+      (other) =>
+        (other.principals.has(ANYONE) || [...principals].every((each) => other.principals.has(each))) &&
+        [...permissions].every((each) => other.permissions.has(each)) &&
+        (other.condition === undefined || other.condition === condition),
+    );
+    return resources.filter((_, place) => !asStrict.some((other) => other.patterns.includes(patterns[place]!)));
+  });
+}
+
+function denialsOf(text: string | undefined) {
+  const policy = text && parse(text);
+  if (!policy) return [];
+  const conditions = statementsOf(text).map(({ Condition }) => Condition && JSON.stringify(Condition));
+  return policy.statements.flatMap((each, place) =>
+    each.effect === 'Deny' ? { ...each, condition: conditions[place] } : [],
+  );
 }
 
 /** Whether a Deny covers an object under its name `from`, but not under `to`. */

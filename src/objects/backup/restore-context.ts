@@ -24,7 +24,12 @@ export interface RestoreContext {
   readonly undelete: boolean;
   /** A dry run must not create the index, which any call would. */
   readonly hasIndex: boolean;
-  readonly totals: { readonly restored: Counts; readonly present: Counts; pausedBuckets: number };
+  readonly totals: {
+    readonly restored: Counts;
+    readonly present: Counts;
+    addedSettings: number;
+    pausedBuckets: number;
+  };
   report(list: 'conflicts' | 'lost' | 'changed', key: ObjectKey, problem: string): void;
   /** Whether the access that the account and its existing buckets lack counts as revoked. */
   keepsRevocations(account: string): boolean;

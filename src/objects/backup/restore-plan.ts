@@ -93,21 +93,22 @@ export class RestorePlanner {
   }
 
   private async addAccount(row: AccountRow, scope: RestoreScope): Promise<void> {
-    const { index, access, dryRun, hasIndex, confirmTenant, keepsRevocations, report } = this.context;
+    const { index, access, dryRun, hasIndex, totals, confirmTenant, keepsRevocations, report } = this.context;
     this.account = row;
     if (scope.level !== 'account') return;
     const { account } = row;
     const settings = { ...row.settings, headers: { ...access.headers(row.settings.headers) } };
-    if (hasIndex && keepsRevocations(account)) {
-      const { account: present } = await index('look', { account, container: null, name: null });
-      const revoked = present === null ? [] : missingAccess(settings.headers, present.headers);
+    const present = hasIndex ? (await index('look', { account, container: null, name: null })).account : null;
+    if (present !== null && keepsRevocations(account)) {
+      const revoked = missingAccess(settings.headers, present.headers);
       for (const [name] of revoked) delete settings.headers[name];
       if (revoked.length > 0) report('changed', row, REVOKED_ACCESS);
     }
-    if (dryRun) return;
-    await confirmTenant(account);
-    if (!(await index('restoreAccount', { account, settings })))
-      report('conflicts', row, 'its metadata and groups do not fit beside the present ones');
+    if (!dryRun) await confirmTenant(account);
+    if (dryRun || (await index('restoreAccount', { account, settings })))
+      totals.addedSettings += Object.keys(settings.headers).filter((name) => !present?.headers[name]).length;
+    else report('conflicts', row, 'its metadata and groups do not fit beside the present ones');
+    if (settings.quota && !present?.quota) totals.addedSettings++;
   }
 
   private lastVersionOf({ account }: ObjectKey): number {

@@ -8,15 +8,18 @@ import { isManifest } from '../core/manifests.ts';
 import type { ContainerRecord, Headers } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
+import type { Matcher } from '../policy/wildcards.ts';
 import { missingAccess, REVOKED_ACCESS } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
-import { adaptPolicy, escapesDenial, hasDenials } from './policies.ts';
+import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
 import type { RestoreContext, RestoreScope } from './restore-context.ts';
 import { RestoredShares } from './restored-shares.ts';
 import type { BucketRow, VersionRow } from './rows.ts';
 
 /** Null is a lost policy, and undefined none. */
 type PolicyText = string | null | undefined;
+
+const MISSING_DENIAL = "the bucket's policy lacks a Deny of the backup; add it again, or restore into a new bucket";
 
 export class RestoredBucket {
   readonly row: BucketRow;
@@ -33,6 +36,8 @@ export class RestoredBucket {
   private record: Pick<ContainerRecord, 'versioning' | 'lock' | 'createdAtMs'>;
   private hasLifecycle = false;
   private isPaused = false;
+  /** The resources that a Deny of the backup covered, and that the present policy leaves open. */
+  private unprotected: readonly Matcher[] = [];
   private readonly notes = new Set<string>();
 
   constructor(row: BucketRow, scope: RestoreScope, context: RestoreContext) {
@@ -66,11 +71,7 @@ export class RestoredBucket {
     this.hasLifecycle = (after ?? row).configurations?.lifecycle !== undefined;
     if (after?.deletionPauses || (this.isNew && this.hasLifecycle)) this.countPause();
     if (after?.hasShares && row.shares > 0) await this.shares.readPresent(context.index, key);
-    if (!this.isNew) {
-      // Only the restore of a whole bucket may change what its other objects are subject to.
-      const getsPolicy = scope.level !== 'object' && (await this.complete(after!, settings.headers, policy, denials));
-      return this.checkExisting(denials, getsPolicy);
-    }
+    if (!this.isNew) return this.openExisting(after!, settings.headers, policy, denials);
     context.totals.restored.buckets++;
     if (policy === null) this.note('its policy is lost, so it is closed until an owner sets or deletes the policy');
     if (settings.hasClaim && after !== null && !after.hasClaim)
@@ -112,9 +113,11 @@ export class RestoredBucket {
     if (this.scope.renamedObject && isLatest && (placement.state === 'conflict' || !placement.isLatest))
       this.refuse(`it has an object '${name}' already; choose another name`);
     const version = placement.state === 'present' && !this.isRefused ? placement.privateVersion : undefined;
-    if (version !== undefined && this.mayAddAccess() && !dryRun)
-      await index('changeAttributes', { ...this.key, name, version, change: { isPublic: true } });
-    const problem = placement.state === 'absent' ? this.shares.findExposure(name) : null;
+    if (version !== undefined && this.mayAddAccess()) {
+      if (!dryRun) await index('changeAttributes', { ...this.key, name, version, change: { isPublic: true } });
+      this.countSettings(1);
+    }
+    const problem = placement.state === 'absent' ? this.findExposure(name) : null;
     return problem === null ? placement : { state: 'conflict', problem };
   }
 
@@ -146,20 +149,31 @@ export class RestoredBucket {
     if (paths.length === 0) return;
     if (!this.shares.isComplete) return this.note('a share is lost, so none was restored', 'lost');
     if (!this.isOriginal) return this.note('it was created again after the backup, so no share or link was restored');
-    if (!this.mayAddAccess() || dryRun) return;
+    if (!this.mayAddAccess()) return;
+    if (dryRun) return this.countSettings(paths.length);
     await confirmTenant(this.key.account);
     for (const path of paths) {
       const result = await index('restoreShare', { bucket: this.identity!, path });
       if (result === null) return this.note('it has too many shares to restore all of them', 'conflicts');
       if (path.link !== '' && !result.hasLink) access.omitted.publicLinks++;
+      if (result.hasLink || this.shares.lacksGrants(path)) this.countSettings(1);
     }
+  }
+
+  /** Returns the problem if an object of this name would have less protection than it had. */
+  private findExposure(name: string): string | null {
+    const { container } = this.key;
+    // A Deny on the bucket itself may hide the names of its objects.
+    const isExposed = this.unprotected.some((covers) => covers(container) || covers(`${container}/${name}`));
+    return isExposed ? MISSING_DENIAL : this.shares.findExposure(name);
   }
 
   /** Whether access that the bucket lacks may return. Reports it otherwise. */
   private mayAddAccess(): boolean {
     const isRevoked = !this.isNew && this.context.keepsRevocations(this.key.account);
     if (isRevoked) this.note(REVOKED_ACCESS);
-    return !isRevoked;
+    else if (this.unprotected.length > 0) this.note(`its access was not restored: ${MISSING_DENIAL}`, 'conflicts');
+    return !isRevoked && this.unprotected.length === 0;
   }
 
   /** Whether the bucket is that of the backup, or a restore of it, and not another one with its name. */
@@ -167,10 +181,21 @@ export class RestoredBucket {
     return this.record.createdAtMs === this.row.settings.createdAtMs;
   }
 
-  /**
-   * Gives an existing bucket the Deny statements, and the access that a restore without grants has left out. Returns
-   * whether it gets a policy.
-   */
+  private async openExisting(present: ContainerRecord, headers: Headers, policy: PolicyText, denials: PolicyText) {
+    const { dryRun, totals } = this.context;
+    // Only the restore of a whole bucket may change what its other objects are subject to.
+    const isWhole = this.scope.level !== 'object';
+    const getsDenials = isWhole && denials && present.configurations?.policy === undefined;
+    if (!getsDenials) await this.comparePolicy(denials);
+    if (isWhole) await this.complete(present, headers, policy, denials);
+    // An owner may have set a policy first.
+    if (getsDenials && !dryRun) await this.comparePolicy(denials);
+    if (!this.isOriginal && this.unprotected.length > 0) return this.refuse(MISSING_DENIAL);
+    if (!this.isOriginal) this.note('it is not the bucket of the backup, and keeps its own settings and grants');
+    totals.present.buckets++;
+  }
+
+  /** Gives an existing bucket the Deny statements, and the access that a restore without grants has left out. */
   private async complete(present: ContainerRecord, wanted: Headers, whole: PolicyText, denials: PolicyText) {
     const replaces = present.configurations?.policy ?? null;
     const missing = missingAccess(wanted, present.headers);
@@ -178,26 +203,22 @@ export class RestoredBucket {
     const getsAccess = this.isOriginal && (missing.length > 0 || lacksAllow) && this.mayAddAccess();
     const policy = (getsAccess && lacksAllow && whole) || (replaces === null && denials) || null;
     if (replaces === null && denials) this.note('it had no policy, and gets the Deny statements of the backup');
-    if ((getsAccess || policy !== null) && !this.context.dryRun) {
-      const headers = Object.fromEntries(getsAccess ? missing : []);
-      if (!(await this.context.index('completeBucket', { bucket: this.identity!, headers, policy, replaces })))
-        this.note('its keys and ACLs do not fit beside its present metadata', 'conflicts');
-    }
-    return policy !== null;
+    if (!getsAccess && policy === null) return;
+    const headers = Object.fromEntries(getsAccess ? missing : []);
+    const { index, dryRun } = this.context;
+    const fits = dryRun || (await index('completeBucket', { bucket: this.identity!, headers, policy, replaces }));
+    if (!fits) this.note('its keys and ACLs do not fit beside its present metadata', 'conflicts');
+    this.countSettings((fits ? Object.keys(headers).length : 0) + Number(policy !== null));
   }
 
-  private async checkExisting(denials: PolicyText, getsDenials: boolean): Promise<void> {
-    const { index, dryRun, totals } = this.context;
-    const stored = await index('configuration', { ...this.key, kind: 'policy' }).catch((error: unknown) => {
-      if (!isDamageError(error)) throw error;
-      return { text: null };
-    });
-    if (!(dryRun && getsDenials) && !hasDenials(stored?.text, denials)) {
-      if (!this.isOriginal) return this.refuse('its policy lacks a Deny of the backup; restore into a new bucket');
-      this.note('it keeps its present policy, which lacks a Deny of the backup');
-    }
-    if (!this.isOriginal) this.note('it is not the bucket of the backup, and keeps its own settings and grants');
-    totals.present.buckets++;
+  private async comparePolicy(denials: PolicyText): Promise<void> {
+    const stored = await this.context
+      .index('configuration', { ...this.key, kind: 'policy' })
+      .catch((error: unknown) => {
+        if (!isDamageError(error)) throw error;
+        return { text: null };
+      });
+    this.unprotected = unprotectedResources(stored?.text, denials);
   }
 
   private async lookUp(): Promise<ContainerRecord | null> {
@@ -207,6 +228,11 @@ export class RestoredBucket {
     const { account: owner, container: record } = await index('look', { account, container, name: null });
     this.identity = record && { account, container, createdAtMs: record.createdAtMs, tenancy: owner?.tenancy ?? 0 };
     return record;
+  }
+
+  /** A new bucket counts as a whole. */
+  private countSettings(count: number): void {
+    if (!this.isNew) this.context.totals.addedSettings += count;
   }
 
   private countPause(): void {

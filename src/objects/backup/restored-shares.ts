@@ -56,9 +56,12 @@ export class RestoredShares {
     );
   }
 
-  isPresent({ name, grants, link }: SharedPath): boolean {
-    const path = this.present.get(name);
-    return path !== undefined && (grants.length === 0 || path.grants.length > 0) && (link === '' || link === path.link);
+  lacksGrants({ name, grants }: SharedPath): boolean {
+    return grants.length > 0 && !this.present.get(name)?.grants.length;
+  }
+
+  isPresent(path: SharedPath): boolean {
+    return !this.lacksGrants(path) && (path.link === '' || path.link === this.present.get(path.name)?.link);
   }
 
   /** The nearest share decides, so each path precedes those above it. */

@@ -5,7 +5,7 @@ import type { TableEntry } from '../../mapper/index.ts';
 import type { IndexCaller } from '../calls.ts';
 import { accountOf } from '../codec.ts';
 import { accountKey, containersOf, type ObjectKey, placeOf } from '../core/keys.ts';
-import type { ConfigurationKind, ContainerRecord, Headers } from '../core/records.ts';
+import type { AccountRecord, ConfigurationKind, ContainerRecord, Headers } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { type ContainerName, sharedPathOf, tallyKey, tallyOf } from '../sharing/records.ts';
@@ -30,6 +30,16 @@ export interface BackupSourceOptions {
   readonly withSecrets: boolean;
 }
 
+/** A purged account keeps such a record. */
+const isEmpty = ({ containers, quota, headers }: AccountRecord) =>
+  containers === 0 && quota === undefined && Object.keys(headers).length === 0;
+
+/** Yields the names of the accounts that have rows in a backup. */
+export async function* storedAccounts(index: IndexCaller): AsyncGenerator<string> {
+  for await (const entry of entriesBelow(index, accountKey('')))
+    if (!isEmpty(accountOf(entry)!)) yield placeOf(entry.key).account;
+}
+
 export class ObjectBackupSource {
   readonly contents: BackupContents;
   readonly omitted = { temporaryUrlKeys: 0, publicLinks: 0, unfinishedUploads: 0 };
@@ -43,7 +53,7 @@ export class ObjectBackupSource {
 
   async *rows(): Rows {
     for await (const entry of entriesBelow(this.options.index, accountKey('')))
-      yield* untilDamage(placeOf(entry.key), this.accountRows(entry));
+      yield* untilDamage(placeOf(entry.key), this.accountRows(entry), true);
   }
 
   /** Reads one name again. `rows` must have passed its bucket recently. */
@@ -54,11 +64,10 @@ export class ObjectBackupSource {
   private async *accountRows(entry: TableEntry): Rows {
     const key = placeOf(entry.key);
     const record = accountOf(entry)!;
-    // A purged account keeps a record without settings.
-    if (record.containers === 0 && record.quota === undefined && Object.keys(record.headers).length === 0) return;
+    if (isEmpty(record)) return;
     yield { kind: 'account', ...key, settings: this.filterSecrets(accountSettings(record)) };
     for await (const bucket of entriesBelow(this.options.index, containersOf(key.account)))
-      yield* untilDamage(placeOf(bucket.key), this.bucketRows(placeOf(bucket.key), record.tenancy ?? 0));
+      yield* untilDamage(placeOf(bucket.key), this.bucketRows(placeOf(bucket.key), record.tenancy ?? 0), true);
   }
 
   private async *bucketRows(key: ObjectKey, tenancy: number): Rows {
@@ -141,7 +150,7 @@ export class ObjectBackupSource {
 }
 
 /** Damage ends the rows of one account, bucket or version with a gap. An outage ends the backup. */
-async function* untilDamage(key: ObjectKey, rows: Rows): Rows {
+async function* untilDamage(key: ObjectKey, rows: Rows, isRange?: true): Rows {
   let last = key;
   try {
     for await (const row of rows) {
@@ -151,7 +160,6 @@ async function* untilDamage(key: ObjectKey, rows: Rows): Rows {
   } catch (error) {
     if (!isDamageError(error)) throw error;
     const { account, container, name } = last;
-    if (container === key.container && name === key.name) yield { kind: 'gap', ...key, problem: error.message };
-    else yield { kind: 'gap', account, container, name, problem: error.message, isRange: true };
+    yield { kind: 'gap', account, container, name, problem: error.message, ...(isRange && { isRange }) };
   }
 }

@@ -66,7 +66,7 @@ export function backupServer(host: TransferHost): Handlers<typeof BACKUP_METHODS
 export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHODS> {
   const { index, blockStore, hasIndex, generations } = host;
   const counts = () => ({ buckets: 0, objects: 0, versions: 0, bytes: 0 });
-  const totals = { restored: counts(), present: counts(), pausedBuckets: 0 };
+  const totals = { restored: counts(), present: counts(), addedSettings: 0, pausedBuckets: 0 };
   const lists = { conflicts: new ProblemList(), lost: new ProblemList(), changed: new ProblemList() };
   let access: AccessFilter;
   let restorer: ObjectRestorer;

@@ -1,9 +1,9 @@
 /** Describes the registry for the catalog of a run. docs/reference/site-backups.md lists what is left out. */
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { MAX_SITE_BATCH, type SiteState } from '../../api/site-state.ts';
-import { ArchipelagoError, requireFeature, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, collect, requireFeature, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { s3KeysOf } from '../../objects/index.ts';
+import { type IndexCaller, s3KeysOf, storedAccounts } from '../../objects/index.ts';
 import {
   ACCOUNT_LABEL,
   type Registry,
@@ -11,7 +11,7 @@ import {
   scheduleDefinition,
   type VolumeRecord,
 } from '../../registry/index.ts';
-import { AccountList, type AccountOptions } from '../accounts/handlers.ts';
+import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { belongsToSite, describeVolume } from '../backups/descriptions.ts';
 import { covers, volumesOf } from '../schedules/selection.ts';
@@ -20,19 +20,11 @@ const INDEX_TIMEOUT_MS = 30_000;
 const ALL_VOLUMES = { labels: {}, all: true } as const;
 
 export function descriptionHandlers(cluster: ClusterAccess, { config, files }: AccountOptions) {
-  const { registry, clock } = cluster;
-  const accountList = new AccountList({ registry, clock, files });
-  async function allAccounts(): Promise<string[]> {
-    const listed = await accountList.list(INDEX_TIMEOUT_MS);
-    // While the index is unavailable, any account that has an id may have objects.
-    const isComplete = listed.some(({ containers }) => containers !== null);
-    const others = registry.accounts().filter(({ reserved }) => reserved || !isComplete);
-    return [...listed.map(({ account }) => account), ...others.map(({ name }) => name)];
-  }
+  const { registry } = cluster;
   return {
     async describeSite({ body }) {
       const schedule = await scopeOf(cluster, body.scheduleId);
-      const candidates = schedule ? accountsOf(registry, schedule) : await allAccounts();
+      const candidates = schedule ? accountsOf(registry, schedule) : await allAccounts(cluster, files);
       const names = [...new Set(candidates)].sort();
       await identifyAccounts(cluster, names);
       // No step waits from here on, so the users are those of the tenants with these ids.
@@ -87,6 +79,29 @@ async function scopeOf(cluster: ClusterAccess, scheduleId: string | undefined): 
 /** A schedule with labels stores no snapshots: a restore derives the origins of its volumes from their clones. */
 function isCovered(schedule: Schedule | null, record: VolumeRecord): boolean {
   return record.kind === 'snapshot' ? schedule === null : covers(schedule ?? ALL_VOLUMES, record);
+}
+
+async function allAccounts(cluster: ClusterAccess, files: IndexCaller): Promise<string[]> {
+  const { registry } = cluster;
+  return [
+    // A request would create the index.
+    ...(registry.table() === null ? [] : await accountsInIndex(cluster, files)),
+    ...registry.users().map(({ account }) => account),
+    ...registry.indexes.byLabel(ACCOUNT_LABEL).keys(),
+    ...registry.accounts().flatMap(({ name, reserved }) => (reserved ? name : [])),
+  ];
+}
+
+async function accountsInIndex({ registry, clock }: ClusterAccess, files: IndexCaller): Promise<string[]> {
+  const names = collect(storedAccounts(files));
+  try {
+    await withTimeout(names, INDEX_TIMEOUT_MS, clock);
+    return await names;
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError)) throw error;
+    // While the index is unavailable, any account that has an id may have objects.
+    return registry.accounts().map(({ name }) => name);
+  }
 }
 
 function accountsOf(registry: Registry, schedule: Schedule): string[] {

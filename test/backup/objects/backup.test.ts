@@ -6,6 +6,8 @@ import { readManifest } from '../../../src/backup/manifest.ts';
 import { planPacks } from '../../../src/backup/objects/packing.ts';
 import { FIRST_DATA_INDEX } from '../../../src/backup/objects/parts.ts';
 import { isValidRow } from '../../../src/backup/objects/rows.ts';
+import { onlyVersion } from '../../../src/backup/objects/selection.ts';
+import { ArchipelagoError, collect } from '../../../src/base/index.ts';
 import { KINDS } from '../../../src/objects/repair/records.ts';
 import { keyOf, MIB, twoSites } from './site.ts';
 
@@ -174,6 +176,41 @@ it('reports a name in whose versions a run was cut short', async () => {
   const { parts } = await site.backUp(SMALL_PARTS);
   const { lost } = await fresh.restore({ parts: [...parts.slice(0, -1), ...first.parts] });
   expect(lost.first).toContainEqual({ path: '/anna/box/a', problem: expect.stringContaining('versions of this name') });
+});
+
+it('reports no split name for a run that was cut short before a later one', async () => {
+  const { site, fresh } = await twoSites({ isVersioning: true });
+  for (const name of `${'a'.repeat(30)}bcdefghijklmnopqrstuvwxyz`) await site.put(`anna/box/${name}`);
+  const [whole, short, long] = [await site.backUp(), await site.backUp(SMALL_PARTS), await site.backUp(SMALL_PARTS)];
+  const parts = [...long.parts.slice(0, -1), short.parts[0]!, ...whole.parts];
+  expect((await fresh.restore({ parts })).lost.first).toEqual([]);
+});
+
+it.each([
+  ['the buckets of its account', 'canna', {}],
+  ['the first page of its bucket', 'oanna\0box', {}],
+  ['a later page', 'oanna\0box\x0000', {}],
+  ['a page after the end of a part', 'oanna\0box\x0000', { partWeight: 2 }],
+])('reports an object as lost if the backup could not read %s', async (_, unreadable, options) => {
+  const { site, fresh } = await twoSites();
+  const headers = { 'x-object-meta-long': 'x'.repeat(50_000) };
+  for (let number = 0; number < 6; number++) await site.put(`anna/box/00${number}`, undefined, { headers });
+  await site.createBucket('bert/box');
+  site.before = (name, request) => {
+    if (name === 'scanEntries' && atob((request as { from: string }).from).startsWith(unreadable))
+      throw new ArchipelagoError('corrupt', 'a damaged page');
+  };
+  const backup = await site.backUp(options);
+  const request = { bucket: { name: 'box' }, object: { name: '005' } };
+  const { lost } = await fresh.restore(backup, request);
+  expect(lost.first).toMatchObject([{ problem: expect.stringContaining('a damaged page') }]);
+  const accounts = new Map([['bert', { accountId: null }]]);
+  await expect(fresh.restore(backup, { ...request, accounts })).rejects.toMatchObject({ code: 'not-found' });
+});
+
+it('reports a version as lost if its name has an unreadable record', async () => {
+  const gap = { kind: 'gap', ...keyOf('anna/box/a'), problem: 'damaged' } as const;
+  expect(await collect(onlyVersion(ReadableStream.from([gap]), () => true))).toEqual([gap]);
 });
 
 it('restores what a run has finished, and the rest from an earlier run', async () => {

@@ -204,6 +204,67 @@ it('keeps a Deny in force under new names, and in a bucket that was created agai
   expect(JSON.stringify(await fresh.dump())).not.toContain('grants');
 });
 
+it('returns no object to its own bucket after the owner has removed its Deny', async () => {
+  const { site } = await twoSites();
+  await setPolicy(site, DENY);
+  for (const name of ['open', 'secret']) await site.put(`anna/box/${name}`);
+  const backup = await site.backUp();
+  await setPolicy(site, statement('Allow', '*', 'box/*'));
+  expect((await site.restore(backup)).conflicts.count).toBe(0);
+  for (const name of ['open', 'secret']) await site.delete(`anna/box/${name}`);
+  const refused = { conflicts: { first: [{ path: '/anna/box/secret', problem: expect.stringContaining('Deny') }] } };
+  const one = { bucket, object: { name: 'secret' } };
+  for (const request of [{ dryRun: true }, one, { bucket }, {}])
+    expect(await site.restore(backup, request)).toMatchObject(refused);
+  await site.call('changeConfiguration', { ...BOX, kind: 'policy', text: null });
+  expect(await site.restore(backup, one)).toMatchObject(refused);
+  expect([await site.get('anna/box/secret'), await site.get('anna/box/open')]).toEqual([null, expect.any(Buffer)]);
+});
+
+const INSECURE = { Condition: { Bool: { 'aws:SecureTransport': 'false' } } };
+
+it.each([
+  ['has another form', {}, { Sid: 'new', Action: ['s3:getobject'] }, 1],
+  ['is wider', INSECURE, { Principal: '*', Action: 's3:*' }, 1],
+  ['has the same condition', INSECURE, INSECURE, 1],
+  ['has a new condition', {}, INSECURE, 0],
+  ['names another user', {}, { Principal: { AWS: 'bert' } }, 0],
+  ['has another action', {}, { Action: 's3:PutObject' }, 0],
+  ['has another path', {}, { Resource: 'arn:aws:s3:::box/other' }, 0],
+  ['no longer covers listings', { Action: 's3:ListBucket', Resource: 'arn:aws:s3:::box' }, {}, 0],
+])('compares a Deny that %s with that of the backup', async (_, before, after, objects) => {
+  const { site } = await twoSites();
+  await setPolicy(site, { ...DENY, ...before });
+  await site.put('anna/box/secret');
+  const backup = await site.backUp();
+  await site.delete('anna/box/secret');
+  await setPolicy(site, { ...DENY, ...after });
+  expect((await site.restore(backup)).restored.objects).toBe(objects);
+});
+
+it('returns no grant without the Deny that limited it', async () => {
+  const { site, fresh } = await sharedSites();
+  const backup = await site.backUp();
+  await fresh.restore(backup, { withAccess: false });
+  await setPolicy(fresh, statement('Allow', 'anna', 'box/*'));
+  const closed = await fresh.dump();
+  expect((await fresh.restore(backup, { bucket })).conflicts.first).toMatchObject([{ path: '/anna/box' }]);
+  expect(await fresh.dump()).toEqual(closed);
+});
+
+it('does not put the objects of an earlier run under the policy of one that was cut short', async () => {
+  const { site, fresh } = await twoSites();
+  await site.fill(20, 10);
+  await setPolicy(site, DENY);
+  await site.put('anna/box/secret');
+  const first = await site.backUp();
+  await site.delete('anna/box/secret');
+  await setPolicy(site, statement('Allow', '*', 'box/*'));
+  const { parts } = await site.backUp({ partWeight: 2048 });
+  const { lost } = await fresh.restore({ parts: [...parts.slice(0, -1), ...first.parts] });
+  expect([await fresh.get('anna/box/secret'), lost.count]).toEqual([null, 1]);
+});
+
 it('widens a Deny, and drops an Allow, whose pattern cannot be renamed', () => {
   const adapt = (text: string) => adaptPolicy(text, 'box', 'new', () => true);
   const adapted = adapt(policyOf(statement('Deny', 'anna', 'b*x/a'), statement('Allow', '*', 'b*x/a')));
@@ -277,7 +338,8 @@ it('returns all access when a restore without it is repeated with it', async () 
   const { site, fresh } = await sharedSites();
   const backup = await site.backUp();
   await fresh.restore(backup, { withAccess: false });
-  await fresh.restore(backup);
+  const count = async (dryRun: boolean) => (await fresh.restore(backup, { dryRun })).addedSettings;
+  expect([await count(true), await count(false), await count(false)]).toEqual([8, 8, 0]);
   expect(await fresh.dump()).toEqual(await site.dump());
 });
 

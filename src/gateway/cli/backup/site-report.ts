@@ -63,7 +63,7 @@ function problemLines({ count, first }: ObjectProblems): string[] {
 function conclusion(restore: SiteRestore, account: string | undefined): string[] {
   const { dryRun, objects, failures } = restore;
   const items = [...restore.volumes, ...restore.settings];
-  const amount = (state: string, counts: ObjectRestore['restored'] | undefined) => {
+  const amount = (state: string, counts: ObjectRestore['restored'] | undefined, settings = 0) => {
     const kinds = Map.groupBy(
       items.filter((item) => item.state === state),
       ({ kind }) => kind,
@@ -72,6 +72,7 @@ function conclusion(restore: SiteRestore, account: string | undefined): string[]
       bucket: counts?.buckets,
       object: counts?.objects,
       'old version': counts?.versions,
+      'account or bucket setting': settings,
     });
     return [
       ...Array.from(kinds, ([kind, { length }]) => plural(length, kind)),
@@ -81,7 +82,7 @@ function conclusion(restore: SiteRestore, account: string | undefined): string[]
   const count = (state: string) => items.filter((item) => item.state === state).length;
   const conflicts = count('conflict') + (objects?.conflicts.count ?? 0);
   const failed = count('failed') + (objects?.lost.count ?? 0) + failures.length;
-  const done = amount(dryRun ? 'planned' : 'restored', objects?.restored) || 'nothing';
+  const done = amount(dryRun ? 'planned' : 'restored', objects?.restored, objects?.addedSettings) || 'nothing';
   const present = amount('present', objects?.present);
   const paused = account === undefined ? 'Restored schedules, lifecycle rules' : 'Lifecycle rules';
   const confirm = `archipelago backup confirm${account === undefined ? '' : ` --account ${account}`}`;
