@@ -62,6 +62,8 @@ async function restoreSelection(
     // Volume and account names are reused, so the two together do not prove that the data is that tenant's.
     if (selector.startsWith(LATEST) && header.clusterId === (await context.client.request('identity')).clusterId)
       chosen.settings.accountId = header.settings?.accountId ?? null;
+    if (selector.startsWith(LATEST) && options.account !== undefined && chosen.settings.accountId === null)
+      chosen.warnings.push(`check that backup ${header.id} belongs to the present tenant of '${options.account}'`);
     members.push({ ...chosen, header, lostRanges: [] });
   }
   members[0]!.warnings.unshift(...warnings);

@@ -68,11 +68,27 @@ export function contentsOf(source: RestoreSource): SiteContents {
     if (name === null) return volume;
     if (accounts.get(name) !== tenantOf(volume.description))
       return withoutAccount(volume, 'the name had another tenant');
-    const backedUpFor = (volume.header && accountOf(volume.header)) ?? name;
-    const isForeign = volume.description.kind === 'volume' && backedUpFor !== name;
-    return isForeign ? withoutAccount(volume, `its backup has the data of '${backedUpFor}'`) : volume;
+    return checkTenantOfData(volume, name);
   });
   return { site, volumes: vetted, ...counts, accounts, objects: site && objectsOf(site, accounts) };
+}
+
+/** A backup that is older than the catalog may have the data of an earlier tenant, also of one with the same name. */
+function checkTenantOfData(volume: SiteVolume, name: string): SiteVolume {
+  const { header, description } = volume;
+  const backedUpFor = header && accountOf(header);
+  if (backedUpFor === null || description.kind !== 'volume') return volume;
+  if (backedUpFor === name && (header?.settings?.accountId ?? null) === description.accountId) return volume;
+  const note = 'its access grants were left out, because its backup may have the data of another tenant';
+  // Without an id, the volume returns to the account only with `--reuse`.
+  const unidentified = {
+    header,
+    description: { ...description, accountId: null, access: [] },
+    warnings: [...volume.warnings, ...(description.access.length > 0 ? [note] : [])],
+  };
+  return backedUpFor === name
+    ? unidentified
+    : withoutAccount(unidentified, `its backup has the data of '${backedUpFor}'`);
 }
 
 type DatedVolume = SiteVolume & { readonly describedAtMs: number };

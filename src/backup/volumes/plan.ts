@@ -147,6 +147,8 @@ class Inventory {
     const account = description.labels[ACCOUNT_LABEL];
     if (present && account !== undefined && present.labels[ACCOUNT_LABEL] !== account)
       warnings.push(`it exists outside account '${account}'`);
+    if (present && description.access.some(({ client }) => !present.access.some((grant) => grant.client === client)))
+      warnings.push('it lacks access grants of the backup, and a restore changes no existing volume');
     let labels = restorableLabels(description.labels, clusterId === localCluster ? null : clusterId);
     const holder = this.ganetiDisks.get(labels[GANETI_LABEL]);
     if (state === 'planned' && holder !== undefined) {

@@ -53,6 +53,19 @@ it('takes the tenant from a backup that is newer than the catalog of its volume'
   expect([backups, accountOf(volumes[0]!.description)]).toEqual([{ renamed }, null]);
 });
 
+it.each([
+  ['the same tenant', { labels, settings: volume(1, { accountId: idOf(2) }) }, true],
+  ['an earlier tenant of the name', { labels, settings: volume(1, { accountId: idOf(1) }) }, false],
+  ['a tenant without an id', { labels }, false],
+  ['another account', { labels: { 'archipelago/account': 'bert' } }, false],
+])("compares a catalog's tenant with an older backup for %s", async (_, header, isSame) => {
+  const { begin, store, contents } = siteTarget();
+  const owner = { accountId: idOf(2), access: [{ client: 'host', readOnly: false, snapshots: false }] };
+  await store(1, 1, header);
+  await begin(2, { accounts: anna(2), volumes: [volume(1, { labels, ...owner })] });
+  expect((await contents()).volumes[0]!.description).toMatchObject(isSame ? owner : { accountId: null, access: [] });
+});
+
 it('counts the volumes that existed without any backup', async () => {
   const { run, store, contents } = siteTarget();
   await store(1, 1);
