@@ -133,11 +133,19 @@ export const siteBackupOperations = {
         .strictObject({
           account: accountName(z).optional().describe('only the buckets of this account'),
           dryRun: flag(z, 'only list what is paused'),
+          adoptBackups: flag(z, 'the backed-up cluster is lost for good, so the schedules may prune its backups'),
           acceptLoss: flag(z, 'resume the schedules although the restore is incomplete'),
         })
         .prefault({}),
     response: (z) =>
-      z.object({ schedules: z.array(z.string()), buckets: z.array(z.string()).describe('as /ACCOUNT/BUCKET') }),
+      z.object({
+        schedules: z.array(z.string()),
+        buckets: z.array(z.string()).describe('as /ACCOUNT/BUCKET'),
+        source: z
+          .object({ clusterId: z.string(), isAdopted: z.boolean().describe('the schedules prune its backups') })
+          .nullable()
+          .describe('the backed-up cluster, if it is another one and this one has backup schedules'),
+      }),
     olderNodeHint: 'update the node',
   },
 } as const satisfies Operations;

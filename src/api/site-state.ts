@@ -95,11 +95,12 @@ export const siteStateOperations = {
     summary: 'Record an unconfirmed site restore, and restore the trash retention and the schedules, paused',
     body: (z) =>
       z.strictObject({
-        ...siteState(z).pick({ schedules: true, trashRetentionMs: true }).shape,
+        ...siteState(z).pick({ clusterId: true, schedules: true, trashRetentionMs: true }).shape,
         key: z.string().max(4096).optional().describe('the master key of the target, for the schedules that use it'),
         dryRun: dryRun(z),
       }),
-    response: restoredSettings,
+    response: (z) =>
+      z.object({ startedAt: z.string().describe('identifies the restore'), settings: restoredSettings(z) }),
   },
   restoreAccounts: {
     route: 'POST /v1/site/accounts',
@@ -144,6 +145,7 @@ export const siteStateOperations = {
   completeSiteRestore: {
     route: 'POST /v1/site/completion',
     summary: 'Record that a site restore has returned everything, which allows its confirmation',
+    body: (z) => z.strictObject({ startedAt: z.iso.datetime() }),
     response: (z) => z.object({ startedAt: z.string() }),
   },
   beginSiteSession: {

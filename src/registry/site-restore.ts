@@ -10,8 +10,12 @@ import { tokenCommands, tokenRecord } from './tokens.ts';
 /** Twice the number of tokens that a cluster can have. The oldest ids are dropped. */
 const MAX_IDS = 2000;
 
+const withIds = (ids: readonly string[], added: readonly string[]) => [...new Set([...ids, ...added])].slice(-MAX_IDS);
+
 export const siteRestoreRecord = z.strictObject({
   startedAt: time,
+  /** The backed-up cluster. */
+  clusterId: z.string(),
   /** The restore has ended without a failure or a conflict. */
   isComplete: z.boolean(),
   isConfirmed: z.boolean(),
@@ -19,19 +23,29 @@ export const siteRestoreRecord = z.strictObject({
   scheduleIds: z.array(z.string()),
   /** The tokens that any restore has returned. None returns twice, so a repeated restore undoes no revocation. */
   tokenIds: z.array(z.string()),
+  /** The clusters that the operator has declared lost. Restored schedules prune the backups of no other one. */
+  adoptedClusterIds: z.array(z.string()),
 });
 
 export type SiteRestore = Frozen<z.output<typeof siteRestoreRecord>>;
 
 export const siteRestoreCommands = {
   beginSiteRestore: command(
-    { startedAt: time, scheduleIds: z.array(z.string()) },
+    { startedAt: time, clusterId: z.string(), scheduleIds: z.array(z.string()) },
     siteRestoreRecord,
-    (state, { startedAt, scheduleIds: added }) => {
+    (state, { startedAt, clusterId, scheduleIds: added }) => {
       checkTime(startedAt);
-      const { scheduleIds: earlier = [], tokenIds = [] } = state.siteRestore ?? {};
-      const scheduleIds = [...new Set([...earlier, ...added])].slice(-MAX_IDS);
-      return state.putSiteRestore({ startedAt, isComplete: false, isConfirmed: false, scheduleIds, tokenIds });
+      const { scheduleIds = [], tokenIds = [], adoptedClusterIds = [] } = state.siteRestore ?? {};
+      return state.putSiteRestore({
+        startedAt,
+        clusterId,
+        isComplete: false,
+        isConfirmed: false,
+        scheduleIds: withIds(scheduleIds, added),
+        tokenIds,
+        // The backups of this cluster are needed again.
+        adoptedClusterIds: adoptedClusterIds.filter((id) => id !== clusterId),
+      });
     },
     FEATURES.siteBackups,
   ),
@@ -45,32 +59,36 @@ export const siteRestoreCommands = {
       if (restore === null) throw refusal('conflict', 'no site restore has begun');
       if (restore.tokenIds.includes(token.tokenId)) return null;
       tokenCommands.createToken.execute(state, { token }, term);
-      state.putSiteRestore({ ...restore, tokenIds: [...restore.tokenIds, token.tokenId].slice(-MAX_IDS) });
+      state.putSiteRestore({ ...restore, tokenIds: withIds(restore.tokenIds, [token.tokenId]) });
       return token;
     },
     FEATURES.siteBackups,
   ),
 
+  /** Has no effect if another restore has begun since, which may have another source. */
   completeSiteRestore: command(
-    {},
+    { startedAt: time },
     siteRestoreRecord,
-    (state) => {
+    (state, { startedAt }) => {
       const restore = state.siteRestore;
       if (restore === null) throw refusal('conflict', 'no site restore has begun');
-      return restore.isComplete ? restore : state.putSiteRestore({ ...restore, isComplete: true });
+      if (restore.isComplete || restore.startedAt !== startedAt) return restore;
+      return state.putSiteRestore({ ...restore, isComplete: true });
     },
     FEATURES.siteBackups,
   ),
 
   /** Names the restore by its start, so that an entry that commits late never confirms a later one. */
   confirmSiteRestore: command(
-    { startedAt: time },
+    { startedAt: time, adoptBackups: z.boolean() },
     siteRestoreRecord,
-    (state, { startedAt }) => {
+    (state, { startedAt, adoptBackups }) => {
       const restore = state.siteRestore;
       if (restore?.startedAt !== startedAt)
         throw refusal('conflict', 'another site restore has begun', 'check its result, and confirm again');
-      return restore.isConfirmed ? restore : state.putSiteRestore({ ...restore, isConfirmed: true, scheduleIds: [] });
+      const adoptedClusterIds = withIds(restore.adoptedClusterIds, adoptBackups ? [restore.clusterId] : []);
+      if (restore.isConfirmed && adoptedClusterIds.at(-1) === restore.adoptedClusterIds.at(-1)) return restore;
+      return state.putSiteRestore({ ...restore, isConfirmed: true, scheduleIds: [], adoptedClusterIds });
     },
     FEATURES.siteBackups,
   ),

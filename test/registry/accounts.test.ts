@@ -40,10 +40,23 @@ it('reserves a restored name until it has its users', () => {
   expect(harness.registry.account('anna')).toBeNull();
 });
 
-it('refuses the late confirmation of an earlier restore', () => {
+const beginRestore = (startedAt: string, clusterId: string, scheduleIds: string[] = []) =>
+  ({ type: 'beginSiteRestore', startedAt, clusterId, scheduleIds }) as const;
+
+it('applies neither the completion nor the confirmation of an earlier restore to a later one', () => {
   const harness = atLevel5();
-  harness.do({ type: 'beginSiteRestore', startedAt: NOON, scheduleIds: ['a'] });
-  harness.do({ type: 'beginSiteRestore', startedAt: '2026-02-01T00:00:00.000Z', scheduleIds: [] });
-  harness.refuse({ type: 'confirmSiteRestore', startedAt: NOON }, 'conflict');
-  expect(harness.registry.siteRestore).toMatchObject({ isConfirmed: false, scheduleIds: ['a'] });
+  harness.do(beginRestore(NOON, 'lost', ['a']));
+  harness.do(beginRestore('2026-02-01T00:00:00.000Z', 'lost'));
+  harness.do({ type: 'completeSiteRestore', startedAt: NOON });
+  harness.refuse({ type: 'confirmSiteRestore', startedAt: NOON, adoptBackups: false }, 'conflict');
+  expect(harness.registry.siteRestore).toMatchObject({ isComplete: false, isConfirmed: false, scheduleIds: ['a'] });
+});
+
+it('adopts the backups of a cluster on request, until it is restored again', () => {
+  const harness = atLevel5();
+  const begin = (clusterId: string) => harness.do(beginRestore(NOON, clusterId)).adoptedClusterIds;
+  const confirm = (adoptBackups: boolean) =>
+    harness.do({ type: 'confirmSiteRestore', startedAt: NOON, adoptBackups }).adoptedClusterIds;
+  expect([begin('a'), confirm(false), confirm(true), confirm(false)]).toEqual([[], [], ['a'], ['a']]);
+  expect([begin('b'), confirm(false), begin('a')]).toEqual([['a'], ['a'], []]);
 });

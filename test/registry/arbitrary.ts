@@ -710,13 +710,13 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, name: node, accountId: 'first', users, tokenSecret: 'ab'.repeat(32), isLast: flag };
     }
     case 'beginSiteRestore':
-      return { type, startedAt: NOON, scheduleIds: [RUN.scheduleId] };
+      return { type, startedAt: NOON, clusterId: node, scheduleIds: [RUN.scheduleId] };
     case 'restoreToken':
       return { ...commandFor({ ...intent, type: 'createToken' }, registry), type } as Command;
     case 'completeSiteRestore':
-      return { type };
-    case 'confirmSiteRestore':
       return { type, startedAt: NOON };
+    case 'confirmSiteRestore':
+      return { type, startedAt: NOON, adoptBackups: flag };
     case 'keepDamage':
       return { type, blocks: [{ generation: generation(1), index: Number(flag) }] };
     case 'cancelScrub':

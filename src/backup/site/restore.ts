@@ -88,7 +88,7 @@ class SiteRestorer {
   async run(isSameCluster: boolean): Promise<SiteRestore> {
     const { scope, source, contents, selection, result, dryRun } = this;
     const isSite = scope.kind === 'site';
-    if (isSite) await this.restoreSettings();
+    const startedAt = isSite ? await this.restoreSettings() : null;
     await this.restoreAccounts();
     const objects = selection.hasObjects ? this.checkObjects() : null;
     if (objects === null) await this.restoreVolumes([]);
@@ -96,7 +96,8 @@ class SiteRestorer {
     if (selection.hasUsers && this.withAccess) await this.restoreUsers();
     // A token that the backed-up cluster itself lacks has been revoked.
     if (isSite && (!isSameCluster || this.request.withAccess)) await this.restoreTokens();
-    if (isSite && !dryRun && isSuccess(result)) await this.context.client.request('completeSiteRestore');
+    if (startedAt !== null && !dryRun && isSuccess(result))
+      await this.context.client.request('completeSiteRestore', { body: { startedAt } });
     const run = (contents.site ?? source.runs.at(-1))?.view ?? null;
     const unfinished =
       run?.finishedAt === null ? [`run ${run.id} had not finished; what it lacks comes from earlier backups`] : [];
@@ -112,17 +113,21 @@ class SiteRestorer {
     };
   }
 
-  private async restoreSettings(): Promise<void> {
+  /** Returns the start of the restore, which identifies it. */
+  private async restoreSettings(): Promise<string> {
     const { client, signal } = this.context;
     const catalogs = this.source.runs.map(({ catalog }) => catalog);
     const newest = new Map(catalogs.flatMap(({ schedules }) => schedules).map((schedule) => [schedule.name, schedule]));
     const body = {
+      clusterId: this.source.clusterId,
       schedules: [...newest.values()],
       key: this.context.target.identity.master?.export().toString(),
       trashRetentionMs: catalogs.at(-1)?.trashRetentionMs ?? 0,
       dryRun: this.dryRun,
     };
-    this.result.settings.push(...(await client.request('beginSiteRestore', { body }, { signal })));
+    const { startedAt, settings } = await client.request('beginSiteRestore', { body }, { signal });
+    this.result.settings.push(...settings);
+    return startedAt;
   }
 
   private async restoreAccounts(): Promise<void> {

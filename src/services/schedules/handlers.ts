@@ -5,6 +5,7 @@ import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { forecastOf } from './forecast.ts';
+import { refuseEarlyResume } from './incomplete-restore.ts';
 import { repeatRun } from './repeat.ts';
 import { beginRun } from './run.ts';
 import { volumesOf } from './selection.ts';
@@ -41,8 +42,10 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       return view(await cluster.propose({ type: 'pauseSchedule', scheduleId }));
     },
     async resumeSchedule({ name }, { principal }) {
-      const { scheduleId } = await findToChange(cluster, name, principal);
+      const schedule = await findToChange(cluster, name, principal);
+      const { scheduleId } = schedule;
       requireFeature(registry.level, 'scheduleOptions', 'resuming a schedule');
+      refuseEarlyResume(registry, schedule);
       return details(await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() }));
     },
     async runSchedule({ name, query }, { principal }) {

@@ -9,6 +9,7 @@ import type { AccountOptions } from '../accounts/handlers.ts';
 import { targetOf } from '../backups/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { accountRestoreHandlers } from './accounts.ts';
+import { confirmationHandlers } from './confirmation.ts';
 import { descriptionHandlers } from './description.ts';
 import { settingHandlers } from './settings.ts';
 
@@ -16,7 +17,8 @@ export function siteHandlers(cluster: ClusterAccess, options: AccountOptions, ba
   return {
     ...descriptionHandlers(cluster, options),
     ...accountRestoreHandlers(cluster, options),
-    ...settingHandlers(cluster, options.files, backups),
+    ...settingHandlers(cluster, backups),
+    ...confirmationHandlers(cluster, options),
     ...sessionHandlers(),
     createSiteBackup({ body }) {
       const request = { ...body, target: targetOf(body) };

@@ -1,44 +1,39 @@
-/** Restores the schedules, the API tokens and the trash retention, and confirms a restore. */
-import type { Output } from '../../api/admin.ts';
-import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { startJob } from '../../api/job.ts';
-import { MAX_LISTED_JOBS } from '../../api/job-limits.ts';
+/** Restores the schedules, the API tokens and the trash retention. */
+import type { AdminHandlers } from '../../api/handlers.ts';
 import type { RestoredSetting, SiteState } from '../../api/site-state.ts';
 import { MAX_RETENTION_MS } from '../../api/trash.ts';
 import { MasterKey } from '../../backup/crypto/master-key.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { IndexCaller } from '../../objects/index.ts';
 import { scheduleDefinition, type Token } from '../../registry/index.ts';
 import { formatRetention } from '../../terminal/times.ts';
 import type { Keyring } from '../backups/keyring.ts';
-import { resumeObjectDeletion } from '../backups/object-transfers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
-import { listJobs } from '../jobs/handlers.ts';
 import { checkCron } from '../schedules/cron.ts';
 import { checkTimeZone } from '../schedules/time-zones.ts';
 
 type Outcome = readonly [state: RestoredSetting['state'], problem?: string];
 
-export function settingHandlers(cluster: ClusterAccess, files: IndexCaller, backups: BackupProcesses) {
+export function settingHandlers(cluster: ClusterAccess, backups: BackupProcesses) {
   const { registry } = cluster;
   return {
-    async beginSiteRestore({ body: { schedules, trashRetentionMs, key, dryRun } }) {
+    async beginSiteRestore({ body: { clusterId, schedules, trashRetentionMs, key, dryRun } }) {
       await cluster.barrier();
       requireFeature(registry.level, 'siteBackups', 'a site restore');
       const master = key === undefined ? null : MasterKey.parse(Buffer.from(key));
       const scheduleIds = schedules
         .filter(({ scheduleId, paused }) => !paused && !registry.schedules.has(scheduleId))
         .map(({ scheduleId }) => scheduleId);
-      if (!dryRun) await cluster.propose({ type: 'beginSiteRestore', startedAt: cluster.now(), scheduleIds });
+      const startedAt = cluster.now();
+      if (!dryRun) await cluster.propose({ type: 'beginSiteRestore', startedAt, clusterId, scheduleIds });
       const results: RestoredSetting[] = [];
       for (const schedule of schedules)
         results.push(await resultOf('schedule', schedule.name, restoreSchedule(cluster, schedule, master, dryRun)));
       if (master !== null && !dryRun) await keepKey(cluster, backups.keys.keyring, master);
       if (trashRetentionMs > 0)
         results.push(await resultOf('setting', 'trash retention', restoreRetention(cluster, trashRetentionMs, dryRun)));
-      return results;
+      return { startedAt, settings: results };
     },
     async restoreTokens({ body: { secrets, dryRun } }) {
       await cluster.barrier();
@@ -47,15 +42,6 @@ export function settingHandlers(cluster: ClusterAccess, files: IndexCaller, back
         results.push(await resultOf('token', token.name, restoreToken(cluster, token, dryRun)));
       return results;
     },
-    async completeSiteRestore() {
-      const { startedAt } = await cluster.propose({ type: 'completeSiteRestore' });
-      return { startedAt };
-    },
-    confirmSiteRestore: ({ body }) =>
-      startJob('site-confirm', body.account ?? null, (job) => {
-        job.commit();
-        return confirm(cluster, files, body);
-      }),
   } satisfies Partial<AdminHandlers>;
 }
 
@@ -66,7 +52,7 @@ async function resultOf(kind: RestoredSetting['kind'], name: string, work: Promi
   return { kind, name, state, problem };
 }
 
-/** The schedule keeps its id, so its retention covers its old backups. Its target is checked by its first run. */
+/** The schedule keeps its id, so that it can adopt its old backups. Its target is checked by its first run. */
 async function restoreSchedule(
   cluster: ClusterAccess,
   stored: SiteState['schedules'][number],
@@ -124,40 +110,4 @@ async function restoreToken(cluster: ClusterAccess, token: Token, dryRun: boolea
   if (dryRun) return ['planned'];
   await cluster.propose({ type: 'restoreToken', token });
   return ['restored'];
-}
-
-/** The record changes last, so the health finding stays until an interrupted confirmation is repeated. */
-async function confirm(
-  cluster: ClusterAccess,
-  files: IndexCaller,
-  body: Input<'confirmSiteRestore'>['body'],
-): Promise<Output<'confirmSiteRestore'>> {
-  const { registry } = cluster;
-  await cluster.barrier();
-  const restore = body.account === undefined ? registry.siteRestore : null;
-  if (!body.dryRun) await refuseRunningRestore(cluster);
-  const paused = (restore?.scheduleIds ?? [])
-    .flatMap((id) => registry.schedules.get(id) ?? [])
-    .filter((schedule) => schedule.paused);
-  const mayPruneBackups = paused.some(({ target }) => target !== null);
-  if (mayPruneBackups && !restore?.isComplete && !body.dryRun && !body.acceptLoss)
-    throw new ArchipelagoError('conflict', 'the restore is incomplete, and its schedules would prune what it lacks', {
-      hint: 'repeat `archipelago backup restore --all` until it succeeds, or add --i-accept-loss',
-    });
-  const { buckets } = await resumeObjectDeletion(cluster, files, body);
-  if (restore !== null && !body.dryRun) {
-    for (const { scheduleId } of paused)
-      await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() });
-    await cluster.propose({ type: 'confirmSiteRestore', startedAt: restore.startedAt });
-  }
-  return { schedules: paused.map(({ name }) => name), buckets };
-}
-
-async function refuseRunningRestore(cluster: ClusterAccess): Promise<void> {
-  const { jobs } = await listJobs(cluster, MAX_LISTED_JOBS);
-  const job = jobs.find(({ kind, state }) => kind === 'site-restore' && state === 'running');
-  if (job === undefined) return;
-  throw new ArchipelagoError('in-use', 'a restore is still running', {
-    hint: `wait for it with \`archipelago job wait ${job.id}\``,
-  });
 }

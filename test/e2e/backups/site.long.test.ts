@@ -28,13 +28,21 @@ const readableBy = (Bucket: string, ...accounts: string[]) => {
 async function killAfter({ cluster }: Site, args: readonly string[], count: () => Promise<number>): Promise<void> {
   const before = await count();
   const options = ['--bandwidth', '1M', '--socket', cluster.nodes[0]!.adminSocket];
-  // Under an older Node, the launcher would start a second process, which survives the kill.
   const child = spawn(process.execPath, [LAUNCHER, 'backup', ...args, ...options], { stdio: 'ignore' });
   const exit = once(child, 'exit');
   onTestFinished(() => void child.kill('SIGKILL'));
   await expect.poll(count, PATIENT).toBeGreaterThan(before);
   child.kill('SIGKILL');
   expect(await exit).toEqual([null, 'SIGKILL']);
+}
+
+/** Returns the number of manifests afterwards. */
+async function runSchedule({ api, path }: Site): Promise<number> {
+  const { runningSince } = await api('runSchedule', { name: 'all' });
+  const lastRun = async () => (await api('scheduleInfo', { name: 'all' })).lastRun;
+  await expect.poll(lastRun, PATIENT).toMatchObject({ startedAt: runningSince });
+  expect((await lastRun())!.failures).toEqual([]);
+  return readdirSync(join(path, 'manifests')).length;
 }
 
 daemonTest('restores a plain target without keys, and gives nothing to another tenant', async () => {
@@ -86,6 +94,7 @@ daemonTest('restores an object, a bucket and an account, with keys and grants on
   const [anna, bert] = [await site.addTenant('anna'), await site.addUser('bert')];
   await anna.sdk.putBucketPolicy(readableBy('anna-files', 'bert'));
   await site.fill('disk', { account: 'anna' });
+  await api('grantAccess', { name: 'disk', body: { client: 'host1' } });
   await api('createSiteBackup', { body: target });
   const [note, path] = [{ Bucket: 'anna-files', Key: 'note' }, 'object:/anna/anna-files'];
 
@@ -110,6 +119,8 @@ daemonTest('restores an object, a bucket and an account, with keys and grants on
   await expect(restore('--account', 'anna')).rejects.toMatchObject({ code: 'conflict' });
   await purge();
   expect(statesOf(await restore('--account', 'anna'))).toEqual({ anna: 'restored', disk: 'restored' });
+  const repeated = await restore('--account', 'anna', '--with-access', '--dry-run');
+  expect(repeated.volumes).toMatchObject([{ warnings: [expect.stringContaining('lacks access grants')] }]);
   await expect(anna.read('anna-files', 'note')).rejects.toMatchObject(DENIED);
   await purge();
   await restore('object:/anna', '--with-access');
@@ -164,13 +175,6 @@ daemonTest('replaces a damaged first catalog, and amends it when a name changes 
 daemonTest('restores through a node, and the confirmed schedule adopts its backups', async () => {
   const target = newTarget('encrypted');
   const [lost, next] = await Promise.all([startSite(target), startSite(target)]);
-  const runSchedule = async ({ api }: Site) => {
-    const { runningSince } = await api('runSchedule', { name: 'all' });
-    const lastRun = async () => (await api('scheduleInfo', { name: 'all' })).lastRun;
-    await expect.poll(lastRun, PATIENT).toMatchObject({ startedAt: runningSince });
-    expect((await lastRun())!.failures).toEqual([]);
-    return readdirSync(join(target.target, 'manifests')).length;
-  };
   await lost.api('initBackupTarget', { body: target });
   const anna = await lost.addTenant('anna');
   await lost.fill('disk');
@@ -196,16 +200,62 @@ daemonTest('restores through a node, and the confirmed schedule adopts its backu
   const log = readFileSync(join(next.cluster.directory, 'n1', 'node.log'), 'utf8');
   expect([log.includes('/v1/site/users'), log.includes(anna.user.s3.secretKey)]).toEqual([true, false]);
   // The first step of a restore that is then interrupted.
-  await next.api('beginSiteRestore', { body: { schedules: [], trashRetentionMs: 0 } });
+  await next.api('beginSiteRestore', { body: { clusterId: 'lost', schedules: [], trashRetentionMs: 0 } });
   await expect(next.api('confirmSiteRestore')).rejects.toThrow('incomplete');
   await next.api('removeToken', { name: 'reader' });
   await next.api('removeUser', { account: 'anna', user: 'admin' });
   expect(statesOf(await next.restore('--all'))).toMatchObject({ reader: 'skipped', 'anna:admin': 'skipped' });
 
   await expect(next.api('runSchedule', { name: 'all' })).rejects.toThrow('paused');
-  expect(await next.api('confirmSiteRestore')).toMatchObject({ schedules: ['all'] });
+  expect(await next.cluster.json('backup', 'confirm', '--adopt-backups')).toMatchObject({ schedules: ['all'] });
   expect(await runSchedule(next)).toBeLessThanOrEqual(manifests);
   const { clusterId } = await next.api('whoAmI');
   expect(await next.cluster.json('backup', 'runs', ...next.from)).toMatchObject([{ clusterId, isComplete: true }]);
   expect(await next.cluster.json('backup', 'ls', 'disk', ...next.from)).toMatchObject([{ clusterId }]);
+});
+
+daemonTest('resumes no schedule after an incomplete restore, and prunes no backup of the source', async () => {
+  const target = newTarget('plain');
+  const [source, drill] = await Promise.all([startSite(target), startSite(target)]);
+  const manifests = () => readdirSync(join(target.target, 'manifests'));
+  await Promise.all([source.addTenant('anna'), source.fill('disk'), drill.addUser('anna')]);
+  await source.api('createSchedule', { body: { ...target, name: 'all', all: true, cron: '0 0 1 1 *', keep: 1 } });
+  await runSchedule(source);
+  const history = manifests();
+
+  expect(statesOf(await drill.restore('--all'))).toMatchObject({ anna: 'conflict', disk: 'restored' });
+  await expect.soft(drill.api('resumeSchedule', { name: 'all' })).rejects.toThrow('incomplete');
+  await drill.api('confirmSiteRestore', { body: { acceptLoss: true } });
+  for (const action of ['pauseSchedule', 'resumeSchedule'] as const) await drill.api(action, { name: 'all' });
+  await runSchedule(drill);
+  expect(manifests()).toEqual(expect.arrayContaining(history));
+  await expect(drill.api('confirmSiteRestore', { body: { adoptBackups: true } })).rejects.toThrow('incomplete');
+  const { stdout } = await cli(['backup', 'confirm', '--socket', drill.cluster.nodes[0]!.adminSocket]);
+  expect(stdout).toMatch(/are not pruned.*--adopt-backups/);
+});
+
+daemonTest('restores accounts that have only a quota or metadata', async () => {
+  const target = newTarget('plain');
+  const [lost, next] = await Promise.all([startSite(target), startSite(target)]);
+  const swift = async ({ user }: Awaited<ReturnType<Site['addUser']>>, method: string, metadata = {}) => {
+    const { headers } = await fetch(user.authUrl, { headers: { 'X-Auth-User': 'bert:admin', 'X-Auth-Key': user.key } });
+    const token = { 'X-Auth-Token': headers.get('X-Auth-Token')! };
+    return (await fetch(headers.get('X-Storage-Url')!, { method, headers: { ...token, ...metadata } })).headers;
+  };
+  await lost.addUser('anna');
+  const quota = await lost.api('setQuota', { account: 'anna', body: { bytes: 4096 } });
+  await swift(await lost.addUser('bert'), 'POST', { 'X-Account-Meta-Plan': 'gold' });
+  for (const account of ['anna', 'bert']) await lost.api('removeUser', { account, user: 'admin' });
+  await lost.backUp();
+  const { stdout } = await cli([
+    'backup',
+    'restore',
+    '--all',
+    ...next.from,
+    '--socket',
+    next.cluster.nodes[0]!.adminSocket,
+  ]);
+  expect(stdout).toContain('Restored 2 accounts, 2 account or bucket settings.');
+  expect(await next.api('getQuota', { account: 'anna' })).toEqual(quota);
+  expect((await swift(await next.addUser('bert', true), 'HEAD')).get('X-Account-Meta-Plan')).toBe('gold');
 });

@@ -3,25 +3,42 @@ import { Option } from 'commander';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
 
-export const confirmCommand = (): LeafCommand<{ account?: string; dryRun?: true; iAcceptLoss?: true }> => ({
+interface ConfirmOptions {
+  account?: string;
+  adoptBackups?: true;
+  dryRun?: true;
+  iAcceptLoss?: true;
+}
+
+export const confirmCommand = (): LeafCommand<ConfirmOptions> => ({
   usage: 'confirm',
   summary: 'Resume the schedules, lifecycle rules and expiry that a restore has paused',
   details:
-    'Objects whose time has passed are then deleted, and each schedule applies its retention to its old backups too. ' +
-    'Do not confirm a test restore while the original cluster uses the same target.',
+    'Objects whose time has passed are then deleted. The schedules prune the backups of the original cluster only ' +
+    'after --adopt-backups, which can also follow later. Never use that option for a test restore.',
   options: [
     new Option('--account <account>', 'only the buckets of this account'),
+    new Option('--adopt-backups', 'the original cluster is lost for good: apply the retention to its backups too'),
     new Option('--dry-run', 'list what is paused, and change nothing'),
     new Option('--i-accept-loss', 'confirm an incomplete restore; schedules may then prune what has not returned'),
   ],
-  examples: ['backup confirm --dry-run', 'backup confirm'],
-  async run({ api, options: { account, dryRun, iAcceptLoss: acceptLoss } }) {
-    const resumed = await api('confirmSiteRestore', { body: { account, dryRun, acceptLoss } });
+  examples: ['backup confirm --dry-run', 'backup confirm', 'backup confirm --adopt-backups'],
+  async run({ api, options: { account, adoptBackups, dryRun, iAcceptLoss: acceptLoss } }) {
+    const resumed = await api('confirmSiteRestore', { body: { account, adoptBackups, dryRun, acceptLoss } });
     const verb = dryRun ? 'Would resume' : 'Resumed';
     const lines = [
       ...resumed.schedules.map((name) => `${verb} the schedule ${name}.`),
       ...resumed.buckets.map((path) => `${verb} lifecycle rules and expiry in ${visible(path)}.`),
     ];
-    return { json: resumed, text: lines.join('\n') || 'No schedule or bucket is waiting for a confirmation.' };
+    if (lines.length === 0) lines.push('No schedule or bucket is waiting for a confirmation.');
+    if (resumed.source !== null) {
+      const backups = `The backups of cluster ${visible(resumed.source.clusterId)}`;
+      lines.push(
+        resumed.source.isAdopted
+          ? `${backups} ${dryRun ? 'would' : 'now'} expire with the retention of the restored schedules.`
+          : `${backups} are not pruned. If it is lost for good, run: archipelago backup confirm --adopt-backups`,
+      );
+    }
+    return { json: resumed, text: lines.join('\n') };
   },
 });

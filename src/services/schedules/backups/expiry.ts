@@ -18,6 +18,8 @@ export interface RetentionFacts {
   /** The start of the current run. */
   readonly startedAt: string;
   readonly clusterId: string;
+  /** The clusters that this one was restored from, and that the operator has declared lost. */
+  readonly adoptedClusterIds: readonly string[];
   /** All volumes, including those in the trash. */
   readonly volumeIds: readonly string[];
   /** The volumes of this cluster from which those were restored. */
@@ -70,15 +72,16 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
 }
 
 /**
- * Returns the schedule's manifests from this cluster, and those of a lost one that it was restored from. A restore sets
- * `createdAt`, so a cluster with a later run still exists, and applies its own retention.
+ * Returns the schedule's manifests from this cluster and from adopted ones. A restore sets `createdAt`, so a cluster
+ * with a later run still exists in spite of its adoption, and applies its own retention.
  */
 export function ownHistory<Backup extends ScheduledBackup>(all: readonly Backup[], facts: RetentionFacts): Backup[] {
   const scheduled = all.filter(({ schedule }) => schedule?.id === facts.schedule.scheduleId);
   const isOwn = ({ clusterId }: Backup) => clusterId === facts.clusterId;
   if (!scheduled.some(isOwn)) return [];
   const active = new Set(scheduled.flatMap((each) => (runOf(each) < facts.schedule.createdAt ? [] : each.clusterId)));
-  return scheduled.filter((each) => isOwn(each) || !active.has(each.clusterId));
+  const lost = facts.adoptedClusterIds.filter((id) => !active.has(id));
+  return scheduled.filter((each) => isOwn(each) || lost.includes(each.clusterId));
 }
 
 /** Returns the groups of which all members are given. A backup without a group is a group of one. */

@@ -183,6 +183,16 @@ class HostedWorker {
     const volumeIds = volumes.map(({ id }) => String(id));
     const sourceIds = volumes.flatMap(({ restoredFrom: from }) => (from?.clusterId === clusterId ? from.id : []));
     const coveredIds = volumesOf(registry, schedule).map(({ id }) => String(id));
-    return { schedule, startedAt, clusterId, volumeIds, sourceIds, coveredIds, wallMs: clock.wallMs() };
+    const adoptedClusterIds = registry.siteRestore?.adoptedClusterIds ?? [];
+    return {
+      schedule,
+      startedAt,
+      clusterId,
+      adoptedClusterIds,
+      volumeIds,
+      sourceIds,
+      coveredIds,
+      wallMs: clock.wallMs(),
+    };
   }
 }

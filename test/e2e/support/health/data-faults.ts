@@ -90,7 +90,8 @@ export const WORKER_FAULTS: readonly Fault[] = [
     name: 'a site restore',
     findings: { 'restore-unconfirmed': 'warning' },
     async cause(cluster) {
-      await cluster.admin('n1').request('beginSiteRestore', { body: { schedules: [], trashRetentionMs: 0 } });
+      const body = { clusterId: 'lost', schedules: [], trashRetentionMs: 0 };
+      await cluster.admin('n1').request('beginSiteRestore', { body });
       return () => cluster.json('backup', 'confirm');
     },
   },

@@ -21,6 +21,7 @@ function backupOf(id: string): ScheduledBackup {
 
 const FACTS = {
   ...{ startedAt: dayOf('5'), wallMs: Date.parse(dayOf('5')), clusterId: 'ours', volumeIds: ['a', 'b'] },
+  adoptedClusterIds: ['other'],
   sourceIds: ['v'],
   coveredIds: ['a', 'b'],
   schedule: { scheduleId: 's', keep: 2, createdAt: dayOf('5') },
@@ -82,4 +83,11 @@ it('adopts only the catalogs of a cluster that has not run since the restore', (
   const own = (ids: string) => ownHistory(ids.split(' ').map(backupOf), FACTS).map(({ id }) => id);
   expect(own('A1 a1t A2 a7')).toEqual(['A1', 'A2', 'a7']);
   expect(own('A1 A6 a7')).toEqual(['a7']);
+});
+
+it('prunes nothing of a source cluster that was not declared lost', () => {
+  const facts = { ...FACTS, adoptedClusterIds: ['third'] };
+  const backups = ['B1', 'B2', 'B3', 'a5<B'].map(backupOf);
+  expect(expiredBackups({ backups, damagedIds: new Set(), isFull: true }, facts)).toEqual([]);
+  expect(ownHistory(backups, facts)).toEqual(backups.slice(-1));
 });

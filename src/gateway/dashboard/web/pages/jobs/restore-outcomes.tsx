@@ -27,13 +27,13 @@ export function describeVolumeRestore(volumes: readonly RestoredVolume[]): Outco
 export function describeSiteRestore(result: SiteRestore): Outcome {
   const { run, volumes, objects, settings, dryRun } = result;
   const items = [...settings, ...volumes];
-  const summarize = (state: string, counts: ObjectCounts | undefined) => {
+  const summarize = (state: string, counts: ObjectCounts | undefined, added = 0) => {
     const kinds = items.filter((item) => item.state === state).map(({ kind }) => kind);
     const totals = [...new Set(kinds)].map((kind) => plural(kinds.filter((each) => each === kind).length, kind));
-    return [...totals, ...(counts ? describeCounts(counts) : [])].join(', ');
+    return [...totals, ...(counts ? describeCounts(counts, added) : [])].join(', ');
   };
   const present = summarize('present', objects?.present);
-  const restored = summarize(dryRun ? 'planned' : 'restored', objects?.restored);
+  const restored = summarize(dryRun ? 'planned' : 'restored', objects?.restored, objects?.addedSettings);
   const problemsIn = (...states: string[]) =>
     items.flatMap(({ kind, name, state, problem }) => (states.includes(state) ? `${kind} ${name}: ${problem}` : []));
   const warnings = [
@@ -66,8 +66,13 @@ function lostRangesOf({ name, lostRanges = [] }: Pick<RestoredVolume, 'name' | '
   return lostRanges.map(({ offset, length }) => `${name}: ${formatBytes(length)} lost at offset ${offset}`);
 }
 
-function describeCounts({ buckets, objects, versions }: ObjectCounts): string[] {
-  const counts = Object.entries({ bucket: buckets, object: objects, 'old version': versions });
+function describeCounts({ buckets, objects, versions }: ObjectCounts, settings: number): string[] {
+  const counts = Object.entries({
+    bucket: buckets,
+    object: objects,
+    'old version': versions,
+    'account or bucket setting': settings,
+  });
   return counts.flatMap(([noun, count]) => (count > 0 ? plural(count, noun) : []));
 }
 
@@ -89,11 +94,15 @@ export function UnconfirmedNotice() {
 }
 
 async function reviewPaused(): Promise<void> {
-  const { schedules, buckets } = await api('confirmSiteRestore', { body: { dryRun: true } });
+  const { schedules, buckets, source } = await api('confirmSiteRestore', { body: { dryRun: true } });
   const list = (names: string[]) => <Name wrap text={names.length === 0 ? 'None' : formatList(names, MAX_NAMED)} />;
   const facts: Fact[] = [
     ['Schedules', list(schedules)],
     ['Buckets', list(buckets)],
+    source?.isAdopted === false && [
+      'Not pruned',
+      'The backups of the original cluster, until backup confirm --adopt-backups',
+    ],
   ];
   confirmAction({
     title: 'Resume what restores have paused?',

@@ -1,0 +1,68 @@
+/** Ends a site restore, and resumes what it has paused. */
+import type { Output } from '../../api/admin.ts';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { startJob } from '../../api/job.ts';
+import { MAX_LISTED_JOBS } from '../../api/job-limits.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { AccountOptions } from '../accounts/handlers.ts';
+import { resumeObjectDeletion } from '../backups/object-transfers.ts';
+import { listJobs } from '../jobs/handlers.ts';
+import { incompleteRestore, refuseEarlyResume } from '../schedules/incomplete-restore.ts';
+
+export function confirmationHandlers(cluster: ClusterAccess, options: AccountOptions) {
+  return {
+    async completeSiteRestore({ body }) {
+      const { startedAt } = await cluster.propose({ type: 'completeSiteRestore', ...body });
+      return { startedAt };
+    },
+    confirmSiteRestore: ({ body }) =>
+      startJob('site-confirm', body.account ?? null, (job) => {
+        job.commit();
+        return confirm(cluster, options, body);
+      }),
+  } satisfies Partial<AdminHandlers>;
+}
+
+/** The record changes last, so the health finding stays until an interrupted confirmation is repeated. */
+async function confirm(
+  cluster: ClusterAccess,
+  { config, files }: AccountOptions,
+  { account, dryRun, acceptLoss, adoptBackups }: Input<'confirmSiteRestore'>['body'],
+): Promise<Output<'confirmSiteRestore'>> {
+  const { registry } = cluster;
+  if (!dryRun) await refuseRunningRestore(cluster);
+  await cluster.barrier();
+  const restore = account === undefined ? registry.siteRestore : null;
+  if (adoptBackups && restore === null)
+    throw new ArchipelagoError('invalid-argument', 'only the restore of a whole site has backups to adopt', {
+      hint: 'run `archipelago backup restore --all` first, and confirm it without --account',
+    });
+  const schedules = [...registry.schedules.values()];
+  if (restore !== null && !dryRun && !acceptLoss) {
+    if (adoptBackups && !restore.isComplete) throw incompleteRestore();
+    // The confirmation also unlocks the schedules that it does not resume.
+    for (const schedule of schedules) refuseEarlyResume(registry, schedule);
+  }
+  const { buckets } = await resumeObjectDeletion(cluster, files, { account, dryRun });
+  if (restore === null) return { schedules: [], buckets, source: null };
+  const { startedAt, clusterId, scheduleIds, adoptedClusterIds } = restore;
+  const resumed = schedules.filter(({ scheduleId, paused }) => paused && scheduleIds.includes(scheduleId));
+  if (!dryRun) {
+    for (const { scheduleId } of resumed)
+      await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() });
+    await cluster.propose({ type: 'confirmSiteRestore', startedAt, adoptBackups });
+  }
+  const canAdopt = clusterId !== config.clusterId && schedules.some(({ target }) => target !== null);
+  const source = canAdopt ? { clusterId, isAdopted: adoptBackups || adoptedClusterIds.includes(clusterId) } : null;
+  return { schedules: resumed.map(({ name }) => name), buckets, source };
+}
+
+async function refuseRunningRestore(cluster: ClusterAccess): Promise<void> {
+  const { jobs } = await listJobs(cluster, MAX_LISTED_JOBS);
+  const job = jobs.find(({ kind, state }) => kind === 'site-restore' && state === 'running');
+  if (job === undefined) return;
+  throw new ArchipelagoError('in-use', 'a restore is still running', {
+    hint: `wait for it with \`archipelago job wait ${job.id}\``,
+  });
+}
