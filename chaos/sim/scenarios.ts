@@ -4,6 +4,7 @@ import { FILE, FILE_AGED } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
 import { MODEL_AGED } from './model/aged.ts';
 import { MODEL_BACKUPS } from './model/backups/scenario.ts';
+import { MODEL_IDLE } from './model/idle.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MODEL_STALLS } from './model/stalls.ts';
@@ -30,6 +31,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL_PROTECTION,
   MODEL_BACKUPS,
   MODEL_STALLS,
+  MODEL_IDLE,
   LOST_MAJORITY,
   FLEET,
   VOLUME_AGED,

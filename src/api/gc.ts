@@ -33,6 +33,10 @@ const gcView = (z: Zod) =>
           .describe('the removals that a scoped cycle collected; absent for a full scan; since 0.4.0'),
       })
       .nullable(),
+    skipped: z
+      .object({ scans: z.number(), lastAt: timestamp(z) })
+      .exactOptional()
+      .describe('the periodic scans since the last full one that were skipped, as nothing had changed; since 0.5.0'),
     pendingRemovals: z
       .number()
       .exactOptional()

@@ -112,6 +112,8 @@ export const FEATURES = {
   exportSnapshots: 5,
   /** Commands with which an owner prepares a volume for a GC cycle, even a locked one. */
   gcPreparation: 5,
+  /** The leader skips a periodic GC scan if nothing can have become garbage. */
+  gcSkips: 5,
   /** The record of damaged blocks. */
   damageRecord: 5,
   /** Limits on what an account can create besides objects and containers. */

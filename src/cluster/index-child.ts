@@ -56,6 +56,8 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
   socket: string | null = null;
   /** The node was drained: it acquires the index only if no other node can. */
   isDrained = false;
+  /** The garbage events of all index processes so far. */
+  garbageEvents = 0;
   protected readonly peer = INDEX_PROCESS;
   protected readonly handlers: Handlers<IndexParentMethods>;
   private readonly options: IndexChildOptions;
@@ -85,6 +87,7 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
       registerClients: () => undefined,
       placeElsewhere: () => undefined,
       ensureOwner: ({ id }) => options.ensureOwner(id),
+      garbageEvent: () => void this.garbageEvents++,
     };
   }
 

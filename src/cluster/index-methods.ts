@@ -80,6 +80,8 @@ export const INDEX_PARENT = {
     ...CONTROL_PROCESS.methods,
     /** Gives a volume or the object index an owner. Fails with `stale-epoch` if it has another one already. */
     ensureOwner: method<{ id: VolumeId }>(ESSENTIAL),
+    /** See `VolumeContext.onGarbageEvent`. */
+    garbageEvent: method<None>(ESSENTIAL),
   },
 };
 

@@ -5,6 +5,7 @@
 
 import type { AuditView, ClusterView, HealthView, MembersView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
+import type { GcView } from '../api/gc.ts';
 import type { NodeProbes } from '../api/probes.ts';
 import {
   type Epoch,
@@ -112,6 +113,12 @@ export interface LivenessNotice {
 /** The progress of the full scan, or else of the scoped cycle, whose start only its own node records. */
 export interface CycleProgress extends GcProgress {
   readonly scopedStartedAt?: string;
+}
+
+/** Version 0.4.0 sends none. */
+interface GarbageReport {
+  /** The calls of `VolumeContext.onGarbageEvent` since the data process started. */
+  readonly garbageEvents: number;
 }
 
 export interface RemovalsResult extends GcResult {
@@ -327,7 +334,7 @@ export const FORWARDED_METHODS = {
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: FEATURES.jobs }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: FEATURES.indexRepair }),
   /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
-  checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }>({
+  checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }, GarbageReport | null>({
     ...SMALL_QUERY,
     timeoutMs: 10_000,
     level: FEATURES.gcRelease,
@@ -405,6 +412,7 @@ export const NODE_METHODS = {
   /** Returns the node's copy of the master key of a backup target, or null. */
   backupKey: method<{ targetId: string }, string | null>({ ...SMALL_QUERY, level: FEATURES.scheduleOptions }),
   collectNow: method<None>(QUERY),
+  skippedScans: method<None, NonNullable<GcView['skipped']> | null>({ ...SMALL_QUERY, level: FEATURES.gcSkips }),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
   releaseGenerations: method<None>({ ...SMALL_QUERY, level: FEATURES.gcRelease }),
   /** Returns the latest `limit` entries of each kind in the node's audit log. */

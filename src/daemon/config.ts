@@ -221,8 +221,8 @@ const gcSchema = z.strictObject({
     .max(30 * 86_400_000)
     .default(600_000)
     .describe(
-      'The interval between full garbage collection (GC) scans. GC also runs after each permanent removal ' +
-        'and at low space. ' +
+      'The interval between full garbage collection (GC) scans. A scan is skipped if nothing has changed. ' +
+        'GC also runs after each permanent removal and at low space. ' +
         'With 0, only `archipelago gc run` deletes anything',
     ),
   maxOperationsPerSecond: z

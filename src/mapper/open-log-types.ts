@@ -82,6 +82,8 @@ export interface OpenLogOptions {
   readonly allowsRegions?: () => boolean;
   /** Receives the durable end of the log. */
   readonly ends?: EndRecorder;
+  /** Called after each attempt to write a header, and after this owner's last write. Both can leave garbage. */
+  readonly onGarbageEvent?: (() => void) | undefined;
   readonly log: Log;
 }
 

@@ -390,7 +390,12 @@ export class OpenLog<Change extends ContentChange> {
       encodeHeader(this.options.volume, this.options.epoch, { ...header, root: checkpoint.root }),
       synced,
     );
-    await settleAll([synced, written]);
+    try {
+      await settleAll([synced, written]);
+    } finally {
+      // A write that fails may still have replaced the header.
+      this.options.onGarbageEvent?.();
+    }
     this.unfinishedCheckpoint = null;
     this.content.written(checkpoint);
     this.journal.checkpointed(header.segment);
@@ -441,6 +446,10 @@ export class OpenLog<Change extends ContentChange> {
   async close(): Promise<void> {
     await this.drain();
     this.durableEnd.stop();
-    await this.store.close();
+    try {
+      await this.store.close();
+    } finally {
+      this.options.onGarbageEvent?.();
+    }
   }
 }

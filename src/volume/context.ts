@@ -77,6 +77,8 @@ export interface VolumeContext {
   readonly mergeRateLimiter: MergeRateLimiter | null;
   /** Whether the damage record has the block object as damaged, or as healed with samples of its damage. */
   readonly isOnDamageRecord?: (block: ObjectName) => boolean;
+  /** Must be called after whatever can leave garbage without a registry change, so that GC scans again (ADR 47). */
+  readonly onGarbageEvent?: () => void;
   /** How long I/O is held while no node can serve it, before it fails. */
   readonly ioTimeoutMs: number;
   /** Without a meter, no I/O statistics are collected. */

@@ -15,11 +15,12 @@ type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'recordEnd' | 'close'>;
  * takeover's store on failure.
  */
 export async function openOwnedLog<Options extends OpenLogOptions, Opened extends OpenedLog>(
-  { registry, level, blockStore, clock }: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock'>,
+  context: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock' | 'onGarbageEvent'>,
   record: VolumeRecord,
   open: (options: Options) => Promise<Opened>,
   options: Options,
 ): Promise<Opened> {
+  const { registry, level, blockStore, clock, onGarbageEvent } = context;
   const { takeover, epoch } = options;
   const ends = {
     isEnabled: () => supports(level(), 'logEnds'),
@@ -32,11 +33,13 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
     const expected =
       expectedLog(record) ??
       (mayBeLostLog(record, takeover) ? await expectedByBlocks(blockStore, record.openGenerations) : null);
-    log = await openTaken(open, { ...options, expected, ends });
+    log = await openTaken(open, { ...options, expected, ends, onGarbageEvent });
     if (ends.isEnabled() && (!record.logEnd || expected === 'anything'))
       await recordCreation(log, record.kind === 'volume' && takeover.header === null);
     return log;
   } catch (error) {
+    // A late takeover creates the log of a removed volume again.
+    onGarbageEvent?.();
     await (log ?? takeover.store).close();
     throw error;
   }

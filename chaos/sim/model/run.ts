@@ -31,6 +31,8 @@ export type Property =
   | 'refused'
   /** An acknowledged backup stays complete until its removal, and a site returns with its settings and relations. */
   | 'restorable'
+  /** The leader skips a periodic GC scan only if that would delete nothing. */
+  | 'skips-no-garbage'
   /** A request fails only because of a fault. */
   | 'available';
 

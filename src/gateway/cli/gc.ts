@@ -171,8 +171,12 @@ function runningText({ running, unresponsiveNodes }: GcView): string {
   return `${cycle}, ${phase}: ${volumesRead} of ${volumes} maps read, ${freedText(running)} freed`;
 }
 
+function skippedText({ scans, lastAt }: NonNullable<GcView['skipped']>): string {
+  return `${plural(scans, 'periodic scan')}, most recently ${displayTime(lastAt)}: nothing had changed`;
+}
+
 function gcReport(view: GcView): string {
-  const { last, pendingRemovals = 0, cycles, freedBytes, freedObjects } = view;
+  const { last, skipped, pendingRemovals = 0, cycles, freedBytes, freedObjects } = view;
   const before =
     last === null
       ? 'none yet'
@@ -183,6 +187,7 @@ function gcReport(view: GcView): string {
     ['running', runningText(view)],
     ...(pendingRemovals === 0 ? [] : [['pending', plural(pendingRemovals, 'removal')] as const]),
     ['last', before],
+    ...(skipped === undefined ? [] : [['skipped', skippedText(skipped)] as const]),
     ['total', `${freedText({ freedBytes, freedObjects })} freed by ${plural(cycles, 'cycle')}`],
   ]);
 }

@@ -56,6 +56,7 @@ function createMetrics(node: Components, health: HealthMonitor): NodeMetrics {
     ...node.shared,
     accounts: new AccountList({ registry, files: node.callIndex, clock: systemClock }),
     seenByGc: () => node.services.gc.seen + node.services.scopedGc.seen,
+    skippedByGc: () => node.services.gc.skippedTotal,
     raft,
     links,
     counts,

@@ -100,6 +100,7 @@ export function createServices(options: ServicesOptions) {
     pollBackupWorker: (poll) => backupWorkers.poll(poll),
     stopBackupWorker: ({ workerId }) => backupWorkers.stop(workerId),
     collectNow: () => gc.collectNow(),
+    skippedScans: () => gc.skipped,
   } satisfies Partial<Handlers<NodeMethods>>;
 
   const own = { config, jobs, backupProcesses, exports };

@@ -16,7 +16,7 @@ import type { Link } from '../../net/index.ts';
 import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
 import { readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import type { Command } from '../../registry/index.ts';
-import type { Caller, Handlers } from '../../rpc/index.ts';
+import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import {
   type Binding,
   BlockBudget,
@@ -57,6 +57,8 @@ export interface DataServices {
   readonly routes: IndexRoutes;
   /** Resolves when this process has received everything that was committed before the call. */
   readonly barrier: () => Promise<void>;
+  /** Returns the number of garbage events of this process and its index processes. It never decreases. */
+  readonly countGarbageEvents: () => number;
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
@@ -68,6 +70,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const mergeRate = config.volume.mergeBytesPerSecond;
   const { readAheadBytes = store.kind === 'rados' ? RADOS_READ_AHEAD_BYTES : 0 } = config.volume;
   const readAheadBudget = new ReadAheadBudget(clock, readAheadBytes);
+  let garbageEvents = 0;
   const context: VolumeContext = {
     ...shared,
     node: config.name,
@@ -79,6 +82,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     fencePacer: new FencePacer(clock),
     lease: () => lease.current,
     mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
+    onGarbageEvent: () => void garbageEvents++,
     ioTimeoutMs: config.ioTimeoutMs,
     drain: { isActive: () => index.isDrained, placeElsewhere: (id) => request('placeElsewhere', { id }) },
   };
@@ -101,7 +105,17 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     log,
   });
   const routes = new IndexRoutes({ config, index, registry, linkTo, links, level, clock });
-  return { store, lease, volumes, readAheadBudget, index, routes, barrier: () => request('barrier', {}) };
+  const countGarbageEvents = () => garbageEvents + index.garbageEvents;
+  return {
+    store,
+    lease,
+    volumes,
+    readAheadBudget,
+    index,
+    routes,
+    countGarbageEvents,
+    barrier: () => request('barrier', {}),
+  };
 }
 
 /** Without a name, any block object may have been healed. */
@@ -109,6 +123,11 @@ function evictHealed({ store, readAheadBudget }: DataServices, name?: ObjectName
   if (name === undefined) store.evictAll?.();
   else store.evict?.(name);
   readAheadBudget.dropAll();
+}
+
+async function checkpointForGc(data: DataServices, { timeoutMs, ids }: ParametersOf<DataMethods, 'checkpointForGc'>) {
+  await data.volumes.checkpointForGc(timeoutMs, ids);
+  return { garbageEvents: data.countGarbageEvents() };
 }
 
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
@@ -177,7 +196,7 @@ export function serviceMethods(
     checkIndex: (request) => data().index.call('checkIndex', request),
     repairIndex: (request) => data().index.call('repairIndex', request),
     indexProgress: () => data().index.progress('indexProgress'),
-    checkpointForGc: ({ timeoutMs, ids }) => data().volumes.checkpointForGc(timeoutMs, ids),
+    checkpointForGc: (request) => checkpointForGc(data(), request),
     groupStep: (request) => data().volumes.groups.serve(request),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),

@@ -115,6 +115,8 @@ class IndexServices {
       records,
       blockStore: store,
       pageCache: new PageCache(),
+      // The call fails only if the data process has exited, which changes the registry.
+      onGarbageEvent: () => void request('garbageEvent', {}).catch(() => undefined),
       bootId,
       clock,
       log,

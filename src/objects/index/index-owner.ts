@@ -22,7 +22,17 @@ import { OwnedIndex } from './owned-index.ts';
 
 export type IndexContext = Pick<
   VolumeContext,
-  'node' | 'livenessEpoch' | 'registry' | 'blockStore' | 'pageCache' | 'lease' | 'level' | 'bootId' | 'clock' | 'log'
+  | 'node'
+  | 'livenessEpoch'
+  | 'registry'
+  | 'blockStore'
+  | 'pageCache'
+  | 'lease'
+  | 'level'
+  | 'bootId'
+  | 'clock'
+  | 'log'
+  | 'onGarbageEvent'
 > & {
   /** Returns the registry's records, with all changes from before the call. Without it, no hashmap is removed. */
   readonly records?: () => Promise<readonly VolumeRecord[]>;

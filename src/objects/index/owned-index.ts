@@ -88,6 +88,8 @@ export class OwnedIndex {
       openGeneration: () => generations.take(),
       giveUpGraves: () => this.releaseTombstones(),
       keepGenerations: async ({ generations: needed, released }) => {
+        // A gateway that has stalled may have written blocks after their generation was closed.
+        if (![...needed, ...released].every(isOpen)) context.onGarbageEvent?.();
         generations.keep(needed, released);
         return null;
       },

@@ -100,7 +100,11 @@ async function runningCycle(cluster: ClusterAccess, leader: string | null) {
 
 async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView> {
   await cluster.barrier();
-  const { running, progress, unresponsiveNodes } = await runningCycle(cluster, raft.status().leader);
+  const { leader } = raft.status();
+  const [{ running, progress, unresponsiveNodes }, skipped] = await Promise.all([
+    runningCycle(cluster, leader),
+    leader !== null && supports(cluster.registry.level, 'gcSkips') ? cluster.tryNode(leader, 'skippedScans', {}) : null,
+  ]);
   const { last, totals } = cluster.registry.collection();
   const pendingRemovals = cluster.registry.removals.size;
   return {
@@ -118,6 +122,7 @@ async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView>
       freedObjects: progress?.freedObjects ?? 0,
     },
     last: last && withoutUndefined(last),
+    ...(skipped && { skipped }),
     ...(pendingRemovals > 0 && { pendingRemovals }),
     ...(unresponsiveNodes && { unresponsiveNodes }),
     cycles: totals.cycles,

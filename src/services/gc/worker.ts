@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { GcView } from '../../api/gc.ts';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError, type ErrorBody, supports, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
@@ -11,6 +12,7 @@ import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
 import type { GcCycleStart, RegistryChange } from '../../registry/index.ts';
 import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, SOON_MS } from './options.ts';
+import { type EventCounts, ScanBaseline } from './scan-baseline.ts';
 
 /** A scan that no client or removal depends on waits this many times as long as the previous scan took. */
 const REST_FACTOR = 10;
@@ -27,7 +29,12 @@ export class GcWorker implements LeaderWorker {
   readonly stallMs = 5 * 60_000;
   /** The number of block objects and pages that full scans on this node have examined. */
   seen = 0;
+  /** The number of periodic scans that this node has skipped. */
+  skippedTotal = 0;
+  /** The periodic scans that this leader has skipped since its last scan. */
+  skipped: NonNullable<GcView['skipped']> | null = null;
   private readonly options: GcWorkerOptions;
+  private readonly baseline: ScanBaseline;
   private restUntilMs = 0;
   private spaceTimer: Timer | null = null;
   private isCheckingSpace = false;
@@ -40,6 +47,7 @@ export class GcWorker implements LeaderWorker {
 
   constructor(options: GcWorkerOptions) {
     this.options = options;
+    this.baseline = new ScanBaseline(options);
   }
 
   lead(tenure: Tenure): void {
@@ -49,8 +57,9 @@ export class GcWorker implements LeaderWorker {
     this.watchSpace();
   }
 
-  registryChanged({ kind }: RegistryChange): void {
-    if (kind === 'collection' && this.tenure?.isActive && this.cycle === null) this.plan();
+  registryChanged(change: RegistryChange): void {
+    this.baseline.registryChanged(change);
+    if (change.kind === 'collection' && this.tenure?.isActive && this.cycle === null) this.plan();
   }
 
   /** Starts a cycle as soon as none is running. Throws `unavailable` unless this node is the leader. */
@@ -66,6 +75,8 @@ export class GcWorker implements LeaderWorker {
   private suspend(): void {
     this.cancel();
     this.spaceTimer?.cancel();
+    this.baseline.invalidate();
+    this.skipped = null;
     this.urgent = false;
     this.cycle?.cancel(leadershipLost(this.options.node));
   }
@@ -102,7 +113,10 @@ export class GcWorker implements LeaderWorker {
     this.isCheckingSpace = false;
     if (status?.availableBytes == null || !this.tenure?.isActive || this.cycle !== null) return;
     const isLow = status.availableBytes < (status.usedBytes + status.availableBytes) * LOW_SPACE;
-    if (isLow) this.wake(this.restMs());
+    if (!isLow) return;
+    // The end of a scan also closes the descriptors that keep the space of deleted files.
+    this.baseline.invalidate();
+    this.wake(this.restMs());
   }
 
   /** Schedules a cycle after `delayMs`, unless one is due earlier. */
@@ -114,7 +128,7 @@ export class GcWorker implements LeaderWorker {
     this.dueMs = dueMs;
     this.timer = clock.setTimer(delayMs, () => {
       this.dueMs = Number.POSITIVE_INFINITY;
-      void this.run();
+      void (this.baseline.mayHold && !this.urgent ? this.skipOrRun() : this.run());
     });
   }
 
@@ -124,10 +138,24 @@ export class GcWorker implements LeaderWorker {
     this.dueMs = Number.POSITIVE_INFINITY;
   }
 
+  private async skipOrRun(): Promise<void> {
+    const { tenure } = this;
+    const counts = await this.requestCheckpoints();
+    if (!tenure?.isActive) return;
+    if (!this.baseline.holds(counts)) return this.run();
+    if (this.skipped === null) this.options.log.info({}, 'skipping periodic GC scans until something changes');
+    this.skipped = { scans: (this.skipped?.scans ?? 0) + 1, lastAt: this.now() };
+    this.skippedTotal++;
+    tenure.succeeded();
+    this.plan();
+  }
+
   private async run(): Promise<void> {
     const { tenure } = this;
     if (!tenure?.isActive || this.cycle !== null) return;
     this.urgent = false;
+    this.skipped = null;
+    this.baseline.beginScan();
     const { clock } = this.options;
     const startedMs = clock.nowMs();
     let isRecorded = false;
@@ -162,7 +190,10 @@ export class GcWorker implements LeaderWorker {
       livenessEpoch,
       startedAt: this.now(),
     });
+    const counts = await this.requestCheckpoints();
     const { freedObjects, freedBytes, seen, error } = await this.collect(begun, job);
+    // A resumed scan has swept the first part of the store with older marks.
+    if (error === null && begun.position === undefined) this.baseline.completeScan(counts);
     this.seen += seen;
     const { cycle } = begun;
     const recorded = error !== null && job.signal.aborted ? this.recordable(job.signal.reason) : error;
@@ -182,7 +213,6 @@ export class GcWorker implements LeaderWorker {
   private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
     const { request, clock, registry, propose } = this.options;
     const { signal } = job;
-    await this.requestCheckpoints();
     if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
     const ended = new AbortController();
     // If either call fails, the data process has exited, and its cycle has ended with it.
@@ -223,13 +253,12 @@ export class GcWorker implements LeaderWorker {
     return { ...reason.toBody(), ...(!isKnown && { code: 'conflict' }) };
   }
 
-  private async requestCheckpoints(): Promise<void> {
+  private requestCheckpoints(): Promise<EventCounts> {
     const { registry, links } = this.options;
-    const nodes = registry.nodes().filter(({ alive }) => alive);
+    const request = async (node: string) =>
+      (await links().call(node, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS }))?.garbageEvents ?? null;
     // The cycle does not depend on the checkpoints. It only frees less without those of a node.
-    await Promise.allSettled(
-      nodes.map(({ name }) => links().call(name, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS })),
-    );
+    return Promise.all(registry.nodes().map(({ name, alive }) => (alive ? request(name).catch(() => null) : null)));
   }
 
   private now(): string {

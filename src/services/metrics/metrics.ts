@@ -43,6 +43,8 @@ export interface MetricSources {
   readonly accounts: Pick<AccountList, 'list'>;
   /** The number of block objects and pages that GC cycles on this node have examined. */
   readonly seenByGc: () => number;
+  /** The number of periodic GC scans that this node has skipped. */
+  readonly skippedByGc: () => number;
   readonly raft: Pick<RaftNode, 'status'>;
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'isDormant' | 'connectedHubs' | 'call'>;
   readonly counts: ControlCounts;
@@ -253,7 +255,7 @@ export class NodeMetrics {
   }
 
   private gcMetrics(): MetricFamily[] {
-    const { registry, seenByGc } = this.sources;
+    const { registry, seenByGc, skippedByGc } = this.sources;
     const { totals, running, wanted, cycle, last } = registry.collection();
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
     const hasFailed = last?.error != null && last.error.code !== 'cancelled';
@@ -266,6 +268,7 @@ export class NodeMetrics {
       ),
       counter('collection_freed_bytes_total', 'Bytes freed by completed GC cycles, cluster-wide.', totals.freedBytes),
       counter('collection_seen_objects_total', 'Objects and pages examined by the GC cycles of this node.', seenByGc()),
+      counter('collection_skipped_scans_total', 'Periodic GC scans skipped by this node.', skippedByGc()),
       gauge('collection_running', '1 while a full GC scan is running on any node.', running === null ? 0 : 1),
       gauge(
         'collection_backlog',

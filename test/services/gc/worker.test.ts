@@ -1,6 +1,6 @@
 /** When GC cycles start, and on which node: the schedule with a fake data process and a manual clock. */
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
@@ -9,6 +9,7 @@ import type { GcResult, RemovalsResult } from '../../../src/cluster/protocol.ts'
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import type { Command, CommandValues } from '../../../src/registry/index.ts';
 import type { GcWorkerOptions } from '../../../src/services/gc/options.ts';
+import { MAX_BASELINE_AGE_MS } from '../../../src/services/gc/scan-baseline.ts';
 import { ScopedGcWorker } from '../../../src/services/gc/scoped-worker.ts';
 import { GcWorker } from '../../../src/services/gc/worker.ts';
 import { epoch, RegistryHarness } from '../../registry/harness.ts';
@@ -26,7 +27,7 @@ class ScheduledNode {
   readonly methods: string[] = [];
   stops = 0;
   availableBytes = 1000;
-  checkpoints: () => Promise<void> = async () => undefined;
+  checkpoints: () => Promise<unknown> = async () => undefined;
   private alive = true;
 
   constructor(intervalMs = INTERVAL_MS) {
@@ -259,4 +260,100 @@ it.each([
   node.availableBytes = 10;
   for (const _ of [1, 2]) await node.pass(30_000);
   expect(node.methods).toEqual(methods);
+});
+
+describe('a periodic scan', () => {
+  const FAILURE = { code: 'corrupt', message: 'a map cannot be read', hint: null } as const;
+  const respondWith = (checkpoints: ScheduledNode['checkpoints']) => (node: ScheduledNode) => {
+    node.checkpoints = checkpoints;
+  };
+  const elect = ({ workers }: ScheduledNode) => {
+    for (const isLeader of [false, true]) workers.leaderChanged(isLeader);
+  };
+  const CHANGES: Record<string, (node: ScheduledNode) => unknown> = {
+    'a garbage event': respondWith(async () => ({ garbageEvents: 8 })),
+    'a change of a record': ({ story }) => story.create('disk'),
+    'the restart of a node': ({ story }) => story.startNode('b'),
+    'a registry snapshot': ({ story: { registry } }) => registry.load([...registry.entries()]),
+    'a request in the registry': ({ story }) => story.do({ type: 'requestCollection' }),
+    'a request of a client': ({ gc }) => gc.collectNow(),
+    'an election': elect,
+    'a day': ({ clock }) => clock.advance(MAX_BASELINE_AGE_MS),
+  };
+  const UNKNOWNS: typeof CHANGES = {
+    'a node does not respond': respondWith(() => Promise.reject(new ArchipelagoError('timeout', 'no response'))),
+    'a node responds like version 0.4.0': respondWith(async () => null),
+    'a node is down': ({ story }) =>
+      story.do({ type: 'expireNode', node: 'b', livenessEpoch: story.registry.node('b')!.livenessEpoch, term: 1 }),
+    'the store is low on space': (node) => Object.assign(node, { availableBytes: 10 }),
+  };
+
+  /** Returns a leader in its first scan. */
+  async function startScan(prepare?: (node: ScheduledNode) => unknown, level = 5): Promise<ScheduledNode> {
+    const node = new ScheduledNode();
+    node.story.startNode('b');
+    node.story.do({ type: 'raiseLevel', level });
+    node.checkpoints = async () => ({ garbageEvents: 7 });
+    node.workers.leaderChanged(true);
+    await prepare?.(node);
+    expect(await node.pass(INTERVAL_MS)).toBe(1);
+    return node;
+  }
+
+  it('is skipped if nothing has changed, which counts as a success and leaves no record or job', async () => {
+    const node = await startScan();
+    await node.end(3);
+    const { record } = node;
+    for (const _ of [1, 2, 3]) expect(await node.pass(INTERVAL_MS)).toBe(1);
+    const lastAt = new Date(node.clock.wallMs()).toISOString();
+    expect(node.gc).toMatchObject({ skipped: { scans: 3, lastAt }, skippedTotal: 3 });
+    expect(node.workers.status()?.[1]).toMatchObject({ lastSuccessAt: lastAt, stalled: false, failing: false });
+    expect([node.record, node.jobs.list(10).length]).toEqual([record, 1]);
+  });
+
+  it.each(Object.entries(CHANGES))('runs after %s', async (_, change) => {
+    const node = await startScan();
+    await node.end(0);
+    expect(await node.pass(INTERVAL_MS)).toBe(1);
+    change(node);
+    expect([await node.pass(INTERVAL_MS), node.gc.skipped]).toEqual([2, null]);
+  });
+
+  it.each(Object.entries(CHANGES))('runs after %s during the previous scan', async (_, change) => {
+    const node = await startScan();
+    change(node);
+    await node.end(0);
+    expect(await node.pass(INTERVAL_MS)).toBe(2);
+  });
+
+  it.each(Object.entries(UNKNOWNS))('runs as long as %s', async (_, prepare) => {
+    const node = await startScan(prepare);
+    await node.end(0);
+    expect(await node.pass(INTERVAL_MS)).toBe(2);
+  });
+
+  it.each([
+    ['below level 5', 4, null],
+    ['after a failed scan', 5, FAILURE],
+  ])('runs %s', async (_, level, error) => {
+    const node = await startScan(undefined, level);
+    await node.end(0, error);
+    expect(await node.pass(INTERVAL_MS)).toBe(2);
+  });
+
+  it('runs after a scan that has closely followed a change', async () => {
+    const node = await startScan(({ clock, story }) => clock.setTimer(INTERVAL_MS - 1, () => story.startNode('b')));
+    await node.end(0);
+    expect(await node.pass(INTERVAL_MS)).toBe(2);
+  });
+
+  it('runs after a resumed scan', async () => {
+    const node = await startScan();
+    node.story.do({ type: 'advanceCollection', cycle: 1, position: { kind: 'page', cursor: 0 } });
+    node.cycles[0]!.reject(new ArchipelagoError('timeout', 'the other process has ended'));
+    await node.pass(0);
+    expect(await node.pass(4000)).toBe(2);
+    await node.end(0);
+    expect(await node.pass(INTERVAL_MS)).toBe(3);
+  });
 });

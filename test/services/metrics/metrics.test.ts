@@ -31,6 +31,7 @@ function nodeMetrics(story: RegistryHarness, sources: Partial<MetricSources> = {
     registry,
     accounts: { list: async () => [] },
     seenByGc: () => 0,
+    skippedByGc: () => 4,
     drainMark: { mode: undefined },
     raft: {
       status: () => ({
@@ -91,6 +92,7 @@ it("reports the registry's current GC statistics at each scrape", async () => {
     freed_objects_total: 0,
     freed_bytes_total: 0,
     seen_objects_total: 0,
+    skipped_scans_total: 4,
     running: 0,
     backlog: 0,
     last_seconds: 0,

@@ -8,6 +8,8 @@ export const VERSION = versionOf(LATEST_LEVEL);
 export interface Settings {
   /** Garbage collection also runs by itself, shortly after each removal, and so do periodic scrubs. */
   readonly collectsByItself: boolean;
+  /** Replaces the default of `gc.intervalMs` if garbage collection runs by itself. */
+  readonly gcIntervalMs?: number;
   /** Seeds the delays of log entries and of registry notices. Without it, both arrive at once. */
   readonly lagSeed?: number;
   /** Without it, leases never end. */
@@ -18,7 +20,7 @@ export interface Settings {
 }
 
 export function configOf(name: string, settings: Settings, directory = '/nonexistent'): NodeConfig {
-  const { collectsByItself, isAged, clusterId = 'a'.repeat(32) } = settings;
+  const { collectsByItself, gcIntervalMs = 600_000, isAged, clusterId = 'a'.repeat(32) } = settings;
   const text = `
     name = "${name}"
     clusterId = "${clusterId}"
@@ -28,6 +30,6 @@ export function configOf(name: string, settings: Settings, directory = '/nonexis
     store = { kind = "file", directory = "store" }
     volume = { ${isAged ? '' : 'mergeBytesPerSecond = 0'} }
     scrub = { intervalMs = ${collectsByItself ? 600_000 : 0} }
-    gc = { ${collectsByItself ? '' : 'intervalMs = 0'} }`;
+    gc = { intervalMs = ${collectsByItself ? gcIntervalMs : 0} }`;
   return parseConfig(text, join(directory, 'node.toml'));
 }

@@ -1,0 +1,6 @@
+/** The model scenario for skipped GC scans from a random base seed, and a search for each planted bug. */
+import { MODEL_IDLE } from '../../../chaos/sim/model/idle.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+
+itRunsFreshSeeds(MODEL_IDLE, 100);
+itFindsBugsBySearch(MODEL_IDLE, 100);
