@@ -28,6 +28,8 @@ const DEFAULT_LIMITS: PageLimits = {
 };
 /** The share of `loadedBytes` that unwritten pages never take from clean ones, which every lookup needs. */
 const CLEAN_SHARE = 1 / 4;
+/** The memory of a cached page besides its bytes. The whole map of a small volume is smaller than this. */
+export const ENTRY_BYTES = 350;
 
 export class PageCache {
   readonly limits: PageLimits;
@@ -40,10 +42,10 @@ export class PageCache {
   constructor(limits: Partial<PageLimits> = {}) {
     this.limits = { ...DEFAULT_LIMITS, ...limits };
     this.dirty = new DirtyBudget(this.loaded, this.limits.dirtyBytes);
-    this.stored = new BoundedMap(this.limits.storedBytes, (page) => page.byteLength);
+    this.stored = new BoundedMap(this.limits.storedBytes, (page) => page.byteLength + ENTRY_BYTES);
   }
 
-  /** Size of the cached encoded pages. */
+  /** Memory of the cached encoded pages. */
   get bytes(): number {
     return this.stored.weight;
   }
@@ -60,7 +62,9 @@ export class PageCache {
     if (running !== undefined) return running;
     const read = store
       .readPage(ref.generation, ref.sequence)
-      .then((bytes) => {
+      .then((page) => {
+        // Node reads a small file into a slice of its buffer pool, which would keep the whole pool allocated.
+        const bytes = page.byteLength === page.buffer.byteLength ? page : new Uint8Array(page);
         // Do not cache a damaged page, because an operator may restore it.
         if (crc32(bytes) === ref.checksum) this.stored.set(key, bytes);
         return bytes;

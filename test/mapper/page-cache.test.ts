@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { crc32, type Generation, type PageRef } from '../../src/base/index.ts';
 import { BlockMap } from '../../src/mapper/core/block-map.ts';
 import { END, PageCache, PagedTree } from '../../src/mapper/index.ts';
+import { ENTRY_BYTES } from '../../src/mapper/page-cache.ts';
 
 const GENERATION = 1 as Generation;
 const LEAVES = 20;
@@ -78,18 +79,38 @@ describe('the page cache', () => {
 
   it('stays within its size limit and evicts the least recently used pages', async () => {
     const store = new CountingStore();
-    const cache = new PageCache({ storedBytes: 1000 });
-    const [first, second, third, large] = [page(1, 400), page(2, 400), page(3, 300), page(4, 1001)];
+    const cache = new PageCache({ storedBytes: 1000 + 2 * ENTRY_BYTES });
+    const [first, second, third, large] = [page(1, 400), page(2, 400), page(3, 300), page(4, 1001 + ENTRY_BYTES)];
     for (const { ref, bytes } of [first, second, third, large]) store.pages.set(ref.sequence, bytes);
     for (const { ref } of [first, second, first, third]) await cache.read(store, ref);
-    expect(cache.bytes).toBe(700);
+    expect(cache.bytes).toBe(700 + 2 * ENTRY_BYTES);
     await cache.read(store, first.ref);
     expect(store.reads).toEqual([1, 2, 3]);
     await cache.read(store, second.ref);
     expect(store.reads).toEqual([1, 2, 3, 2]);
-    expect(cache.bytes).toBe(800);
+    expect(cache.bytes).toBe(800 + 2 * ENTRY_BYTES);
     await cache.read(store, large.ref);
     expect(cache.bytes).toBe(0);
+  });
+
+  it('counts the memory that a tiny page needs besides its bytes', async () => {
+    const store = new CountingStore();
+    const cache = new PageCache({ storedBytes: 1000 });
+    const pages = [1, 2, 3, 4, 1].map((sequence) => page(sequence, 50));
+    for (const { ref, bytes } of pages) store.pages.set(ref.sequence, bytes);
+    for (const { ref } of pages) await cache.read(store, ref);
+    expect(store.reads).toEqual([1, 2, 3, 4, 1]);
+  });
+
+  it('does not keep the larger buffer that a page was read into', async () => {
+    const { ref, bytes } = page(1, 50);
+    const slab = new Uint8Array(65_536);
+    slab.set(bytes, 8);
+    const store = { readPage: async () => slab.subarray(8, 58) };
+    const cache = new PageCache();
+    const read = await cache.read(store, ref);
+    expect([...new Uint8Array(read.buffer)]).toEqual([...bytes]);
+    expect(await cache.read(store, ref)).toBe(read);
   });
 
   it('rereads a page that was damaged or unreadable', async () => {
