@@ -419,6 +419,8 @@ export interface BlockStore {
   removeLog(volume: VolumeId): Promise<void>;
   /** Returns true if the block object exists. This is for verification, not for the data path. */
   objectExists(name: ObjectName): Promise<boolean>;
+  /** Returns true if an interrupted fence has moved the object into this log, from which a takeover puts it back. */
+  isDisplaced?(name: ObjectName, volume: VolumeId): Promise<boolean>;
   status(): Promise<StoreStatus>;
   /** Returns the part of `usedBytes` that the driver has allocated in advance. Absent if it needs no reserve. */
   reserveBytes?(): Promise<number>;

@@ -62,6 +62,7 @@ class Inspection {
   /** Blocks of the journal or of one page that are still to be looked up. */
   private readonly pending: (ObjectName & { readonly block: number })[] = [];
   private journal: StoredJournal | null = null;
+  private logId: VolumeId | null = null;
 
   constructor(store: BlockStore) {
     this.store = store;
@@ -73,6 +74,7 @@ class Inspection {
     if (log === null) return initialRoot;
     const journal = storedJournal(log, id);
     this.journal = journal;
+    this.logId = id;
     this.report.hasCheckpoint = journal.checkpoint !== null;
     if (journal.isOfTable) this.report.content = 'table';
     for (const [block, entry] of journal.blocks)
@@ -124,11 +126,16 @@ class Inspection {
     this.pending.push({ generation, index, block });
   }
 
+  private async exists(name: ObjectName): Promise<boolean> {
+    const { store, logId } = this;
+    return (await store.objectExists(name)) || (logId !== null && (await store.isDisplaced?.(name, logId)) === true);
+  }
+
   private async lookUpBlocks(): Promise<void> {
     const names = this.pending.splice(0);
     for (let at = 0; at < names.length && this.report.problem === null; at += PARALLEL) {
       const batch = names.slice(at, at + PARALLEL);
-      const exists = await Promise.all(batch.map((name) => this.store.objectExists(name)));
+      const exists = await Promise.all(batch.map((name) => this.exists(name)));
       const missing = batch[exists.indexOf(false)];
       if (missing !== undefined)
         this.report.problem = `block ${missing.block}: its object of generation ${missing.generation} is missing`;

@@ -1,8 +1,19 @@
-/** Lists and removes the objects and pages of a store directory, for GC. */
+/** Lists and removes the objects and pages of a store directory, for GC and recovery. */
 import { ArchipelagoError, type Generation, hex16, isSystemError, type VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ListingCursor, ObjectName, RemovalResult } from '../store.ts';
-import { BLOCKS, objectPath, PAGES, pagePath, unfinishedPath, VOLUMES } from './layout.ts';
+import {
+  BLOCKS,
+  displacedFrom,
+  epochOf,
+  FENCE_COPIES,
+  objectPath,
+  PAGES,
+  pagePath,
+  unfinishedPath,
+  VOLUMES,
+  volumePath,
+} from './layout.ts';
 import type { FileSystem } from './system/file-system.ts';
 
 const UNIT_BYTES = 512;
@@ -41,6 +52,22 @@ export function listLogNames(files: FileSystem, directory: string): AsyncGenerat
   return inBatches(entries(files, `${directory}/${VOLUMES}`), (name) =>
     GENERATION.test(name) ? (Number.parseInt(name, 16) as VolumeId) : null,
   );
+}
+
+/** Searches the logs of all epochs, as a takeover does (`log/displaced.ts`). */
+export async function isDisplaced(
+  files: FileSystem,
+  directory: string,
+  { generation, index }: ObjectName,
+  volume: VolumeId,
+): Promise<boolean> {
+  const logs = volumePath(directory, volume);
+  for await (const log of entries(files, logs)) {
+    if (epochOf(log.name) === null) continue;
+    for await (const { name } of entries(files, `${logs}/${log.name}/${FENCE_COPIES}`))
+      if (displacedFrom(directory, name) === objectPath(directory, generation, index)) return true;
+  }
+  return false;
 }
 
 /** Removes files sequentially, to leave libuv's few threads to guest I/O. */

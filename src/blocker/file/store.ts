@@ -33,7 +33,7 @@ import type {
 } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
-import { listLogNames, listNames, removeNames } from './listing.ts';
+import { isDisplaced, listLogNames, listNames, removeNames } from './listing.ts';
 import { sealLog } from './log/seal.ts';
 import { readLogDurably } from './log/settling.ts';
 import { type TakenLog, takeLogOver } from './log/takeover.ts';
@@ -404,6 +404,10 @@ class FileStore implements BlockStore, VolumeStoreObserver {
       if (isSystemError(error, 'ENOENT')) return false;
       throw ArchipelagoError.from(error, `looking up ${path}`);
     }
+  }
+
+  isDisplaced(name: ObjectName, volume: VolumeId): Promise<boolean> {
+    return isDisplaced(this.parts.files, this.parts.directory, name, volume);
   }
 
   async status(): Promise<StoreStatus> {

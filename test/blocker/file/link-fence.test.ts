@@ -7,6 +7,8 @@ import { openFileStore } from '../../../src/blocker/file/store.ts';
 import { type FileSystem, systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import { onServer } from '../../../src/blocker/file/system/shared-files.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { newMap } from '../../../src/mapper/core/new-map.ts';
+import { blocksOf } from '../../../src/recovery/log-inspection.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
 import { systemError } from '../../support/system-errors.ts';
 import { freshDirectory, removeDirectory } from '../support.ts';
@@ -49,6 +51,8 @@ async function setUp(isAllowed = true) {
     await volume.sync();
     const object = volume.object(GENERATION, 0);
     return {
+      store,
+      volume,
       calls,
       renameSync,
       fence: () => done((waiter) => object.fence(waiter)),
@@ -74,6 +78,17 @@ it.each([true, false])('renames over the object only below the feature level (al
   expect(statSync(path).ino).not.toBe(ino);
   expectBytes(await first.read(), OLD);
   expect(staged()).toEqual([]);
+});
+
+it("a recovery's inspection finds a displaced object, and still reports a missing one", async () => {
+  const { first, path } = await setUp();
+  first.at('link', async () => atQuota());
+  await expectCode(first.fence(), 'no-space');
+  expect(globSync(path)).toEqual([]);
+  const { pages, root } = newMap([{ generation: GENERATION, first: 0, count: 2 }], generationOf(2));
+  for (const { generation, sequence, bytes } of pages) await first.volume.writePage(generation, sequence, bytes);
+  const { problem } = await blocksOf(first.store, { id: first.volume.volume, root });
+  expect(problem).toMatch(/^block 1: .* is missing/);
 });
 
 describe.each(STEPS)('the %s of a fence', (step) => {
