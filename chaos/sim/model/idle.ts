@@ -1,7 +1,7 @@
 /** The model scenario for skipped GC scans. Most operations stand alone between two idle periods. */
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { HASHMAP_OPERATIONS } from './operations/hashmaps.ts';
-import { DISCARD, IDLE, IDLING_BUGS } from './operations/idling.ts';
+import { GARBAGE_SOURCES, IDLE, IDLING_BUGS } from './operations/idling.ts';
 import { MAINTENANCE } from './operations/maintenance.ts';
 import { MULTIPART_OPERATIONS } from './operations/multipart.ts';
 import { OBJECT_OPERATIONS } from './operations/objects.ts';
@@ -15,7 +15,7 @@ const SETTINGS = { level: LATEST_LEVEL, collectsByItself: true, gcIntervalMs: 30
 
 const OPERATIONS = [
   ...VOLUME_OPERATIONS,
-  DISCARD,
+  ...GARBAGE_SOURCES,
   ...OBJECT_OPERATIONS,
   ...MULTIPART_OPERATIONS,
   ...HASHMAP_OPERATIONS,

@@ -1,4 +1,4 @@
-/** Idle periods, in which the leader may skip periodic GC scans, and changes that the registry does not show. */
+/** Idle periods, in which the leader may skip periodic GC scans, and garbage that arises without a command. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
 import { ClosedLogs, GcCycle } from '../../../../src/mapper/index.ts';
@@ -11,6 +11,7 @@ import { withDevice } from '../checks.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { type ModelBug, replace } from '../planting.ts';
 import type { Operation, Run } from '../run.ts';
+import { ensureContainer } from './objects.ts';
 
 /** By then the leader has ended a decision for which it had already called the nodes. */
 const SETTLE_MS = 500;
@@ -79,14 +80,25 @@ async function discard(run: Run): Promise<void> {
   content.cells = content.cells.map((values, cell) => (offsetOf(cell) < BLOCK_BYTES ? [0] : values));
 }
 
+/** Does what a gateway does before it dies during an upload. */
+async function abandonUpload(run: Run): Promise<void> {
+  if (run.mayFail('write') || !(await ensureContainer(run))) return;
+  run.note('abandoned upload');
+  const generation = await run.succeed(run.anyNode().gateway.ask('openGeneration', {}));
+  await run.succeed(run.cluster.faults.store.writeBlock(generation, 0, new Uint8Array(1)));
+}
+
 export const IDLE: Operation = { name: 'idle', weight: 0, perform: idle };
-export const DISCARD: Operation = { name: 'discard', weight: 15, prelude: ['write', 'snapshot'], perform: discard };
+export const GARBAGE_SOURCES: readonly Operation[] = [
+  { name: 'discard', weight: 15, prelude: ['write', 'snapshot'], perform: discard },
+  { name: 'abandoned upload', weight: 8, perform: abandonUpload },
+];
 
 export const IDLING_BUGS: readonly ModelBug[] = [
   {
     name: 'skip-ignores-checkpoints',
     mistake: 'the leader skips a GC scan whenever the registry is unchanged',
-    seed: 1,
+    seed: 4,
     caughtBy: 'skips-no-garbage',
     plant: () =>
       replace(ScanBaseline.prototype, ScanBaseline.prototype.holds, function () {
@@ -96,7 +108,7 @@ export const IDLING_BUGS: readonly ModelBug[] = [
   {
     name: 'skip-ignores-registry',
     mistake: 'the leader skips a GC scan whenever no node reports a garbage event',
-    seed: 1,
+    seed: 4,
     caughtBy: 'skips-no-garbage',
     plant: () => replace(ScanBaseline.prototype, ScanBaseline.prototype.registryChanged, () => undefined),
   },
