@@ -19,8 +19,13 @@ it('accepts 1.2 times day 15, and names the part that exceeds it', () => {
   ]);
 });
 
-it.each(FIGURE_NAMES)('detects the steady growth of %s', (name) => {
+it.each(FIGURE_NAMES.filter((name) => name !== 'nodeFiles'))('detects the steady growth of %s', (name) => {
   expect(findGrowth(monthWith(name, (day) => 50 + day))).toEqual([expect.stringContaining('1.23 times')]);
+});
+
+it('compares the node directories with a fixed size', () => {
+  expect(findGrowth(monthWith('nodeFiles', (day) => day << 20))).toEqual([]);
+  expect(findGrowth(monthWith('nodeFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30M')]);
 });
 
 it('compares the peaks of a log that is compacted, and of nothing else', () => {

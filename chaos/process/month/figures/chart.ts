@@ -1,13 +1,13 @@
 /** Draws the figures of a month as one SVG image, with a panel for each. All axes start at zero. */
 import {
   BASE_DAY,
-  comparedOn,
   type DayRecord,
   FIGURE_NAMES,
   FIGURES,
   type FigureName,
   formatFigure,
   LAST_DAY,
+  limitOf,
   MAX_RATIO,
   PEAK_DAYS,
   ratioOf,
@@ -29,13 +29,14 @@ path { fill: none; stroke: #ddd }
 const LEGEND = [
   'Horizontal axis: the day of the month.',
   `Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
-  `Dashed: the limit, ${MAX_RATIO} times day ${BASE_DAY}.`,
+  `Dashed: the limit, ${MAX_RATIO} times day ${BASE_DAY},`,
+  'or a fixed size for the node directories.',
   `* Compacted in cycles, so the peaks of the`,
   `${PEAK_DAYS} days up to those days are compared.`,
 ];
 
 export function drawChart(records: readonly DayRecord[]): string {
-  const legend = LEGEND.map((line, row) => text(PLOT.left, PLOT.top + 8 + 17 * row, line));
+  const legend = LEGEND.map((line, row) => text(PLOT.left, PLOT.top + 17 * row, line));
   const panels = [...FIGURE_NAMES.map((name) => drawPanel(name, records)), legend];
   const [width, height] = [COLUMNS * PANEL.width, Math.ceil(panels.length / COLUMNS) * PANEL.height];
   return [
@@ -59,7 +60,7 @@ function drawPanel(name: FigureName, records: readonly DayRecord[]): string[] {
     .filter(({ day, value }) => day <= LAST_DAY && !Number.isNaN(value));
   const heading = text(12, 22, isSawtooth ? `${title} *` : title, 'class="title"');
   if (points.length === 0) return [heading];
-  const limit = MAX_RATIO * totalOf(comparedOn(BASE_DAY, name, records));
+  const limit = limitOf(name, records);
   const peak = Math.max(...points.map(({ value }) => value));
   const xOf = (day: number) => round(PLOT.left + ((PLOT.right - PLOT.left) * (day - 1)) / (LAST_DAY - 1));
   const yOf = (value: number) => round(PLOT.bottom - ((PLOT.bottom - PLOT.top) * value) / Math.max(peak, limit || 0));

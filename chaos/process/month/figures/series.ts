@@ -17,6 +17,8 @@ export interface Figure {
    * check compares the peaks of the `PEAK_DAYS` that end with them. Steady growth has the same ratio either way.
    */
   readonly isSawtooth?: true;
+  /** Replaces `MAX_RATIO` where a cycle can be longer than `PEAK_DAYS`. */
+  readonly limit?: number;
 }
 
 const TABLE = {
@@ -26,7 +28,8 @@ const TABLE = {
   targetFiles: { title: 'Files in backup targets', column: 'files' },
   registry: { title: 'Registry', column: 'registry', isBytes: true },
   raftLog: { title: 'Raft log entries', column: 'raft', isBytes: true, isSawtooth: true },
-  nodeFiles: { title: 'Node directories', column: 'nodes', isBytes: true, isSawtooth: true },
+  // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
+  nodeFiles: { title: 'Node directories', column: 'nodes', isBytes: true, isSawtooth: true, limit: 3 * (12 << 20) },
   journals: { title: 'Journals', column: 'journals', isBytes: true, isSawtooth: true },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
@@ -79,13 +82,17 @@ export function ratioOf(name: FigureName, records: readonly DayRecord[]): number
   return totalOf(comparedOn(LAST_DAY, name, records)) / totalOf(comparedOn(BASE_DAY, name, records));
 }
 
+export function limitOf(name: FigureName, records: readonly DayRecord[]): number {
+  return FIGURES[name].limit ?? MAX_RATIO * totalOf(comparedOn(BASE_DAY, name, records));
+}
+
 /** Describes each figure that is unknown or has grown too much, the latter with the parts that have grown most. */
 export function findGrowth(records: readonly DayRecord[]): string[] {
   return FIGURE_NAMES.flatMap((name) => {
     const { title } = FIGURES[name];
     const ratio = ratioOf(name, records);
-    if (ratio <= MAX_RATIO) return [];
     if (Number.isNaN(ratio)) return `${title}: unknown on day ${BASE_DAY} or ${LAST_DAY}`;
+    if (totalOf(comparedOn(LAST_DAY, name, records)) <= limitOf(name, records)) return [];
     const before = comparedOn(BASE_DAY, name, records)!;
     const parts = Object.entries(comparedOn(LAST_DAY, name, records)!)
       .map(([part, amount]) => ({ part, growth: amount - (before[part] ?? 0) }))
