@@ -258,7 +258,11 @@ export class RadosClient {
   }
 
   /** Makes a call off the data path. Resolves to the librados result and the call's text output. */
-  call(kind: CallKind, start: NativeCall, cluster = this.cluster): Promise<CallReply> {
+  call(kind: CallKind, start: NativeCall): Promise<CallReply> {
+    return this.isClosing ? Promise.resolve({ result: CLOSED, text: '' }) : this.submitCall(kind, start, this.cluster);
+  }
+
+  private submitCall(kind: CallKind, start: NativeCall, cluster: NativeCluster): Promise<CallReply> {
     return new Promise((resolve) => {
       let usedSlot = 0;
       const operation = this.take({
@@ -274,7 +278,7 @@ export class RadosClient {
   }
 
   private callEach(start: NativeCall): Promise<CallReply[]> {
-    return Promise.all(this.clusters.map((cluster) => this.call('monitors', start, cluster)));
+    return Promise.all(this.clusters.map((cluster) => this.submitCall('monitors', start, cluster)));
   }
 
   /** Runs one operation and resolves to its result. `fill` sets the operation's fields. */
@@ -305,13 +309,13 @@ export class RadosClient {
   }
 
   /**
-   * Waits for the submitted operations, whose completions use the pools, and fails later ones: a prefetch can outlast
-   * its client. No `call` may follow.
+   * Waits for the submitted operations and calls, which use the pools, and fails later ones: a prefetch or a listing
+   * can outlast its client.
    */
   async close(): Promise<void> {
     this.isClosing = true;
     // An operation waits, in a window or in the limiter, only while another is in flight.
-    while ([this.reads, this.writes].some(({ slots }) => slots.some((operation) => operation !== null)))
+    while (this.ranges.some(({ window }) => window.slots.some((operation) => operation !== null)))
       await pause(this.clock, CLOSE_CHECK_MS);
     this.timer?.cancel();
     await this.callEach((cluster, slot, binding) => binding.close(cluster, slot));

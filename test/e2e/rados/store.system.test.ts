@@ -56,6 +56,21 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expect(bytes).toBeLessThanOrEqual(8192);
   });
 
+  it('completes the listings in flight when it closes, and refuses later ones', async () => {
+    const store = await openAt(newPlace(ceph));
+    await store.writeBlock(generationOf(1), 0, pattern(1, 4096));
+    const list = async () => {
+      let objects = 0;
+      for await (const batch of store.list('object', () => true)) objects += batch.length;
+      return objects;
+    };
+    // More than the window admits at once.
+    const listings = Array.from({ length: 40 }, list);
+    await store.close();
+    expect(await Promise.all(listings)).toEqual(Array(40).fill(1));
+    await expectCode(list(), 'unavailable');
+  });
+
   it('creates and reads scattered ranges in one operation each, and never fills the holes', async () => {
     const { volume, second } = await createObject();
     const object = volume.object(generationOf(1), 2);
