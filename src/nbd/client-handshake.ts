@@ -8,6 +8,8 @@ import { type SocketReader, TLS_HINT } from './socket-reader.ts';
 const MAX_OPTION_REPLY_BYTES = 64 * 1024;
 /** No legitimate server sends more replies to one option. */
 const MAX_OPTION_REPLIES = 1000;
+/** The protocol allows a lower maximum payload only for a smaller export. */
+const MIN_PAYLOAD_BYTES = 512;
 
 /** The export's properties and the negotiated features. */
 export interface ExportInfo {
@@ -105,7 +107,8 @@ async function go(
       maxPayloadBytes = Math.min(data.readUInt32BE(10), nbd.MAX_PAYLOAD_BYTES);
     }
   }
-  if (found === null || !Number.isSafeInteger(found.sizeBytes) || maxPayloadBytes === 0) {
+  const leastPayloadBytes = Math.min(MIN_PAYLOAD_BYTES, found?.sizeBytes || 1);
+  if (found === null || !Number.isSafeInteger(found.sizeBytes) || maxPayloadBytes < leastPayloadBytes) {
     throw new ArchipelagoError(
       'io-error',
       `${negotiation.where} sent invalid information about the export '${exportName}'`,

@@ -3,7 +3,7 @@
  * paths. Requests above the server's maximum size are split.
  */
 import type { Socket } from 'node:net';
-import { ArchipelagoError, EMPTY } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, SECTOR_BYTES } from '../base/index.ts';
 import { type ExportInfo, negotiate } from './client-handshake.ts';
 import { tlsOptionsOf } from './client-tls.ts';
 import * as nbd from './protocol.ts';
@@ -20,6 +20,8 @@ export interface NbdExtent {
 const MAX_RANGE_BYTES = 1024 * 1024 * 1024;
 /** The longest structured reply chunk other than read data, such as an error message or extents. */
 const MAX_OTHER_CHUNK_BYTES = 16 * 1024 * 1024;
+/** Enough for the longest read, if each of its sectors arrives out of order. */
+const MAX_READ_RANGES = nbd.MAX_PAYLOAD_BYTES / SECTOR_BYTES;
 
 export interface NbdClientOptions {
   /** Aborting it closes the connection. */
@@ -33,8 +35,8 @@ interface Pending {
   readonly length: number;
   /** The destination of a read. */
   readonly data: Uint8Array;
-  /** The bytes of a read that have been received. */
-  arrivedBytes: number;
+  /** The ranges of `data` that have been received, in any order. */
+  readonly arrived: { readonly start: number; end: number }[];
   extents: NbdExtent[];
   error: ArchipelagoError | null;
   readonly resolve: () => void;
@@ -187,7 +189,7 @@ export class NbdClient {
         offset,
         length,
         data,
-        arrivedBytes: 0,
+        arrived: [],
         extents: [],
         error: null,
         resolve: () => resolve(pending),
@@ -225,7 +227,7 @@ export class NbdClient {
     if (pending.command === nbd.CMD_READ) {
       if (this.info.structuredReplies) throw this.protocolError('a simple reply to a read');
       if (errno === 0) await this.reader.readInto(pending.data);
-      pending.arrivedBytes = pending.length;
+      this.recordArrival(pending, 0, pending.length);
     }
     if (errno !== 0) pending.error = this.errorOf(pending, errno, '');
     this.finish(cookie, pending);
@@ -252,7 +254,14 @@ export class NbdClient {
     if (pending.command !== nbd.CMD_READ || at < 0 || at + length - 8 > pending.length)
       throw this.protocolError('data that was not requested');
     await this.reader.readInto(pending.data.subarray(at, at + length - 8));
-    pending.arrivedBytes += length - 8;
+    this.recordArrival(pending, at, length - 8);
+  }
+
+  private recordArrival({ arrived }: Pending, start: number, length: number): void {
+    const last = arrived.at(-1);
+    if (last?.end === start) last.end += length;
+    else if (length > 0 && arrived.push({ start, end: start + length }) > MAX_READ_RANGES)
+      throw this.protocolError('too many chunks for one read');
   }
 
   private takeChunk(pending: Pending, type: number, payload: Buffer): void {
@@ -269,7 +278,7 @@ export class NbdClient {
       const length = payload.readUInt32BE(8);
       if (at < 0 || at + length > pending.length) throw this.protocolError('a hole that was not requested');
       pending.data.fill(0, at, at + length);
-      pending.arrivedBytes += length;
+      this.recordArrival(pending, at, length);
     } else if (
       type === nbd.REPLY_BLOCK_STATUS &&
       pending.command === nbd.CMD_BLOCK_STATUS &&
@@ -278,6 +287,7 @@ export class NbdClient {
     ) {
       if (payload.readUInt32BE(0) !== this.info.allocationId)
         throw this.protocolError('extents of a metadata context that was not negotiated');
+      if (pending.extents.length > 0) throw this.protocolError('a second list of extents');
       for (let at = 4; at < payload.length; at += 8) {
         pending.extents.push({
           lengthBytes: payload.readUInt32BE(at),
@@ -303,8 +313,8 @@ export class NbdClient {
       return;
     }
     const isShort =
-      (pending.command === nbd.CMD_READ && pending.arrivedBytes !== pending.length) ||
-      (pending.command === nbd.CMD_BLOCK_STATUS && pending.extents.length === 0);
+      (pending.command === nbd.CMD_READ && !isFilledOnce(pending)) ||
+      (pending.command === nbd.CMD_BLOCK_STATUS && !pending.extents[0]?.lengthBytes);
     if (isShort) throw this.protocolError('an incomplete reply', pending);
     pending.resolve();
   }
@@ -333,6 +343,14 @@ export class NbdClient {
     pending?.reject(error);
     return error;
   }
+}
+
+/** The sum of the lengths is not enough: overlapping chunks would leave the buffer's earlier content in the result. */
+function isFilledOnce({ arrived, length }: Pending): boolean {
+  arrived.sort((a, b) => a.start - b.start);
+  return (
+    arrived.at(-1)?.end === length && arrived.every(({ start }, place) => start === (arrived[place - 1]?.end ?? 0))
+  );
 }
 
 function open(target: NbdTarget, where: string, signal: AbortSignal | undefined): Promise<SocketReader> {

@@ -110,6 +110,49 @@ it.each([
   await client.close();
 });
 
+/** Connects to a server that replies to the first request with one chunk for each list of 32-bit words. */
+async function connectForChunks(type: number, payloads: number[][]): Promise<NbdClient> {
+  const context = Buffer.concat([uint32(1), Buffer.from(nbd.BASE_ALLOCATION)]);
+  const chunks = payloads.flatMap((words, place) => {
+    const flags = place === payloads.length - 1 ? nbd.REPLY_FLAG_DONE : 0;
+    return [nbd.STRUCTURED_REPLY_MAGIC, (flags << 16) | type, 0, 1, 4 * words.length, ...words];
+  });
+  const script = [
+    [optionReply(nbd.OPT_STRUCTURED_REPLY, nbd.REP_ACK)],
+    [
+      optionReply(nbd.OPT_SET_META_CONTEXT, nbd.REP_META_CONTEXT, context),
+      optionReply(nbd.OPT_SET_META_CONTEXT, nbd.REP_ACK),
+    ],
+    [PLAIN[1]!],
+    chunks.map(uint32),
+  ];
+  return NbdClient.connect(await scriptedServer(script.map((parts) => Buffer.concat(parts))));
+}
+
+it('the chunks of a read may have any order, but must not overlap', async () => {
+  const read = async (...offsets: number[]) => {
+    const payloads = offsets.map((offset) => [0, offset, offset]);
+    return (await connectForChunks(nbd.REPLY_OFFSET_DATA, payloads)).read(0, 12);
+  };
+  expect(await read(8, 0, 4)).toEqual(Buffer.concat([0, 4, 8].map(uint32)));
+  await expect(read(8, 0, 0)).rejects.toMatchObject({ code: 'io-error' });
+});
+
+it.each([
+  ['an empty extent', [0]],
+  ['two lists for one context', [512, 512]],
+])('a block status with %s is refused', async (_what, lengths) => {
+  const payloads = lengths.map((length) => [1, length, 0]);
+  const client = await connectForChunks(nbd.REPLY_BLOCK_STATUS, payloads);
+  await expect(client.extents(0, MIB)).rejects.toMatchObject({ code: 'io-error' });
+});
+
+it('a maximum payload below a sector is refused', async () => {
+  const sizes = Buffer.concat([Buffer.of(0, nbd.INFO_BLOCK_SIZE), ...[1, 1, 1].map(uint32)]);
+  const go = Buffer.concat([optionReply(nbd.OPT_GO, nbd.REP_INFO, sizes), PLAIN[1]!]);
+  await expect(NbdClient.connect(await scriptedServer([PLAIN[0]!, go]))).rejects.toMatchObject({ code: 'io-error' });
+});
+
 it('requests in flight fail when the server disconnects', async () => {
   const client = await NbdClient.connect(await scriptedServer(PLAIN));
   await expect(client.read(0, 10)).rejects.toMatchObject({
