@@ -28,9 +28,9 @@ import {
   DETACH,
   DONE,
   decodeExtents,
+  decodeFailure,
   EXTENT_BYTES,
   EXTENTS,
-  errorCodec,
   extentsCodec,
   FIRST_WRITE,
   firstWriteCodec,
@@ -38,6 +38,7 @@ import {
   IO,
   ioCodec,
   MOVED,
+  malformed,
   TOKENS,
   tokensCodec,
 } from './wire.ts';
@@ -52,7 +53,7 @@ const TOKENS_TIMEOUT_MS = 30_000;
 class RemoteIo implements Completion, PayloadSink {
   io: VolumeIo | null = null;
   order = 0;
-  /** The bytes of a read that have been copied into `io.data`. */
+  /** The payload bytes of the response so far. */
   receivedBytes = 0;
   readonly sink: PayloadSink = this;
   private readonly session: RemoteVolume;
@@ -64,8 +65,8 @@ class RemoteIo implements Completion, PayloadSink {
   write(part: Uint8Array, offset: number): void {
     // An abandoned session has returned the I/O, whose buffer may already belong to another request.
     if (this.session.ended) return;
-    assert(this.io?.kind === IO_READ, 'only the response to a read has a payload');
-    this.io.data.set(part, offset);
+    const { io } = this;
+    if (io?.kind === IO_READ && offset + part.byteLength <= io.length) io.data.set(part, offset);
     this.receivedBytes += part.byteLength;
   }
 
@@ -180,10 +181,10 @@ export class RemoteVolume {
     const options = { timeoutMs: EXTENTS_TIMEOUT_MS, replyBytes: maxExtents * EXTENT_BYTES };
     while (this.link.connected && !this.link.canRequest(0, options.replyBytes)) await this.linkChange();
     const reply = await this.link.call(base ? CHANGED_EXTENTS : EXTENTS, message, null, options);
-    if (reply.status === DONE) return decodeExtents(reply.payload);
+    if (reply.status === DONE) return decodeExtents(reply.payload, length);
     if (reply.status === MOVED)
       throw new ArchipelagoError('stale-epoch', `node ${this.node} does not serve the volume now`);
-    throw ArchipelagoError.fromBody(errorCodec.decode(reply.metadata));
+    throw decodeFailure(reply.metadata);
   }
 
   /** Notifies the owner of a local client's first write. Resolves to false if the owner did not confirm it. */
@@ -285,13 +286,8 @@ export class RemoteVolume {
       return;
     }
     this.retire(remote, io);
-    if (status === DONE) {
-      if (io.kind === IO_READ)
-        assert(remote.receivedBytes === io.length, 'the response to a read has the requested length');
-      io.done(null);
-    } else {
-      io.done(ArchipelagoError.fromBody(errorCodec.decode(metadata)));
-    }
+    if (status !== DONE) io.done(decodeFailure(metadata));
+    else io.done(remote.receivedBytes === (io.kind === IO_READ ? io.length : 0) ? null : malformed('I/O response'));
     if (this.state === 'ending') this.tryEnd();
     else if (!this.waiting.empty) this.sendWaiting();
   }

@@ -13,6 +13,8 @@ import type { VolumeIo } from '../device.ts';
 
 /** The maximum distance between the oldest unacknowledged sequence number and the newest. */
 export const SEQUENCE_WINDOW = 2048;
+/** Beyond this number, a loop over a window would leave the safe integers, and never end. */
+export const MAX_SEQUENCE = Number.MAX_SAFE_INTEGER - SEQUENCE_WINDOW;
 
 /** The session counter of this process. Prefixed with the liveness epoch, a session number is never reused. */
 let lastSession = 0;

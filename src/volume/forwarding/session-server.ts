@@ -14,12 +14,12 @@ import {
   type PageRef,
   type VolumeId,
 } from '../../base/index.ts';
-import type { Handler, Link, Responder } from '../../net/index.ts';
+import { DEFAULT_LIMITS, type Handler, type Link, type Responder } from '../../net/index.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS, VolumeIo } from '../device.ts';
 import type { AttemptMessage } from '../preparation.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import type { Volume } from '../volume.ts';
-import type { DedupWindow } from './sequences.ts';
+import { type DedupWindow, MAX_SEQUENCE } from './sequences.ts';
 import {
   ATTACH,
   type AttachMessage,
@@ -47,6 +47,7 @@ import {
   type IoMessage,
   ioCodec,
   MOVED,
+  malformed,
   PREPARE,
   prepareCodec,
   SYNC_FIRST,
@@ -353,6 +354,7 @@ export class SessionServer implements Handler {
       responder.reply(MOVED, EMPTY);
       return;
     }
+    if (!isWellFormed(message, payload, responder)) throw malformed('I/O request');
     const { session, served } = found;
     const { window } = session;
     if (message.sequence !== 0) {
@@ -446,6 +448,14 @@ export class SessionServer implements Handler {
     if (sessions?.get(session.number) === session) sessions.delete(session.number);
     if (session.inFlight > 0) this.ending.add(session);
   }
+}
+
+/** The length of a read sizes a buffer, so the credit of its request must cover it. */
+function isWellFormed({ kind, length, sequence }: IoMessage, payload: Uint8Array, { replyBytes }: Responder): boolean {
+  if (sequence > MAX_SEQUENCE) return false;
+  if (kind === IO_READ) return length > 0 && length <= replyBytes && length <= DEFAULT_LIMITS.maxPayloadBytes;
+  if (kind === IO_WRITE) return length > 0 && length === payload.byteLength;
+  return kind !== IO_ZERO || length > 0;
 }
 
 function checkKind(kind: number): IoKind {

@@ -6,20 +6,13 @@
  * older session. A change also carries a sequence number, so that a resent change is not executed twice
  * (`sequences.ts`).
  */
+import { isUtf8 } from 'node:buffer';
 import protobuf from 'protobufjs/light.js';
-import {
-  assert,
-  assertCounter,
-  type Generation,
-  type PageRef,
-  readCounter,
-  viewOf,
-  writeCounter,
-} from '../../base/index.ts';
+import { ArchipelagoError, assert, type Generation, type PageRef, viewOf, writeCounter } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
 import type { IoGrant, Tokens } from '../limits/io-budget.ts';
-import { type CompletedChanges, SEQUENCE_WINDOW } from './sequences.ts';
+import { type CompletedChanges, MAX_SEQUENCE, SEQUENCE_WINDOW } from './sequences.ts';
 
 // Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup
 // of any type.
@@ -128,11 +121,24 @@ export interface ErrorMessage {
   hint: string;
 }
 
+/** A malformed message fails its request. An assertion would stop every volume of this node for a peer's fault. */
+export function malformed(what: string): ArchipelagoError {
+  return new ArchipelagoError('io-error', `a data link carried a malformed ${what}`, {
+    hint: 'check the logs and the versions of both nodes',
+  });
+}
+
+function readCounter(view: DataView, at: number, max = Number.MAX_SAFE_INTEGER): number {
+  const value = view.getUint32(at) * 2 ** 32 + view.getUint32(at + 4);
+  if (value > max) throw malformed('counter');
+  return value;
+}
+
 type FieldRule = 'uint64' | 'uint32' | 'bool' | 'string' | 'bytes';
 
 interface Codec<Message> {
   encode(message: Message): Uint8Array;
-  /** Throws on an invalid message, or on a number outside the safe integer range. */
+  /** Throws `io-error` for an invalid message, or for a number outside the safe integer range. */
   decode(bytes: Uint8Array): Message;
 }
 
@@ -152,8 +158,14 @@ function codec<Message extends object>(
   return {
     encode: (message) => type.encode(message as Record<string, unknown>).finish(),
     decode: (bytes) => {
-      const message = type.decode(bytes) as unknown as Message;
-      for (const field of counters) assertCounter(message[field] as number, `${name}.${String(field)}`);
+      let message: Message;
+      try {
+        message = type.decode(bytes) as unknown as Message;
+      } catch {
+        throw malformed(`${name} message`);
+      }
+      for (const field of counters)
+        if (!Number.isSafeInteger(message[field])) throw malformed(`${name}.${String(field)}`);
       return message;
     },
   };
@@ -201,6 +213,15 @@ export const handOverCodec = codec<HandOverMessage>('HandOver', {
 });
 export const errorCodec = codec<ErrorMessage>('Error', { code: 'string', message: 'string', hint: 'string' });
 
+/** Returns the error of a `FAILED` response, or the reason why it cannot be read. */
+export function decodeFailure(metadata: Uint8Array): ArchipelagoError {
+  try {
+    return ArchipelagoError.fromBody(errorCodec.decode(metadata));
+  } catch (error) {
+    return ArchipelagoError.from(error, 'decoding a response');
+  }
+}
+
 const NAME_BYTES = 16;
 
 /** Encodes the payload of a handover: the ids of unsynced block objects as generation (8) and index (8), big-endian. */
@@ -215,7 +236,7 @@ export function encodeObjectNames(names: readonly ObjectName[]): Uint8Array {
 }
 
 export function decodeObjectNames(bytes: Uint8Array): ObjectName[] {
-  assert(bytes.byteLength % NAME_BYTES === 0, 'block object ids have a fixed length');
+  if (bytes.byteLength % NAME_BYTES !== 0) throw malformed('list of block objects');
   const view = viewOf(bytes);
   const names: ObjectName[] = [];
   for (let at = 0; at < bytes.byteLength; at += NAME_BYTES)
@@ -250,17 +271,20 @@ export function encodeCompleted(changes: readonly CompletedChanges[]): Uint8Arra
 
 export function decodeCompleted(bytes: Uint8Array): CompletedChanges[] {
   const changes: CompletedChanges[] = [];
+  // protobufjs decodes an absent field as a plain array.
+  if (bytes.length === 0) return changes;
   const view = viewOf(bytes);
   for (let at = 0; at < bytes.byteLength; ) {
     const nameEnd = at + 1 + (bytes[at] as number);
     const end = nameEnd + 16 + DONE_BYTES;
-    assert(end <= bytes.byteLength, 'the deduplication state is complete');
+    const name = bytes.subarray(at + 1, nameEnd);
+    if (end > bytes.byteLength || !isUtf8(name)) throw malformed('deduplication state');
     const bits = bytes.subarray(nameEnd + 16, end);
-    const [origin, oldest] = [readCounter(view, nameEnd), readCounter(view, nameEnd + 8)];
+    const [origin, oldest] = [readCounter(view, nameEnd), readCounter(view, nameEnd + 8, MAX_SEQUENCE)];
     const sequences: number[] = [];
     for (let place = 0; place < SEQUENCE_WINDOW; place++)
       if (((bits[place >> 3] as number) >> (place & 7)) & 1) sequences.push(oldest + place);
-    changes.push({ node: Buffer.from(bytes.subarray(at + 1, nameEnd)).toString(), origin, oldest, sequences });
+    changes.push({ node: Buffer.from(name).toString(), origin, oldest, sequences });
     at = end;
   }
   return changes;
@@ -281,16 +305,17 @@ export function encodeExtents(extents: readonly Extent[]): Uint8Array {
   return bytes;
 }
 
-export function decodeExtents(bytes: Uint8Array): Extent[] {
-  assert(
-    bytes.byteLength > 0 && bytes.byteLength % EXTENT_BYTES === 0,
-    'extents have a fixed length, and there is at least one',
-  );
+/** The extents must cover 1 to `maxBytes` bytes. */
+export function decodeExtents(bytes: Uint8Array, maxBytes: number): Extent[] {
+  if (bytes.byteLength === 0 || bytes.byteLength % EXTENT_BYTES !== 0) throw malformed('list of extents');
   const view = viewOf(bytes);
   const extents: Extent[] = [];
-  for (let at = 0; at < bytes.byteLength; at += EXTENT_BYTES) {
+  for (let at = 0, totalBytes = 0; at < bytes.byteLength; at += EXTENT_BYTES) {
     const value = view.getBigUint64(at);
-    extents.push({ lengthBytes: Number(value >> 1n), allocated: (value & 1n) === 1n });
+    const lengthBytes = Number(value >> 1n);
+    totalBytes += lengthBytes;
+    if (lengthBytes === 0 || totalBytes > maxBytes) throw malformed('extent');
+    extents.push({ lengthBytes, allocated: (value & 1n) === 1n });
   }
   return extents;
 }
