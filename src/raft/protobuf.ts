@@ -169,6 +169,7 @@ export class ProtobufReader {
   next(): number {
     if (this.at >= this.limit) return 0;
     const tag = this.varint();
+    if (tag < 8) throw unreadable('field number 0');
     this.wireType = tag & 7;
     return Math.floor(tag / 8);
   }

@@ -163,6 +163,11 @@ describe('a frame', () => {
     expect(decodeFrame(Uint8Array.from([...bytes, ...unknown]))).toEqual(decodeFrame(bytes));
   });
 
+  it('with a field number of 0 is rejected, and does not end there', () => {
+    const bytes = encodeFrame('a', 'b', { chunkReply: { transfer: 1, next: 2, restart: false } });
+    expect(() => decodeFrame(Uint8Array.from([...bytes, 0, 0]))).toThrow(/cannot be read/);
+  });
+
   it('that is truncated, malformed or of another version is rejected with the documented errors', () => {
     const random = new Prng(3);
     for (const frame of FRAMES.slice(0, 30)) {
