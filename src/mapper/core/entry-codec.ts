@@ -73,7 +73,9 @@ export function fromBitmapForm(index: number, form: BitmapForm): BlockEntry {
     previous = source;
   }
   const own = { generation: form.generation, index };
-  return entryOfRuns(own, [{ generation: form.base, index: form.baseIndex, peakUnits: UNITS }], runs);
+  const base = { generation: form.base, index: form.baseIndex, peakUnits: UNITS };
+  // An object that is its own base holds every unit. The extent form could not store it twice.
+  return entryOfRuns(own, [base], sameObject(own, base) ? [toRun(0, 0)] : runs);
 }
 
 export function writeBitmapForm(view: DataView, at: number, entry: BlockEntry): void {

@@ -47,6 +47,8 @@ const LISTS_AT = 96;
 const CHECKSUM_BYTES = 4;
 const FLAG_ROOT = 1;
 const TWO_TO_32 = 0x1_0000_0000;
+/** An owner increments the segment number, which must stay a safe integer. */
+const MAX_SEGMENT = 2 ** 52;
 
 export interface StoredHeader {
   readonly volume: VolumeId;
@@ -122,9 +124,9 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
   }
   if (version === 0 || length < LISTS_AT + CHECKSUM_BYTES)
     throw damaged(volume, `has version ${version} and ${length} bytes`);
-  const counter = (at: number): number => {
+  const counter = (at: number, max = Number.MAX_SAFE_INTEGER): number => {
     const value = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
-    if (!Number.isSafeInteger(value)) throw damaged(volume, `has an invalid number at byte ${at}`);
+    if (value > max) throw damaged(volume, `has an invalid number at byte ${at}`);
     return value;
   };
   if (counter(16) !== volume) throw damaged(volume, `belongs to volume ${counter(16)}`);
@@ -157,7 +159,7 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
     epoch: counter(24) as Epoch,
     header: {
       root,
-      segment: counter(64),
+      segment: counter(64, MAX_SEGMENT),
       namingGeneration,
       liveGenerations,
       uncleanGenerations,

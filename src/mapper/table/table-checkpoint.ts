@@ -148,7 +148,7 @@ export class TableCheckpoint implements LogCheckpoint {
     assert(this.sequence < this.nextSequence, 'a checkpoint has reserved enough sequence numbers');
     const name = { generation: this.generation, sequence: this.sequence++ };
     const ref = { ...name, checksum: crc32(bytes), blocks: keyCount };
-    const page = new TablePage(ref, bytes, ref.checksum);
+    const page = new TablePage(ref, bytes, 'encoder');
     if (page.level === 0) this.tree.cacheFilter(ref, filter ?? page.filter());
     else if (page.count === 1) this.singles.set(ref.sequence, page);
     // After the loss of a header, the last page of an interrupted checkpoint must not lack its children.

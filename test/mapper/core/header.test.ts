@@ -41,7 +41,7 @@ describe('a volume header', () => {
     });
     const rest = fc.record({
       root: fc.option(root),
-      segment: counter,
+      segment: fc.nat(2 ** 52),
       uncleanGenerations: list(0),
       nextPageSequence: counter,
     });

@@ -3,9 +3,10 @@
  * count each), then the value. Numbers are varints: 7 bits per byte, lowest first, with the highest bit set if another
  * byte follows.
  */
-import { assert, type Generation } from '../../../base/index.ts';
+import { ArchipelagoError, assert, type Generation } from '../../../base/index.ts';
 import type { BlockRun } from '../../core/types.ts';
 import { type ByteString, toBytes } from './byte-string.ts';
+import { DAMAGE_HINT } from './page.ts';
 import type { TableEntry } from './types.ts';
 
 const NUMBER_BYTES = 8;
@@ -22,7 +23,7 @@ export function encodeCell({ blocks, value }: Omit<TableEntry, 'key'>): ByteStri
   return bytes.toString('latin1', 0, at + value.byteLength);
 }
 
-/** Throws `RangeError` for an invalid cell. */
+/** Throws `corrupt` for an invalid cell. */
 export function decodeCell(cell: ByteString): Omit<TableEntry, 'key'> {
   const { blocks, end } = decodeBlocks(cell);
   return { blocks, value: toBytes(cell.slice(end)) };
@@ -34,13 +35,17 @@ export const valueIn = (cell: ByteString): ByteString => cell.slice(decodeBlocks
 function decodeBlocks(cell: ByteString): { blocks: BlockRun[]; end: number } {
   const read = { blocks: [] as BlockRun[], end: 0 };
   const count = readNumber(cell, read);
-  if (count > cell.length) throw new RangeError(`${count} runs of blocks in ${cell.length} bytes`);
-  while (read.blocks.length < count)
-    read.blocks.push({
+  if (count > cell.length) throw malformed(`${count} runs of blocks in ${cell.length} bytes`);
+  while (read.blocks.length < count) {
+    const run = {
       generation: readNumber(cell, read) as Generation,
       first: readNumber(cell, read),
       count: readNumber(cell, read),
-    });
+    };
+    if (run.generation === 0 || run.count === 0 || !Number.isSafeInteger(run.first + run.count))
+      throw malformed('an invalid run of blocks');
+    read.blocks.push(run);
+  }
   return read;
 }
 
@@ -51,10 +56,14 @@ function readNumber(cell: ByteString, read: { end: number }): number {
     const byte = cell.charCodeAt(read.end++);
     number += (byte % SEVEN_BITS) * scale;
     if (byte >= SEVEN_BITS) continue;
-    if (!Number.isSafeInteger(number)) throw new RangeError(`${number} is not a safe integer`);
+    if (!Number.isSafeInteger(number)) throw malformed(`the number ${number}`);
     return number;
   }
-  throw new RangeError('unterminated varint');
+  throw malformed('an unterminated varint');
+}
+
+function malformed(what: string): ArchipelagoError {
+  return new ArchipelagoError('corrupt', `a table cell has ${what}`, { hint: DAMAGE_HINT });
 }
 
 function writeNumber(bytes: Uint8Array, at: number, number: number): number {

@@ -8,6 +8,12 @@ import type { ByteString } from './byte-string.ts';
 const PUT = 1;
 const REMOVED = 2;
 
+/**
+ * A cell has no limit here: a checkpoint must be able to write whatever the journal holds. A large row gets a page of
+ * its own.
+ */
+export const MAX_KEY_BYTES = 4096;
+
 /** A null cell removes the key. */
 export type KeyChange = readonly [key: ByteString, cell: ByteString | null];
 
@@ -45,6 +51,7 @@ export function decodeKeyChanges(record: Uint8Array): KeyChange[] {
     const kind = number(1);
     if (kind !== PUT && kind !== REMOVED) throw malformed(at - 1);
     const key = text(number(2));
+    if (kind === PUT && key.length > MAX_KEY_BYTES) throw malformed(at);
     changes.push([key, kind === PUT ? text(number(4)) : null]);
   }
   return changes;

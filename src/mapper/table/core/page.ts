@@ -32,7 +32,7 @@ import {
 } from '../../../base/index.ts';
 import { BloomFilter, hashOf, hashOfRange } from './bloom-filter.ts';
 import { type ByteString, toByteString, toBytes } from './byte-string.ts';
-import type { KeyChange } from './change.ts';
+import { type KeyChange, MAX_KEY_BYTES } from './change.ts';
 
 const PAGE_VERSION = 1;
 const MAGIC = 0x41725470;
@@ -43,12 +43,6 @@ const REF_BYTES = 28;
 const TWO_TO_32 = 0x1_0000_0000;
 /** A Bloom filter has space for later insertions, so that most checkpoints can keep it. */
 const FILTER_GROWTH = 1.25;
-
-/**
- * A cell has no limit here: a checkpoint must be able to write whatever the journal holds. A large row gets a page of
- * its own.
- */
-const MAX_KEY_BYTES = 4096;
 
 export const DAMAGE_HINT =
   'run `archipelago objects check`; restore what it names from a copy of the store, or give it up with ' +
@@ -111,13 +105,13 @@ export class TablePage {
   private readonly rowsAt: number;
 
   /**
-   * Verifies the bytes against their reference. `checksum` is for a caller that has computed it already. Throws
-   * `corrupt` or `unsupported-version`.
+   * Verifies the bytes against their reference, unless the caller has just encoded them. Throws `corrupt` or
+   * `unsupported-version`.
    */
-  constructor(ref: PageRef, stored: Uint8Array, checksum = crc32(stored)) {
+  constructor(ref: PageRef, stored: Uint8Array, origin: 'store' | 'encoder' = 'store') {
     const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.byteLength);
     if (bytes.byteLength < HEADER_BYTES) throw damaged(ref, `is ${bytes.byteLength} bytes long, less than its header`);
-    if (checksum !== ref.checksum) throw damaged(ref, 'fails its checksum');
+    if (origin === 'store' && crc32(stored) !== ref.checksum) throw damaged(ref, 'fails its checksum');
     if (bytes.readUInt32BE(0) !== MAGIC) throw damaged(ref, 'is not a table page');
     const version = bytes.readUInt16BE(4);
     if (version > PAGE_VERSION) {
@@ -137,6 +131,28 @@ export class TablePage {
     )
       throw damaged(ref, `has ${this.count} rows that do not fill it`);
     this.prefix = bytes.toString('latin1', HEADER_BYTES, this.listAt);
+    if (origin === 'store') this.checkRows(ref);
+  }
+
+  /** All other methods rely on the bounds and the order of the rows. */
+  private checkRows(ref: PageRef): void {
+    const { listAt, rowsAt, count } = this;
+    const { length } = this.bytes;
+    const view = viewOf(this.bytes);
+    for (let row = 0, start = rowsAt, previousAt = 0, previousBytes = -1; row < count; row++) {
+      const end = rowsAt + view.getUint32(listAt + row * END_BYTES);
+      const keyAt = start + KEY_LENGTH_BYTES;
+      if (keyAt > end || end > length) throw damaged(ref, `has an invalid end of row ${row}`);
+      const keyBytes = view.getUint16(start);
+      if (keyAt + keyBytes > end || this.prefix.length + keyBytes > MAX_KEY_BYTES)
+        throw damaged(ref, `has an invalid key in row ${row}`);
+      if ((compare(view, previousAt, keyAt, Math.min(previousBytes, keyBytes)) || previousBytes - keyBytes) >= 0)
+        throw damaged(ref, `has row ${row} out of order`);
+      if (this.level > 0 && !isRef(view, keyAt + keyBytes, end)) throw damaged(ref, `has no reference in row ${row}`);
+      previousAt = keyAt;
+      previousBytes = keyBytes;
+      start = end;
+    }
   }
 
   key(row: number): ByteString {
@@ -289,6 +305,21 @@ export function encodeRef({ generation, sequence, checksum, blocks }: PageRef): 
   view.setUint32(16, checksum);
   writeCounter(view, 20, blocks);
   return toByteString(bytes);
+}
+
+function isRef(view: DataView, at: number, end: number): boolean {
+  if (end - at !== REF_BYTES) return false;
+  return Number.isSafeInteger(
+    Math.max(view.getUint32(at), view.getUint32(at + 8), view.getUint32(at + 20)) * TWO_TO_32,
+  );
+}
+
+/** Compares `length` bytes at two offsets. */
+function compare(view: DataView, one: number, other: number, length: number): number {
+  let same = 0;
+  while (same + 4 <= length && view.getInt32(one + same) === view.getInt32(other + same)) same += 4;
+  while (same < length && view.getUint8(one + same) === view.getUint8(other + same)) same++;
+  return same < length ? view.getUint8(one + same) - view.getUint8(other + same) : 0;
 }
 
 function rowText(key: ByteString, cell: ByteString, prefixLength: number): ByteString {
