@@ -12,6 +12,13 @@ export interface RecordCodec<Record> {
   decode(bytes: Uint8Array, start?: number, end?: number): Record;
 }
 
+/** protobufjs encodes a lone surrogate in a short string as invalid UTF-8, which its own decoder refuses. */
+class RecordWriter extends protobuf.BufferWriter {
+  override string(value: string): protobuf.Writer {
+    return super.string(value.toWellFormed());
+  }
+}
+
 /** `what` names the record in errors. `messages` are the types that `fields` refer to. */
 export function recordCodec<Record extends object>(
   what: string,
@@ -20,7 +27,7 @@ export function recordCodec<Record extends object>(
 ): RecordCodec<Record> {
   const type = protobuf.Root.fromJSON({ nested: { ...messages, Record: { fields } } }).lookupType('Record');
   return {
-    encode: (record, version = 1) => type.encode(record as object, protobuf.Writer.create().uint32(version)).finish(),
+    encode: (record, version = 1) => type.encode(record as object, new RecordWriter().uint32(version)).finish(),
     decode(bytes, start = 0, end = bytes.length) {
       const version = bytes[start] ?? 0;
       if (version < 1 || version > newestVersion)

@@ -159,3 +159,8 @@ describe('a packed listing', () => {
     ]);
   });
 });
+
+it('a record with a lone surrogate stays readable', () => {
+  const entry = codec.accountEntry(key, { ...account, headers: { 'x-\udc00': 'a\ud800' } });
+  expect(codec.accountOf(entry)?.headers).toEqual({ 'x-\ufffd': 'a\ufffd' });
+});
