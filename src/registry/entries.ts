@@ -127,7 +127,8 @@ export function withMember(entries: readonly StoredEntry[], node: NodeRecord, le
 /** Throws `unsupported-version` or `corrupt`, the latter also if the key does not match the value. */
 export function decodeEntry(key: string, bytes: Uint8Array): RegistryEntry {
   const what = `registry entry ${JSON.stringify(key)}`;
-  const kind = KINDS[key.split('/', 1)[0] ?? ''];
+  const [letter = ''] = key.split('/', 1);
+  const kind = Object.hasOwn(KINDS, letter) ? KINDS[letter] : undefined;
   if (kind === undefined) throw corrupt(what, 'unknown kind of key');
   const entry = { kind, value: unpack(FORMATS[kind].schema, bytes, what) } as RegistryEntry;
   const own = keyOf(entry.kind, entry.value as never);

@@ -14,6 +14,7 @@
  *
  *   {"format":"archipelago-registry-changes", … ,"base":812,"part":1}
  */
+import { constants } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import { z } from 'zod';
@@ -24,7 +25,7 @@ const VERSION = 1;
 const FULL = 'archipelago-registry';
 const CHANGES = 'archipelago-registry-changes';
 /** Limit on the decompressed size, far above that of any real registry. */
-const MAX_TEXT_BYTES = 2 ** 30 - 1;
+const MAX_TEXT_BYTES = constants.MAX_STRING_LENGTH;
 
 const counter = z.int().min(0);
 const origin = {
@@ -154,7 +155,11 @@ function entryOf(line: string, what: string): ChangedEntry {
   if (!parsed.success) throw corrupt(what, 'an entry is malformed', parsed.error);
   const [key, level, value] = parsed.data;
   if (level === undefined) return { key, value: null };
-  return { key, value: Buffer.concat([Uint8Array.of(level), Buffer.from(JSON.stringify(value))]) };
+  try {
+    return { key, value: Buffer.concat([Uint8Array.of(level), Buffer.from(JSON.stringify(value))]) };
+  } catch (cause) {
+    throw corrupt(what, 'the value of an entry is missing, or nested too deeply', cause);
+  }
 }
 
 function parseLine(line: string, what: string): unknown {
