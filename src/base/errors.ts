@@ -82,7 +82,7 @@ export class ArchipelagoError extends Error {
 
   /** Rebuilds an error that another process sent; an unknown code becomes `internal`. */
   static fromBody(body: { code: string; message: string; hint?: string | null }): ArchipelagoError {
-    const code = body.code in CODES ? (body.code as ErrorCode) : 'internal';
+    const code = Object.hasOwn(CODES, body.code) ? (body.code as ErrorCode) : 'internal';
     return new ArchipelagoError(code, body.message, body.hint == null ? {} : { hint: body.hint });
   }
 

@@ -259,10 +259,13 @@ export class Session {
         this.settle(header.requestId)?.replied(header.type, metadata, payload);
         this.owner.progressed();
         break;
-      case KIND_FAILURE:
-        this.settle(header.requestId)?.failed(decodeError(metadata));
+      case KIND_FAILURE: {
+        // If this throws, the request must still be outstanding, so that it fails with the connection.
+        const error = decodeError(metadata);
+        this.settle(header.requestId)?.failed(error);
         this.owner.progressed();
         break;
+      }
       case KIND_KEEP_ALIVE:
         this.peerFactor = Math.min(Math.max(header.type, 1), MAX_KEEP_ALIVE_FACTOR);
         break;

@@ -1,5 +1,5 @@
 /** Calls between nodes, as JSON payloads of request frames on a link. */
-import type { ArchipelagoError, Clock } from '../base/index.ts';
+import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { Link, Responder } from '../net/index.ts';
 import { fromJson, toJson } from './json.ts';
 import { type LinkFormat, LinkRequests } from './link-requests.ts';
@@ -8,7 +8,7 @@ import { type Caller, dispatch, type Handlers, type MethodTable } from './method
 /** The wire format of one protocol. The payload of a response is always the result as JSON. */
 export interface LinkCodec extends LinkFormat {
   encode(method: string, parameters: unknown): unknown;
-  decode(payload: never): { method: string; parameters: unknown };
+  decode(payload: never): { method?: unknown; parameters?: unknown } | null;
 }
 
 export class LinkCalls<Table extends MethodTable> {
@@ -38,7 +38,8 @@ export class LinkCalls<Table extends MethodTable> {
 
   /** Serves a request frame of the codec's type. */
   serve(payload: Uint8Array, responder: Responder): void {
-    const { method, parameters } = this.codec.decode(fromJson(payload));
+    const { method, parameters } = this.codec.decode(fromJson(payload)) ?? {};
+    if (typeof method !== 'string') throw new ArchipelagoError('invalid-argument', 'a call must name its method');
     const respond = (value: unknown) => this.requests.respond(responder, toJson(value));
     dispatch(this.handlers, method, parameters, respond, (error) => responder.fail(error));
   }
