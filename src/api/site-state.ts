@@ -34,8 +34,16 @@ const siteToken = (z: Zod) =>
     expiresAtMs: wallMs(z).nullable(),
   });
 
+/** A restore passes a schedule on unchecked, and `JSON.stringify` overflows the stack on a deeply nested value. */
+const isShallow = (value: unknown, levels = 16): boolean =>
+  typeof value !== 'object' ||
+  (levels > 0 && Object.values(value ?? {}).every((member) => isShallow(member, levels - 1)));
+
 const siteSchedule = (z: Zod) =>
-  z.looseObject({ scheduleId: hex(z, 16), name: z.string().max(64) }).describe('its definition in the registry');
+  z
+    .looseObject({ scheduleId: hex(z, 16), name: z.string().max(64) })
+    .refine((schedule) => isShallow(schedule), 'is nested too deeply')
+    .describe('its definition in the registry');
 
 export type SiteState = Infer<typeof siteState>;
 export const siteState = (z: Zod) =>

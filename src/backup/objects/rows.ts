@@ -48,7 +48,11 @@ const empty = z.literal('');
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 const mode = z.enum(['GOVERNANCE', 'COMPLIANCE']);
 const headerValue = text.regex(/^[^\r\n\0]*$/);
-const headers = z.record(headerValue, headerValue);
+/** `z.record` would skip a member named `__proto__`. */
+const headers = z.preprocess(
+  (value) => typeof value === 'object' && value !== null && !Array.isArray(value) && Object.entries(value).flat(),
+  z.array(headerValue),
+);
 const checksum = z.strictObject({ algorithm: headerValue, value: headerValue }).optional();
 const keyPart = (maxBytes: number) =>
   z.string().refine((name) => Buffer.byteLength(name) <= maxBytes && name.isWellFormed() && !name.includes('\0'));

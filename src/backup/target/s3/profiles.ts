@@ -1,8 +1,8 @@
 /** Parses an AWS credentials or configuration file as people type it. No error repeats a value, which may be secret. */
 import { ArchipelagoError } from '../../../base/index.ts';
 
-const SECTION = /^\[\s*(?:profile\s+)?(.*?)\s*\]$/i;
-const ASSIGNMENT = /^(?:(?:export|set)\s+)?["']?([a-z][\w .-]*?)["']?\s*(?:=|:(?!\/\/))\s*(.*)$/is;
+const SECTION = /^\[(?:\s*profile\s)?(.*)\]$/i;
+const ASSIGNMENT = /^(?:(?:export|set)\s+)?["']?([a-z](?:[\w .-]*[\w.-])?)\s*(?:["']\s*)?(?:=|:(?!\/\/))\s*(.*)$/is;
 const QUOTED = /^["'“‘](.*)["'”’][;,]?$/s;
 
 /** The other names of settings, without `aws_`. Most are those of the environment variables. */
@@ -41,7 +41,7 @@ export class ProfileFile {
       .entries()) {
       const text = raw.split(/(?:^|\s)[#;]/)[0]!.trim();
       if (text === '') continue;
-      const name = SECTION.exec(text)?.[1];
+      const name = SECTION.exec(text)?.[1]?.trim();
       const indent = raw.length - raw.trimStart().length;
       if (name !== undefined || (parent !== null && indent <= parent.indent)) parent = null;
       if (name !== undefined) {
