@@ -1,0 +1,41 @@
+/** The fuzz targets. Their modules are loaded on demand. */
+import type { FuzzTarget } from './oracle.ts';
+
+type Entry = readonly [summary: string, load: () => Promise<FuzzTarget>];
+
+const backups = () => import('./targets/backups.ts');
+const links = () => import('./targets/links.ts');
+const maps = () => import('./targets/maps.ts');
+const metadata = () => import('./targets/metadata.ts');
+const nbd = () => import('./targets/nbd.ts');
+const s3 = () => import('./targets/s3.ts');
+const settings = () => import('./targets/settings.ts');
+
+export const TARGETS: Readonly<Record<string, Entry>> = {
+  'nbd-server': ['the options and requests of an NBD client', async () => (await nbd()).fuzzServer],
+  'nbd-client': ['the replies of an NBD server', async () => (await nbd()).fuzzClient],
+  'control-link': ['Noise and yamux framing, the handshake, calls', async () => (await links()).fuzzControlLink],
+  'data-link': ['forwarded I/O and handovers, and the responses', async () => (await links()).fuzzDataLink],
+  'raft-frame': ['Raft messages and snapshot chunks', async () => (await metadata()).fuzzRaftFrame],
+  'map-page': ['leaves and inner pages of versions 1 to 3', async () => (await maps()).fuzzPage],
+  'map-header': ['volume headers of versions 1 and 2', async () => (await maps()).fuzzHeader],
+  journal: ['chains of segments, with all kinds of map records', async () => (await maps()).fuzzJournal],
+  'object-index': ['its pages, cells and journal records', async () => (await metadata()).fuzzObjectIndex],
+  'registry-backup': ['registry backups and their entries', async () => (await metadata()).fuzzRegistryBackup],
+  manifest: ['backup manifests and chunk files', async () => (await backups()).fuzzManifest],
+  catalog: ['the catalogs of site backups', async () => (await backups()).fuzzCatalog],
+  'object-rows': ['the object records of site backups', async () => (await backups()).fuzzObjectRows],
+  envelope: ['encrypted backup files', async () => (await backups()).fuzzEnvelope],
+  's3-chunks': ['aws-chunked bodies, signed and unsigned', async () => (await s3()).fuzzChunks],
+  policy: ['bucket policies and their evaluation', async () => (await s3()).fuzzPolicy],
+  'form-policy': ['the policies of POST forms', async () => (await s3()).fuzzFormPolicy],
+  xml: ['lifecycle, CORS, tagging and multipart documents', async () => (await s3()).fuzzXml],
+  cron: ['the expressions of schedules', async () => (await settings()).fuzzCron],
+  credentials: ['AWS credentials files', async () => (await settings()).fuzzCredentials],
+};
+
+export async function loadTarget(name: string): Promise<FuzzTarget> {
+  const target = await (TARGETS[name]?.[1]() ?? (await import('./targets/planted.ts')).PLANTED[name]);
+  if (target === undefined) throw new Error(`there is no fuzz target '${name}'`);
+  return target;
+}
