@@ -18,7 +18,7 @@ export const TAG_HEADER = 'x-object-meta-tag';
 
 export async function withDevice<Result>(
   node: Node,
-  { id }: Disk,
+  { id }: Pick<Disk, 'id'>,
   work: (device: Device) => Promise<Result>,
 ): Promise<Result> {
   // As for a client that attaches by name. An id alone could find a record that is not current.
