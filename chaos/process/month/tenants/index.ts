@@ -82,8 +82,9 @@ export class Tenants {
   /** Compares all names, bytes and permissions with the model. `cluster` must have no fault. */
   async verify(cluster: Cluster): Promise<void> {
     const origins = gatewayOrigins(cluster);
-    for (const [place, tenant] of this.tenants.entries())
-      await this.verifyAt(origins[(this.month.day + place) % origins.length]!, tenant);
+    await Promise.all(
+      this.tenants.map((tenant, place) => this.verifyAt(origins[(this.month.day + place) % origins.length]!, tenant)),
+    );
   }
 
   private async upload(tenant: Tenant): Promise<void> {

@@ -176,8 +176,12 @@ export const WORKER_FAULTS: readonly Fault[] = [
       return async () => {
         await schedule.update({ cron: '@yearly' });
         await finishedRun(cluster.admin('n1').request, 'backups');
+        const query = { search: 'backups', without: 'backup' } as const;
+        const countUnprotected = () => cluster.admin('n1').request('countVolumes', { query });
+        expect(await countUnprotected()).toEqual({ total: 1 });
         renameSync(`${target}.away`, target);
         await schedule.run();
+        expect(await countUnprotected()).toEqual({ total: 0 });
       };
     },
   },
