@@ -2,13 +2,16 @@
 import { BoundedMap, SECTOR_BYTES } from '../base/index.ts';
 import { sizeOf } from './chunk-listing.ts';
 import { type ChunkFile, compressChunk, isIntact, recordedSize } from './chunks.ts';
+import type { SizeRecord } from './size-records.ts';
 import type { Target } from './target/target.ts';
 
-/** Of the files whose names record no size, an operation reads this many without a suspicion. */
+/** Of the files whose names record no size, a verification or a listing reads this many without a suspicion. */
 const SPOT_CHECKS = 64;
 /** Only a chunk with a short repeated pattern compresses to less. */
 const SUSPICIOUS_BYTES = 128;
 const MAX_VERDICTS = 65_536;
+
+const keyOf = (name: string, sizeBytes: number) => `${name} ${sizeBytes}`;
 
 export class SizeChecker {
   private readonly target: Target;
@@ -19,8 +22,8 @@ export class SizeChecker {
     this.target = target;
   }
 
-  /** With `data`, the result is exact for files of 0.4.0 too. */
-  async hasWholeCopy(copies: readonly ChunkFile[], data?: Uint8Array): Promise<boolean> {
+  /** A backup must pass its `record`, which makes the result exact for files of 0.4.0 too. `data` may save a read. */
+  async hasWholeCopy(copies: readonly ChunkFile[], record?: SizeRecord, data?: Uint8Array): Promise<boolean> {
     const unproven: [name: string, sizeBytes: number][] = [];
     for (const copy of copies) {
       const sizeBytes = await sizeOf(this.target, copy);
@@ -28,23 +31,27 @@ export class SizeChecker {
       if (sizeBytes === recordedSize(copy.name)) return true;
       unproven.push([copy.name, sizeBytes]);
     }
-    for (const [name, sizeBytes] of unproven) if (await this.examine(name, sizeBytes, data)) return true;
+    for (const [name, sizeBytes] of unproven) {
+      const examine = () => this.examine(name, sizeBytes, data);
+      if (record === undefined && !this.needsVerdict(name, sizeBytes)) return true;
+      if (await (record?.admit(name, sizeBytes, examine) ?? examine())) return true;
+    }
     return false;
   }
 
   private async examine(name: string, sizeBytes: number, data: Uint8Array | undefined): Promise<boolean> {
     const { target, verdicts } = this;
-    const key = `${name} ${sizeBytes}`;
+    const key = keyOf(name, sizeBytes);
     const known = verdicts.get(key);
     if (known !== undefined) return known;
-    if (recordedSize(name) !== null) return verdicts.set(key, await isIntact(target, name));
-    if (data === undefined) return !this.needsRead(sizeBytes) || verdicts.set(key, await isIntact(target, name));
+    if (data === undefined || recordedSize(name) !== null) return verdicts.set(key, await isIntact(target, name));
     // Another version of Zstandard may have produced another size.
     const hasSameSize = target.storedSize((await compressChunk(data)).length) === sizeBytes;
     return verdicts.set(key, hasSameSize || (await isIntact(target, name)));
   }
 
-  private needsRead(sizeBytes: number): boolean {
+  private needsVerdict(name: string, sizeBytes: number): boolean {
+    if (recordedSize(name) !== null || this.verdicts.get(keyOf(name, sizeBytes)) !== undefined) return true;
     // A crash or an interrupted copy leaves whole sectors.
     if (sizeBytes < SUSPICIOUS_BYTES || sizeBytes % SECTOR_BYTES === 0) return true;
     return this.spotChecks++ < SPOT_CHECKS;

@@ -113,7 +113,9 @@ export async function readChunk(target: Target, name: string, expectedBytes = 10
 
 export async function isIntact(target: Target, name: string): Promise<boolean> {
   const read = await readChunk(target, name);
-  return read !== null && 'data' in read;
+  if (read === null || !('data' in read)) return false;
+  freeBuffer(read.data);
+  return true;
 }
 
 export const missingChunk = (hash: string) => `${chunkKey(hash)}.* is missing`;

@@ -5,6 +5,7 @@ import { type ChunkFile, hashOf, shardOf } from './chunks.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from './context.ts';
 import { readDeletionLists } from './deletion-lists.ts';
 import type { ChunkHashes } from './manifest.ts';
+import type { SizeRecord } from './size-records.ts';
 import { CHUNKS, DAMAGED, listNames, MANIFESTS, UNCONFIRMED } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
@@ -17,6 +18,8 @@ export interface Base {
 interface CheckOptions {
   readonly index: ChunkIndex;
   readonly bases: readonly Base[];
+  /** Without it, only a sample of the files of 0.4.0 is checked for truncation. */
+  readonly sizes?: SizeRecord;
   report(): void;
 }
 
@@ -33,7 +36,7 @@ export async function readUnusable(target: Target): Promise<Set<string>> {
  * chunks that a base has protected throughout. All others are looked up again.
  */
 export async function findMissingChunks(target: Target, table: ChunkHashes, options: CheckOptions): Promise<number[]> {
-  const { index, bases, report } = options;
+  const { index, bases, sizes, report } = options;
   const missing = new Map<string, number>();
   for (const [place, hash] of table) missing.set(hash, place);
   const [unusable, unconfirmed] = await Promise.all([
@@ -44,7 +47,7 @@ export async function findMissingChunks(target: Target, table: ChunkHashes, opti
     forEachBounded(hashes, Math.min(missing.size, PARALLEL_LOOKUPS), async (hash) => {
       report();
       const copies = (await copiesOf(hash)).filter(({ name }) => !unusable.has(name));
-      if (await index.sizes.hasWholeCopy(copies)) missing.delete(hash);
+      if (await index.sizes.hasWholeCopy(copies, sizes)) missing.delete(hash);
     });
 
   // Everything below must follow the read of the deletion lists, because a list disappears after its deletions.

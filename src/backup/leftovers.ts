@@ -4,6 +4,7 @@ import { writerOf } from './chunks.ts';
 import { isComplete } from './completeness.ts';
 import type { TargetContext } from './context.ts';
 import { readManifest } from './manifest.ts';
+import { sweepSizeRecords } from './size-records.ts';
 import { INCOMPLETE, INTERRUPTED, listNames, MANIFESTS, PENDING, RUNNING, UNCONFIRMED } from './target/format.ts';
 
 const HEARTBEAT_EXPIRY_MS = 10 * 60_000;
@@ -20,6 +21,7 @@ export interface Writers {
 export async function expireLeftovers(context: TargetContext): Promise<void> {
   await expire(INCOMPLETE, LEFTOVER_EXPIRY_MS, context);
   await expire(PENDING, LEFTOVER_EXPIRY_MS, context);
+  await sweepSizeRecords(context.target);
 }
 
 /** Removes the expired heartbeats and markers of backups, and returns the others. */

@@ -8,6 +8,7 @@ import { findMissingChunks } from './completeness.ts';
 import type { ClusterContext } from './context.ts';
 import { type BackupRequest, createBackup } from './create.ts';
 import { type Header, readManifest } from './manifest.ts';
+import { SizeRecord } from './size-records.ts';
 import { stepsOf } from './steps.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
 
@@ -78,5 +79,6 @@ async function isIntact(id: string, { target, chunks }: ClusterContext & { chunk
     return null;
   });
   if (manifest === null) return false;
-  return (await findMissingChunks(target, manifest.table, { index: chunks, bases: [manifest], report })).length === 0;
+  const options = { index: chunks, bases: [manifest], sizes: new SizeRecord(target, [id]), report };
+  return (await findMissingChunks(target, manifest.table, options)).length === 0;
 }

@@ -10,6 +10,7 @@ import { type Base, findMissingChunks, readUnusable, syncChunks } from './comple
 import { parallelChunks, type TargetContext } from './context.ts';
 import { withHeartbeat } from './heartbeat.ts';
 import { type ChunkHashes, chunkLength, encodeManifest, type Geometry, type Header, totalLength } from './manifest.ts';
+import { SizeRecord } from './size-records.ts';
 import { hasCode } from './target/errors.ts';
 import { INTERRUPTED, MANIFESTS, PENDING, RUNNING, randomId, UNCONFIRMED } from './target/format.ts';
 
@@ -53,6 +54,7 @@ export class BackupWriter {
   private readonly source: StreamSource;
   private readonly context: TargetContext;
   private readonly index: ChunkIndex;
+  private readonly sizes: SizeRecord;
   private readonly table: ChunkHashes = new Map();
   /** The hashes that were passed to `put`. */
   private readonly offered = new Set<string>();
@@ -66,6 +68,8 @@ export class BackupWriter {
     this.context = context;
     this.index = context.chunks ?? new ChunkIndex(context.target);
     this.source = 'produce' in source ? source : this.streamOf(source);
+    const baseIds = this.source.bases.map(({ header }) => header.id);
+    this.sizes = new SizeRecord(context.target, baseIds);
   }
 
   /** A failure leaves the uploaded chunks in the target, for the next attempt. */
@@ -130,7 +134,7 @@ export class BackupWriter {
 
   private async isUsable(hash: string, data?: Uint8Array): Promise<boolean> {
     const copies = (await this.index.copiesOf(hash)).filter(({ name }) => !this.unusable.has(name));
-    return this.index.sizes.hasWholeCopy(copies, data);
+    return this.index.sizes.hasWholeCopy(copies, this.sizes, data);
   }
 
   private async publish(header: Header): Promise<void> {
@@ -141,6 +145,7 @@ export class BackupWriter {
     try {
       await target.write(`${PENDING}/${id}`, manifest);
       await this.sendMissing(header);
+      await this.sizes.write(id);
       await this.source.confirm();
       signal.throwIfAborted();
       await this.commit(header, manifest);
@@ -172,7 +177,7 @@ export class BackupWriter {
   private async sendMissing(header: Header): Promise<void> {
     const { source, table } = this;
     const { target } = this.context;
-    const options = { index: this.index, bases: source.bases, report: () => this.report() };
+    const options = { index: this.index, bases: source.bases, sizes: this.sizes, report: () => this.report() };
     const missing = await findMissingChunks(target, table, options);
     // New tags, because a deletion list may name the files that this backup has sent before.
     const id = randomId();

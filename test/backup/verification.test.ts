@@ -1,17 +1,15 @@
 /** How backups and verifications find truncated, damaged and lost chunk files. */
 import { randomBytes } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
-import { ChunkIndex } from '../../src/backup/chunk-index.ts';
+import { describe, expect, it, vi } from 'vitest';
 import { chunkKey, compressChunk } from '../../src/backup/chunks.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
 import { removeBackups } from '../../src/backup/remove.ts';
 import { listNames, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify.ts';
-import { BackupWriter } from '../../src/backup/writer.ts';
 import { ArchipelagoError, type ErrorCode } from '../../src/base/index.ts';
 import { MemoryFiles } from './memory-target.ts';
-import { backUp, contextOf, imageOf, restoresAs, sourceOf } from './support.ts';
+import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
 
 const NO_SHARE = { from: 0, to: 0 };
 const RELEASED_TAG = 'f'.repeat(16);
@@ -30,24 +28,45 @@ describe.each(['bucket', 'directory'])('in a %s', (kind) => {
     ['this version', 'incremental', [0, 1, 1000, 4096, -1]],
     ['this version', 'full', [0, 1, 1000, 4096, -1]],
     ['0.4.0', 'full', [0, 1, 1000, 4096, -1]],
-    ['0.4.0', 'small', [1000, -1]],
-    ['0.4.0', 'incremental', [0, 1, 4096]],
+    ['0.4.0', 'incremental', [0, 1, 1000, 4096, -1]],
   ])('only a truncated file of %s is replaced by the next %s backup', async (version, backup, lengths) => {
     for (const length of [...lengths, Infinity]) {
       const image = randomBytes(8192);
-      const { files, target, context, id, keys, incremental } = await start(image, kind === 'bucket');
+      const { files, target, id, keys, incremental } = await start(image, kind === 'bucket');
       const content = (version === '0.4.0' ? await compressChunk(image) : files.get(keys[0]!)!).subarray(0, length);
       await target.remove(keys[0]!);
       await target.write(version === '0.4.0' ? chunkKey(`${sha256(image)}.${RELEASED_TAG}`) : keys[0]!, content);
-      const chunks = new ChunkIndex(target);
-      const others = Array.from({ length: 64 }, (_, at) => `${sha256(String(at))}.${RELEASED_TAG}`);
-      // These use up the spot checks.
-      if (backup !== 'small') await chunks.sizes.hasWholeCopy(others.map((name) => ({ name, sizeBytes: 999 })));
-      const source = { ...sourceOf(image), ...(backup !== 'full' && incremental) };
-      await new BackupWriter(source, { ...context, chunks }).run();
+      await backUp(target, image, backup === 'full' ? {} : incremental);
       expect(await listNames(target, 'chunks'), `${length} bytes`).toHaveLength(length === Infinity ? 1 : 2);
       expect(await restoresAs(target, id, image)).toBe(true);
     }
+  });
+
+  it('each inherited file of 0.4.0 is read once, and again when its size changes', async () => {
+    const chunks = Array.from({ length: 80 }, () => Buffer.concat([randomBytes(300)], 64 << 10));
+    const image = Buffer.concat(chunks);
+    const { files, target, context, id, keys, incremental } = await start(image, kind === 'bucket');
+    const released = chunks.map((data) => chunkKey(`${sha256(data)}.${RELEASED_TAG}`));
+    for (const key of keys) await target.remove(key);
+    for (const [place, key] of released.entries()) await target.write(key, await compressChunk(chunks[place]!));
+    const truncate = (key: string) => target.write(key, files.get(key)!.subarray(0, 201));
+    const ids = [id];
+    const countReads = async () => {
+      const read = vi.fn(target.read);
+      ids.push(await backUp({ ...target, read }, image, { ...incremental, base: ids.at(-1)! }));
+      expect(await restoresAs(target, ids.at(-1)!, image)).toBe(true);
+      return read.mock.calls.filter(([key]) => key.startsWith('chunks/')).length;
+    };
+    await truncate(released[79]!);
+    expect(await countReads()).toBe(80);
+    expect(await countReads()).toBe(0);
+    await removeBackups(ids.splice(0, 2), context);
+    expect(await listNames(target, 'sizes')).toEqual(ids);
+    await truncate(released[78]!);
+    expect(await countReads()).toBe(1);
+    // Twelve entries remain.
+    await truncate(`sizes/${ids.at(-1)}`);
+    expect(await countReads()).toBe(78 - 12);
   });
 });
 

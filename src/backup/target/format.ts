@@ -22,6 +22,8 @@ export const UNCONFIRMED = 'unconfirmed';
 export const DELETING = 'deleting';
 /** A marker for each chunk file that failed a verification. */
 export const DAMAGED = 'damaged';
+/** For each backup that relies on chunk files of 0.4.0, their verified sizes. */
+export const SIZES = 'sizes';
 /** The files that are being written to a directory target. */
 export const INCOMPLETE = 'incomplete';
 
