@@ -5,6 +5,7 @@ import { sha256 } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
 const BASE_LABEL = 'archipelago/backup-base.';
+const PART_LABEL = 'archipelago/backup-part.';
 const TIMEOUT_MS = 5000;
 
 /**
@@ -21,6 +22,11 @@ export const counterpartOf = (key: string) => key.slice(0, -1) + (Number.parseIn
 
 export async function baseLabelOf(target: Target, isEncrypted = target.isEncrypted): Promise<string> {
   return BASE_LABEL + (await targetKeyOf(target, isEncrypted));
+}
+
+/** Returns the label of the named snapshots that site backups have stored. */
+export async function partLabelOf(target: Target, isEncrypted: boolean): Promise<string> {
+  return PART_LABEL + (await targetKeyOf(target, isEncrypted));
 }
 
 /**

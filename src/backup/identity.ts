@@ -1,7 +1,11 @@
-/** Compares a location with the cluster's record of earlier backups to it: the labels of the base snapshots. */
+/** Compares a location with the cluster's records of it: the schedules, and the labels of backed-up snapshots. */
+import { isAbsolute } from 'node:path';
+import type { ScheduleView } from '../api/admin.ts';
 import { ArchipelagoError } from '../base/index.ts';
-import { baseLabelOf } from './bases.ts';
+import { baseLabelOf, partLabelOf } from './bases.ts';
 import type { ClusterContext } from './context.ts';
+import { isSameLocation } from './target/location.ts';
+import type { Target } from './target/target.ts';
 
 /** By name or as `id:42`. */
 export type VolumeSelection = readonly string[] | 'all';
@@ -9,41 +13,75 @@ export type VolumeSelection = readonly string[] | 'all';
 const FIELDS = 'id,name,origin,originId,labels';
 
 /**
- * Initializes the target for backups of these volumes, and returns its id. Writes nothing if one of them was backed up
- * to this location before, and it is now empty, or no longer encrypted.
+ * Initializes the target for backups of these volumes, and returns its id. Writes nothing if the location is empty
+ * although one of them was backed up there, or if it is plain although the cluster has any record of its encryption.
  */
 export async function prepareForBackup(context: ClusterContext, volumes: VolumeSelection): Promise<string> {
   const { identity } = context.target;
   if (identity.id === null) await identity.open();
-  if (identity.isEmpty || !identity.isEncrypted) await checkHistory(context, volumes);
+  if (identity.isEmpty) await refuseEmptied(context, volumes);
+  if (!identity.isEncrypted) await refusePlain(context);
   const id = await identity.initialize();
   for (const defect of identity.defects) context.onWarning?.(defect);
   return id;
 }
 
-async function checkHistory(context: ClusterContext, volumes: VolumeSelection): Promise<void> {
+/** Does not resolve the paths of the schedules, because the mount of another target may hang. */
+export async function schedulesAt(
+  { client, target, signal }: ClusterContext,
+  timeoutMs?: number,
+): Promise<ScheduleView[]> {
+  const names = isAbsolute(target.name) ? [target.name, await target.canonicalName()] : [target.name];
+  const schedules = await client.request('listSchedules', {}, { signal, ...(timeoutMs && { timeoutMs }) });
+  return schedules.filter(({ target: location }) => location && names.some((name) => isSameLocation(location, name)));
+}
+
+async function refuseEmptied(context: ClusterContext, volumes: VolumeSelection): Promise<void> {
   const { target } = context;
   const snapshots = await snapshotsOf(context, volumes);
-  const findBase = async (isEncrypted: boolean) => {
-    const label = await baseLabelOf(target, isEncrypted);
-    return snapshots.find(({ labels }) => label in labels);
-  };
-  const encrypted = await findBase(true);
-  const base = encrypted ?? (await findBase(false));
-  if (base === undefined) return;
-  const history = `'${base.origin ?? base.name}' was backed up there`;
-  if (target.identity.isEmpty)
-    throw new ArchipelagoError('not-found', `there is no backup target at ${target.name}, but ${history} before`, {
-      hint:
-        'check the location, and that its file system is mounted; to start a new target there, run ' +
-        `\`archipelago backup init\`${encrypted ? ' with --key-file' : ''}`,
-    });
-  if (encrypted && !target.isEncrypted)
-    throw new ArchipelagoError('conflict', `the target ${target.name} is not encrypted, but ${history} encrypted`, {
-      hint:
-        'check whether the target was replaced; for plain backups, use another location, or remove the label ' +
-        `${await baseLabelOf(target, true)} from '${base.name}'`,
-    });
+  for (const wasEncrypted of [true, false]) {
+    const label = await baseLabelOf(target, wasEncrypted);
+    const base = snapshots.find(({ labels }) => label in labels);
+    if (base) throw missingTarget(target, `'${base.origin ?? base.name}' was backed up there before`, wasEncrypted);
+  }
+}
+
+async function refusePlain(context: ClusterContext): Promise<void> {
+  const { target } = context;
+  const record = await findEncryptedUse(context);
+  if (record === null) return;
+  if (target.identity.isEmpty) throw missingTarget(target, record.history, true);
+  throw new ArchipelagoError('conflict', `the target ${target.name} is not encrypted, but ${record.history}`, {
+    hint: `check whether the target was replaced; for plain backups, use another location, or ${record.remedy}`,
+  });
+}
+
+async function findEncryptedUse(context: ClusterContext): Promise<{ history: string; remedy: string } | null> {
+  const { target } = context;
+  const schedule = (await schedulesAt(context)).find(({ encrypted }) => encrypted);
+  if (schedule !== undefined)
+    return {
+      history: `the schedule '${schedule.name}' has an encrypted target there`,
+      remedy: `run \`archipelago schedule update ${schedule.name}\` with --to and --allow-plain`,
+    };
+  const snapshots = await snapshotsOf(context, 'all');
+  for (const label of [await baseLabelOf(target, true), await partLabelOf(target, true)]) {
+    const snapshot = snapshots.find(({ labels }) => label in labels);
+    if (snapshot !== undefined)
+      return {
+        history: `'${snapshot.origin ?? snapshot.name}' was backed up there encrypted`,
+        remedy: `remove the label ${label} from '${snapshot.name}' and any other snapshot`,
+      };
+  }
+  return null;
+}
+
+function missingTarget({ name }: Target, history: string, wasEncrypted: boolean): ArchipelagoError {
+  return new ArchipelagoError('not-found', `there is no backup target at ${name}, but ${history}`, {
+    hint:
+      'check the location, and that its file system is mounted; to start a new target there, run ' +
+      `\`archipelago backup init\`${wasEncrypted ? ' with --key-file' : ''}`,
+  });
 }
 
 /** A snapshot in the selection stands for its volume. */

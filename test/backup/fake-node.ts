@@ -47,6 +47,7 @@ export async function startNode() {
     reportProgress(_: { body: { complete: boolean } }) {},
     jobInfo() {},
     listVolumes: () => [],
+    listSchedules: () => [],
     volumeInfo: () => ({ kind: 'volume' }),
     beginBackup() {
       const image = snapshots.at(-1)!;

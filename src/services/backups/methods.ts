@@ -37,7 +37,7 @@ export interface TargetCall {
 }
 
 export interface Preparation {
-  /** The volumes whose earlier backups to the location rule out an empty or a plain one. */
+  /** The volumes to back up. Without them, the location is not compared with the cluster's records of it. */
   readonly volumes?: VolumeSelection;
   readonly mustExist?: boolean;
 }

@@ -45,7 +45,7 @@ export async function prepareNodeTarget(
     throw new ArchipelagoError('not-found', `there is no backup target at ${target.name}`, {
       hint: 'check that its file system is mounted; to start a new target there, run `archipelago backup init`',
     });
-  const id = await prepareForBackup(context, call.volumes ?? []);
+  const id = await (call.volumes ? prepareForBackup(context, call.volumes) : target.identity.initialize());
   await probeTarget(target);
   const { master, defects } = target.identity;
   if (master !== null) await new Keyring(call.node.keysDirectory).add(master);

@@ -105,7 +105,9 @@ class BackupSessions {
     const session = this.find(id);
     const { snapshot, baseLabel } = session;
     session.isFinished = true;
-    const labels = { [baseLabel]: id, [BACKUP_SESSION_LABEL]: null };
+    // An encrypted target may have replaced a plain one at this location, or the reverse.
+    const replaced = counterpartOf(baseLabel);
+    const labels = { [baseLabel]: id, [replaced]: null, [BACKUP_SESSION_LABEL]: null };
     await cluster.propose({ type: 'label', id: snapshot.id, labels });
     await cluster.barrier();
     if (session.isPart) return { id };
@@ -115,8 +117,6 @@ class BackupSessions {
     const bases = siblings.filter((each) => baseLabel in each.labels);
     const kept = [bases[0], bases.find(isBackupSnapshot)];
     for (const base of bases) if (!kept.includes(base)) await this.releaseBase(base, baseLabel);
-    // An encrypted target has replaced a plain one at this location, or the reverse.
-    const replaced = counterpartOf(baseLabel);
     for (const base of siblings) if (replaced in base.labels) await this.releaseBase(base, replaced);
     return { id };
   }

@@ -81,7 +81,7 @@ export async function updateSchedule(
   const next = withSettings(current, { ...set, target: reference && { ...reference, id: '' } }, clear);
   const request = reference && {
     target: { ...reference, key, encrypted: allowPlain ? false : previous?.encrypted },
-    volumes: allowPlain ? [] : volumeIdsOf(cluster, next),
+    ...(!allowPlain && { volumes: volumeIdsOf(cluster, next) }),
     mustExist: previous !== null && isSameLocation(previous.location, reference.location),
   };
   const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;

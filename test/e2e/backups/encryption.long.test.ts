@@ -65,6 +65,42 @@ daemonTest('refuses an emptied location and a plain replacement, and accepts a r
   expect(filesBelow(target)).toHaveLength(1);
 });
 
+daemonTest('sends no plaintext to a location of whose encryption the cluster has any record', async () => {
+  const { target, keyFile, run, replaceWithPlain } = await start(1);
+  const key = ['--key-file', keyFile];
+  const settings = ['--label', 'no=volumes', '--cron', '@yearly', '--keep', '1', '--to', `${target}/`];
+  const create = () => run('backup', 'create', 'fresh', '--to', target);
+  const expectRefused = async (record: string) => {
+    await replaceWithPlain('0'.repeat(16));
+    expect(await create()).toMatchObject(failure('conflict', record));
+    expect(await run('schedule', 'create', 'plain', ...settings)).toMatchObject(failure('conflict', 'not encrypted'));
+    expect(filesBelow(target)).toHaveLength(1);
+    rmSync(target, { recursive: true });
+    expect(await create()).toMatchObject(failure('not-found', record));
+    expect(existsSync(target)).toBe(false);
+    await run('backup', 'init', target, ...key);
+  };
+  const removeSnapshots = async (search: string) => {
+    for (const { name } of await run('volume', 'ls', '--search', search)) await run('volume', 'rm', name);
+  };
+  await run('volume', 'create', 'fresh', '--size', '1M');
+  await run('backup', 'create', 'payroll', '--to', target, ...key);
+  await expectRefused("'payroll' was backed up there encrypted");
+
+  await run('volume', 'snapshot', 'payroll', 'payroll@own');
+  await run('backup', 'create', '--all', '--to', target, ...key);
+  await removeSnapshots('@archipelago-backup');
+  await expectRefused("'payroll' was backed up there encrypted");
+
+  await removeSnapshots('@own');
+  await run('schedule', 'create', 'nightly', ...settings, ...key);
+  await expectRefused("the schedule 'nightly'");
+
+  await replaceWithPlain('0'.repeat(16));
+  await run('schedule', 'update', 'nightly', '--to', target, '--allow-plain');
+  expect(await create()).toMatchObject({ volume: 'fresh' });
+});
+
 daemonTest('gives the nodes the key of a schedule, which survives a key change and appears nowhere else', async () => {
   const { cluster, target, keyFile, newKeyFile, run, replaceWithPlain } = await start(3);
   const keysOf = (node: string) => join(cluster.directory, node, 'backup-keys');
