@@ -4,11 +4,13 @@
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { latestStartOf, type Schedule } from '../../registry/index.ts';
+import { latestStartOf, type RunOutcome, type Schedule } from '../../registry/index.ts';
 import { nextMatchMs } from './cron.ts';
 
 /** The delay is the time since the start of the run, within these limits, so it doubles with each repeat. */
 const DELAY_MS = { least: 30_000, most: 3_600_000 };
+
+export const ranOutOfSpace = ({ failures }: RunOutcome) => failures.some(({ error }) => error.code === 'no-space');
 
 /** Returns when the last run is repeated, or Infinity. */
 export function repeatMs(schedule: Schedule): number {
@@ -20,7 +22,9 @@ export function repeatMs(schedule: Schedule): number {
   const canSucceed = (code: string) => last.succeeded === 0 || (code !== 'conflict' && code !== 'corrupt');
   if (codes.includes('cancelled') || (last.failed === 0 && !codes.some(canSucceed))) return Infinity;
   const finishedMs = Date.parse(last.finishedAt);
-  const atMs = finishedMs + Math.min(Math.max(finishedMs - Date.parse(last.startedAt), DELAY_MS.least), DELAY_MS.most);
+  // Each attempt at a volume that does not fit fills the target again.
+  const mostMs = ranOutOfSpace(last) ? Infinity : DELAY_MS.most;
+  const atMs = finishedMs + Math.min(Math.max(finishedMs - Date.parse(last.startedAt), DELAY_MS.least), mostMs);
   return atMs < nextMatchMs(schedule, Date.parse(last.startedAt)) ? atMs : Infinity;
 }
 

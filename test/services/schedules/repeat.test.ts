@@ -9,3 +9,12 @@ it.each([
   const last = { startedAt: '2026-01-31T00:00:00Z', finishedAt, succeeded: 1, failed: 1, failures: [] };
   expect(repeatMs({ cron: '@daily', target: {}, runningSince: null, last, resumedAt } as never)).toBe(expected);
 });
+
+it.each([
+  ['io-error', '2026-01-31T06:00:00Z'],
+  ['no-space', '2026-01-31T10:00:00Z'],
+])('a run that fails with %s after five hours is repeated at %s', (code, expected) => {
+  const times = { startedAt: '2026-01-31T00:00:00Z', finishedAt: '2026-01-31T05:00:00Z' };
+  const last = { ...times, succeeded: 1, failed: 1, failures: [{ volume: 'a', error: { code } }] };
+  expect(repeatMs({ cron: '@daily', target: {}, runningSince: null, last } as never)).toBe(Date.parse(expected));
+});

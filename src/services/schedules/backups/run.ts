@@ -2,6 +2,7 @@
 import { ArchipelagoError, type ErrorBody, plural, retryUntil, supports } from '../../../base/index.ts';
 import type { Maintenance, Survey } from '../../../cluster/backup-worker-methods.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { ranOutOfSpace } from '../repeat.ts';
 import { isTransient, RETRY, type ScheduledRun } from '../run.ts';
 import { groupsOf, refuseOversized, volumesOf } from '../selection.ts';
 import { backupSnapshotsOf, reconcileBases } from './bases.ts';
@@ -9,10 +10,7 @@ import { WorkerPool } from './pool.ts';
 import { shareOf } from './share.ts';
 
 const USUAL_CHUNK_BYTES = 1024 ** 2;
-/**
- * The ways to free space. The second sacrifices what interrupted backups have sent. Each phase has both, because a
- * volume that does not fit leaves the target full.
- */
+/** The ways to free space. The second sacrifices what interrupted backups have sent. Each phase has both. */
 const REMEDIES = [{ keepsInterrupted: true }, { keepsInterrupted: false }];
 
 /** A single volume, or those that share a group snapshot. */
@@ -34,7 +32,6 @@ class BackupRun {
   private readonly pending: Map<Group, Map<VolumeRecord, ErrorBody>>;
   private readonly finished: Group[] = [];
   private phase = 'listing';
-  private waiting: string | null = null;
   private targetKey = '';
 
   constructor(run: ScheduledRun, term: number) {
@@ -51,7 +48,7 @@ class BackupRun {
     const part = Math.max(0, 1 - (run.repeated?.succeeded ?? 0) / (this.volumes.length || 1));
     const chunks = (part * this.bytesOf(this.volumes)) / (schedule.chunkBytes ?? USUAL_CHUNK_BYTES);
     const onReport = (waiting: string | null) => {
-      this.waiting = waiting;
+      run.recordOutage(waiting);
       this.show();
     };
     const work = { owners: groups.map(ownerOf), tasks: Math.ceil(part * groups.length), chunks };
@@ -87,7 +84,7 @@ class BackupRun {
   }
 
   private show(phase = this.phase): void {
-    const { job, outcome } = this.run;
+    const { job, outcome, outage } = this.run;
     const done = outcome.succeeded + outcome.failed;
     this.phase = phase;
     job.progress = {
@@ -95,7 +92,7 @@ class BackupRun {
       total: this.volumes.length,
       unit: 'volumes',
       phase,
-      ...(this.waiting && { waiting: this.waiting }),
+      ...(outage && { waiting: outage.error }),
     };
   }
 
@@ -125,16 +122,25 @@ class BackupRun {
       pool.failure === null
         ? [...pending].flatMap(([group, errors]) => ([...errors.values()].some(test) ? [group] : []))
         : [];
-    // The largest start first, so that none of them is left alone at the end.
-    await this.attempt([...pending.keys()].sort((a, b) => this.bytesOf(b) - this.bytesOf(a)));
+    const wasFull = run.repeated !== null && ranOutOfSpace(run.repeated);
+    // The largest start first, so that none of them is left alone at the end. But in a full target, a large volume
+    // must not take the space of many small ones.
+    const smallestFirst = (a: Group, b: Group) => this.bytesOf(a) - this.bytesOf(b);
+    await this.attempt([...pending.keys()].sort(wasFull ? smallestFirst : (a, b) => smallestFirst(b, a)));
     await retryUntil({ ...RETRY, clock: cluster.clock, signal }, async () => {
       await this.attempt(failedWith(isTransient));
       return failedWith(isTransient).length === 0;
     });
     const remedies = [...REMEDIES];
-    // In a full target, a large volume must not take the space of many small ones.
-    while (failedWith(isFull).length > 0 && (await this.freeSpace(remedies)))
-      await this.attempt(failedWith(isFull).sort((a, b) => this.bytesOf(a) - this.bytesOf(b)));
+    while (failedWith(isFull).length > 0) {
+      const { pruned } = run.outcome;
+      const isLast = remedies.length === 0;
+      // What the last attempt has sent must not leave the target full for other backups.
+      if (!(await this.freeSpace(isLast ? REMEDIES.slice(0, 1) : remedies)) || isLast) break;
+      // A repeat that has pruned no backup has only freed what it has sent itself.
+      if (wasFull && run.outcome.pruned === pruned) break;
+      await this.attempt(failedWith(isFull).sort(smallestFirst));
+    }
     for (const [group, errors] of pending) {
       run.outcome.failed += this.existing(group).length;
       for (const [{ name }, error] of errors) run.recordFailure(name, ArchipelagoError.fromBody(error));

@@ -204,19 +204,24 @@ it('stops the workers of a leader that has no successor', async () => {
 });
 
 it('shows a wait for the target, and replaces a worker only when it makes no attempts', async () => {
-  const { begin, finish, workers, time, job } = await setUp({ parallel: 1 });
+  const { cluster, begin, finish, workers, time, job } = await setUp({ parallel: 1 });
+  const { services } = cluster.nodes.get('n1')!;
+  const outages = () => services.workers.status()!.flatMap(({ waiting }) => waiting ?? []);
   workers.durationMs = () => 3_600_000;
   await begin();
   workers.durationMs = () => 1;
   const stuck = workers.processes.get('n1')!;
   for (let attempt = 0; attempt < 2; attempt++) {
     await stuck.parent.waiting({ problem: 'HTTP 503' });
-    await time.pass(8 * 60_000);
+    await time.pass(5000);
+    expect(outages()).toEqual(attempt === 0 ? [] : [{ name: 's', error: 'HTTP 503' }]);
+    await time.pass(8 * 60_000 - 5000);
   }
   expect((await job()).progress).toMatchObject({ done: 0, total: 6, waiting: expect.any(String) });
   await time.pass(7.1 * 60_000);
   expect(workers.processes.get('n1')).not.toBe(stuck);
   expect(await finish()).toMatchObject(SUCCESS);
+  expect(outages()).toEqual([]);
 });
 
 it('reports a lasting failure at once, and later repeats only that volume within the same run', async () => {
@@ -267,6 +272,27 @@ it.each([
   };
   expect((await run()).failures).toMatchObject(isEnough ? [] : [{ volume: 'a' }]);
   expect(calls).toEqual(expected);
+});
+
+it('sends a volume that does not fit once in each repeat, and leaves the target with free space', async () => {
+  const { run, workers, until, schedule } = await setUp();
+  workers.errors.set(1, 'no-space');
+  workers.freeSpace = () => Number(workers.isFull);
+  const first = await run();
+  workers.steps.length = 0;
+  await until(() => schedule().last !== first);
+  expect(workers.steps).toEqual(['survey', 'beginCatalog', 'backUp', 'freeSpace']);
+  workers.errors.clear();
+  await until(() => schedule().lastSuccessAt !== null);
+});
+
+it('fails a group that is too large for one snapshot, and backs up the other volumes', async () => {
+  const { api, run, backedUp } = await setUp({ groupBy: 'vm' });
+  for (let disk = 0; disk < 33; disk++)
+    await api('createVolume', { body: { name: `disk${disk}`, size: 512, labels: { tier: 'gold', vm: 'big' } } });
+  const error = { message: '33 volumes have the label vm=big, and a group has at most 32' };
+  expect(await run()).toMatchObject({ succeeded: 6, failed: 33, failures: [{ error }] });
+  expect(backedUp()).toBe('123456');
 });
 
 it.each(['cancelled', 'paused'])('stops all workers of a %s run, and does not repeat it', async (how) => {
