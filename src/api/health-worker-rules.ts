@@ -78,7 +78,7 @@ function checkBackups({ schedules }: HealthFacts): RuleResults[number] {
     message: `${subjectOf('Schedule', damaged, 'has')} found damaged backups${examples}: ${counts}.`,
     hint:
       `Run \`archipelago schedule run ${argumentOf(damaged, 'NAME')}\`, which repairs the data that the volumes ` +
-      'still have. Then remove the backups that `archipelago backup verify` names; the next run ends this finding.',
+      'still have. Then remove the backups that `archipelago backup verify` names.',
     keys: () =>
       damaged.flatMap(({ id, damagedChunks, damagedVolumes }) => [
         `${id}#${damagedChunks}`,

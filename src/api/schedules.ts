@@ -1,11 +1,13 @@
 /** Operations on schedules, which take snapshots or backups of all volumes, or of those with given labels. */
 import { backupTarget, bandwidthFields } from './backups.ts';
-import { chunkSize, errorBody, labelMap, labelValue, queryFlag, timestamp } from './fields.ts';
+import { chunkSize, errorBody, labelMap, labelValue, queryFlag, timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 export const MAX_KEEP = 1000;
 export const MAX_PARALLEL = 256;
 export const MAX_DAYS = 3650;
+/** Keeps the damage of a target within the size of a registry command. */
+export const MAX_DAMAGED_VOLUMES = 10;
 const MAX_LABELS = 8;
 const olderNodeHint = 'update the node';
 
@@ -66,6 +68,14 @@ const scheduleUpdate = (z: Zod) =>
     ...settings(z),
   });
 
+export type BackupDamage = Infer<typeof backupDamage>;
+const backupDamage = (z: Zod) =>
+  z.strictObject({
+    damagedChunks: z.int().min(0),
+    damagedBackups: z.int().min(0),
+    damagedVolumes: z.array(volumeName(z)).max(MAX_DAMAGED_VOLUMES),
+  });
+
 export type ScheduleView = Infer<typeof scheduleView>;
 const scheduleView = (z: Zod) =>
   z.object({
@@ -101,9 +111,7 @@ const scheduleView = (z: Zod) =>
             cursor: z.number().describe('the position in the current pass over all chunks, from 0 to 1'),
             at: timestamp(z),
             chunks: z.number(),
-            damagedChunks: z.number(),
-            damagedBackups: z.number(),
-            damagedVolumes: z.array(z.string()),
+            ...backupDamage(z).shape,
           })
           .optional(),
       })
@@ -193,6 +201,13 @@ export const scheduleOperations = {
     role: 'operator',
     params: nameOnly,
     query: (z) => z.strictObject({ failed: queryFlag(z, 'only repeat what has failed in the last run; since 0.5.0') }),
+    response: scheduleView,
+  },
+  reportBackupDamage: {
+    route: 'POST /v1/schedules/:name/damage',
+    summary: "Replace the known damage of a schedule's target, after a manual verification or removal",
+    params: nameOnly,
+    body: (z) => backupDamage(z).extend({ targetId: z.string().max(256) }),
     response: scheduleView,
   },
   removeSchedule: {

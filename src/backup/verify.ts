@@ -28,6 +28,9 @@ export interface Share {
   readonly to: number;
 }
 
+/** Finds the backups with missing, truncated or marked chunks, without reading the others. */
+export const EMPTY_SHARE: Share = { from: 0, to: 0 };
+
 /**
  * Verifies all backups if `ids` is empty. With a share, which may be empty, it skips removed backups, and checks only
  * the existence, size and damage marker of the chunks outside that share.

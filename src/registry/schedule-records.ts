@@ -89,6 +89,8 @@ export const runOutcome = z.strictObject({
     .exactOptional(),
 });
 
+export const backupDamage = runOutcome.shape.verification.unwrap().omit({ cursor: true, at: true, chunks: true });
+
 export const scheduleRecord = z.strictObject({
   ...basics,
   /** The start of the unfinished run, which every new leader continues. */

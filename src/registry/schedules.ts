@@ -11,6 +11,7 @@ import { refusal, update, volumeOf } from './lookup.ts';
 import { checkTime, quote } from './names.ts';
 import { scheduleRun, time, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
 import {
+  backupDamage,
   latestStartOf,
   optionalSetting,
   retention,
@@ -126,6 +127,19 @@ export const scheduleCommands = {
       });
     },
     FEATURES.schedules,
+  ),
+
+  /** Amends the verification of the last run. It has no effect if that was of another target. */
+  recordBackupDamage: command(
+    { scheduleId, damage: backupDamage },
+    scheduleRecord,
+    (state, { scheduleId, damage }) => {
+      const schedule = scheduleOf(state, scheduleId);
+      const { last } = schedule;
+      if (last?.verification?.targetId !== damage.targetId) return schedule;
+      return state.putSchedule({ ...schedule, last: { ...last, verification: { ...last.verification, ...damage } } });
+    },
+    FEATURES.scheduleOptions,
   ),
 
   /** Like `snapshot`. The same command records the run, so no crash leaves a snapshot without its schedule. */

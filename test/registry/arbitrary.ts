@@ -384,6 +384,7 @@ const TYPES: [Command['type'], number][] = [
   ['updateSchedule', 2],
   ['changeSchedule', 2],
   ['pauseSchedule', 1],
+  ['recordBackupDamage', 1],
   ['resumeSchedule', 1],
   ['removeSchedule', 2],
   ['beginRun', 8],
@@ -663,6 +664,10 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { ...commandFor({ ...intent, type: 'snapshotGroup' }, registry), type, run: RUN } as Command;
     case 'pruneSnapshots':
       return { type, ids: [volume], run: RUN, retention: { keep: 1 } };
+    case 'recordBackupDamage': {
+      const damage = { targetId: 't', damagedChunks: 1, damagedBackups: 1, damagedVolumes: [name] };
+      return { type, scheduleId: RUN.scheduleId, damage };
+    }
     case 'pauseSchedule':
     case 'removeSchedule':
       return { type, scheduleId: RUN.scheduleId };

@@ -6,6 +6,7 @@
 import { releaseBases } from '../../backup/bases.ts';
 import type { ClusterContext } from '../../backup/context.ts';
 import { createBackup } from '../../backup/create.ts';
+import { updateFindings } from '../../backup/findings.ts';
 import { changeKey, initTarget } from '../../backup/init.ts';
 import { listBackups } from '../../backup/list.ts';
 import { trackProgress } from '../../backup/progress.ts';
@@ -33,8 +34,14 @@ const OPERATIONS: { [Name in BackupOperation]: Operation<Name> } = {
   prepare: prepareNodeTarget,
   list: (_, context) => listBackups(context),
   create: createBackup,
-  verify: (call, context) => verifyBackups(call.ids, context),
-  remove: (call, context) => removeWithParts(call.ids, context, { onRemoved: (ids) => releaseBases(ids, context) }),
+  async verify(call, context) {
+    const result = await verifyBackups(call.ids, context);
+    return call.target.access?.asOf === undefined ? updateFindings(result, context) : result;
+  },
+  async remove(call, context) {
+    const removal = await removeWithParts(call.ids, context, { onRemoved: (ids) => releaseBases(ids, context) });
+    return updateFindings(removal, context);
+  },
   restore: restoreBackup,
   restoreGroup,
   createSite: createSiteBackup,

@@ -35,6 +35,7 @@ export const SCHEDULE_EVENTS = {
     const cause = `${first.volume === null ? '' : `${first.volume}: `}${first.error.message}`;
     return { type: 'schedule.failed', message: `Schedule ${name} failed${extent}: ${cause}`, details };
   },
+  recordBackupDamage: null,
   scheduledSnapshot({ value: snapshot, command }, { registry }) {
     const source = registry.byId(command.id)!;
     const message = `Snapshot ${snapshot.name} was taken of ${source.name}`;

@@ -53,6 +53,11 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       if (query.failed) requireFeature(registry.level, 'scheduleOptions', 'repeating a run');
       return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule));
     },
+    async reportBackupDamage({ name, body: damage }) {
+      const { scheduleId } = await find(cluster, name);
+      requireFeature(registry.level, 'scheduleOptions', 'reporting damaged backups');
+      return view(await cluster.propose({ type: 'recordBackupDamage', scheduleId, damage }));
+    },
     async removeSchedule({ name }, { principal }) {
       const { scheduleId } = await findToChange(cluster, name, principal);
       return view(await cluster.propose({ type: 'removeSchedule', scheduleId }));

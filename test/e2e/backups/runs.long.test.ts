@@ -1,5 +1,5 @@
 /** Scheduled backups on a real node: groups, verification, and changes of the target. */
-import { existsSync, globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { readManifest } from '../../../src/backup/manifest.ts';
@@ -85,6 +85,33 @@ daemonTest('damage is a health finding, and fails the run, whose repeat repairs 
   expect(await finishedRun(api, 'damage')).toMatchObject({ ok: true, pruned: 2, verification: { damagedBackups: 0 } });
   await eventually('the finding clears', async () => (await finding()) === undefined);
   expect((await api('verifyBackups', { body: { target: path } })).ok).toBe(true);
+});
+
+daemonTest('a manual verification or removal updates the finding', async () => {
+  const { api, run, list, path, context } = await setUp('manual', { mail: {}, news: {} });
+  const damaged = async () => (await api('scheduleInfo', { name: 'manual' })).lastRun!.verification!.damagedVolumes;
+  const hasFinding = async () => (await api('health')).findings.some(({ code }) => code === 'backup-damaged');
+  await run();
+  const copy = temporaryDirectory();
+  cpSync(path, copy, { recursive: true });
+  const ids = (await list()).sort((a, b) => a.volume.localeCompare(b.volume)).map(({ id }) => id);
+  for (const id of ids) {
+    const [file] = globSync(`${path}/chunks/*/${(await readManifest(context.target, id))!.table.get(0)}.*`);
+    writeFileSync(file!, readFileSync(file!).fill(0, 1000, 1006));
+  }
+  await cluster().cli(['backup', 'verify', ids[0]!, '--from', path]);
+  expect(await damaged()).toEqual(['mail']);
+  await eventually('the finding appears', hasFinding);
+  await api('verifyBackups', { body: { target: path, ids: [ids[1]!] } });
+  // The intact copy has the same id, and a late report is about a previous target.
+  await cluster().json('backup', 'verify', '--from', copy);
+  const body = { targetId: 'other', damagedChunks: 0, damagedBackups: 0, damagedVolumes: [] };
+  await api('reportBackupDamage', { name: 'manual', body });
+  expect(await damaged()).toEqual(['mail', 'news']);
+  await cluster().json('backup', 'rm', ids[0]!, '--from', path);
+  expect(await damaged()).toEqual(['news']);
+  await api('removeBackups', { body: { target: path, ids: [ids[1]!] } });
+  await eventually('the finding clears', async () => !(await hasFinding()));
 });
 
 daemonTest('a moved target keeps its bases, and a new one releases them', async () => {

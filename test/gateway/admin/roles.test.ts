@@ -107,6 +107,7 @@ const EXPECTED = {
     'POST /v1/backup-sessions/:id/finish',
     'GET /v1/backups',
     'POST /v1/backups',
+    'POST /v1/schedules/:name/damage',
     'POST /v1/backups/change-key',
     'POST /v1/backups/confirm',
     'POST /v1/backups/init',

@@ -39,12 +39,11 @@ function remove(call: CommandContext<FromOptions>, title: string): Promise<Backu
     async local(context) {
       const { releaseBases } = await import('../../../backup/bases.ts');
       const { removeWithParts } = await import('../../../backup/site/retention.ts');
-      return removeWithParts(ids, context, {
-        async onRemoved(removed) {
-          const client = await call.client().catch(() => null); // The command needs no cluster.
-          return client === null ? [] : releaseBases(removed, { ...context, client });
-        },
-      });
+      const { updateFindings } = await import('../../../backup/findings.ts');
+      const client = await call.client().catch(() => null); // The command needs no cluster.
+      if (client === null) return removeWithParts(ids, context);
+      const onRemoved = (removed: readonly string[]) => releaseBases(removed, { ...context, client });
+      return updateFindings(await removeWithParts(ids, context, { onRemoved }), { ...context, client });
     },
   });
 }

@@ -24,7 +24,14 @@ export const verifyCommand = (): LeafCommand<FromOptions> => ({
       noun: 'the verification',
       job: { kind: 'backup-verify', subject: ids.join(', ') },
       remote: (target) => call.api('verifyBackups', { body: { ids, ...target } }),
-      local: async (context) => (await import('../../../backup/verify.ts')).verifyBackups(ids, context),
+      async local(context) {
+        const { verifyBackups } = await import('../../../backup/verify.ts');
+        const { updateFindings } = await import('../../../backup/findings.ts');
+        const verification = await verifyBackups(ids, context);
+        const client = await call.client().catch(() => null); // The command needs no cluster.
+        if (client === null || call.options.asOf !== undefined) return verification;
+        return updateFindings(verification, { ...context, client });
+      },
     });
     warn(result.warnings);
     return { json: result, text: verificationReport(result), exitStatus: result.ok ? 0 : 1 };

@@ -1,5 +1,5 @@
 /** Verifies a target and applies a schedule's retention, in this order: the last good backup must stay. */
-import type { BackupVerification } from '../../../api/backup-views.ts';
+import { summarizeDamage } from '../../../backup/findings.ts';
 import { listHeaders } from '../../../backup/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { readIfIntact } from '../../../backup/site/catalog.ts';
@@ -13,9 +13,6 @@ import { explainFailure } from '../../backups/target-checks.ts';
 import { keptRuns } from '../retention.ts';
 import { expiredBackups, ownHistory } from './expiry.ts';
 import type { WorkerContext } from './methods.ts';
-
-/** Keeps the outcome within the size of a registry command. */
-const MAX_NAMED_VOLUMES = 10;
 
 interface MaintenanceRequest {
   readonly share: Share | null;
@@ -52,12 +49,13 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   for (const warning of [...(verified?.warnings ?? []), ...(removal?.warnings ?? [])])
     errors.push(new ArchipelagoError('corrupt', warning));
   const removed = new Set(removal?.removed);
+  const remaining = verified?.backups.filter(({ id }) => !removed.has(id)) ?? [];
   return {
     pruned: headers.filter(({ id, part }) => part === undefined && removed.has(id)).length,
     freedBytes: removal?.freedBytes ?? 0,
     isSuspended: schedule.pruningSuspended === true && expired.length > 0,
     restorable: ofRun.filter((each) => isVolumeBackup(each) && intactIds.has(each.id)).map(({ volumeId }) => volumeId),
-    verification: verified && summarize(verified, headers, removed),
+    verification: verified && { chunks: verified.chunks, ...summarizeDamage(remaining, headers) },
     errors: errors.map((error) => explainFailure(error, context.call).toBody()),
   };
 }
@@ -83,19 +81,3 @@ const damagedPart = () =>
   new ArchipelagoError('io-error', 'the catalog, a snapshot or objects of this run are damaged in the target', {
     hint: 'check the storage of the target; the next attempt sends the damaged chunks again',
   });
-
-function summarize({ backups, chunks }: BackupVerification, headers: readonly Header[], removed: ReadonlySet<string>) {
-  const damaged = backups.filter(({ id, ok }) => !ok && !removed.has(id));
-  const ids = new Set(damaged.map(({ id }) => id));
-  const names = headers.flatMap(({ id, part, volume }) =>
-    ids.has(id) && (part ?? 'snapshot') === 'snapshot' ? volume : [],
-  );
-  // Backups share chunks, and a verdict names only its first ones, so this is a lower bound.
-  const named = new Set(damaged.flatMap(({ damagedChunks, problems }) => (damagedChunks > 0 ? problems : [])));
-  return {
-    chunks,
-    damagedChunks: damaged.reduce((most, each) => Math.max(most, each.damagedChunks), named.size),
-    damagedBackups: damaged.length,
-    damagedVolumes: [...new Set(names)].sort().slice(0, MAX_NAMED_VOLUMES),
-  };
-}

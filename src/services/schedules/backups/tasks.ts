@@ -4,7 +4,7 @@ import { backUpGroup } from '../../../backup/batch.ts';
 import { listHeaders } from '../../../backup/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
-import { verifyBackups } from '../../../backup/verify.ts';
+import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
@@ -18,9 +18,6 @@ type Tasks = {
     context: WorkerContext,
   ) => Promise<BackupTasks[Kind]['output']>;
 };
-
-/** Finds the backups with missing, truncated or marked chunks, without reading the others. */
-const EMPTY_SHARE = { from: 0, to: 0 };
 
 export const TASKS: Tasks = {
   survey: (_, context) => survey(context),
