@@ -40,7 +40,9 @@ export async function countOsds(confFile: string): Promise<{ operations: number;
 export async function measurePoolBytes(confFile: string, query = queryWithCli(confFile)): Promise<Map<string, number>> {
   const publishStatistics = async (osd: number) => {
     const report = await callDaemon<number>(confFile, `osd.${osd}`, { prefix: 'flush_pg_stats' });
-    const hasArrived = async () => Number(await query({ prefix: 'osd last-stat-seq', id: osd })) >= report;
+    // With the format `json`, the monitor's response is empty.
+    const command = { prefix: 'osd last-stat-seq', id: osd, format: 'plain' };
+    const hasArrived = async () => Number(await query(command)) >= report;
     await eventually(`the monitor has the statistics of OSD ${osd}`, hasArrived);
   };
   await Promise.all(osdNumbers(dirname(confFile)).map(publishStatistics));
@@ -51,6 +53,6 @@ export async function measurePoolBytes(confFile: string, query = queryWithCli(co
 }
 
 function queryWithCli(confFile: string): MonitorQuery {
-  return async ({ prefix, ...rest }) =>
-    JSON.parse(await ceph(confFile, ...prefix.split(' '), ...Object.values(rest).map(String), '--format', 'json'));
+  return async ({ prefix, format = 'json', ...rest }) =>
+    JSON.parse(await ceph(confFile, ...prefix.split(' '), ...Object.values(rest).map(String), `--format=${format}`));
 }

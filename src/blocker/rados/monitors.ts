@@ -6,7 +6,7 @@ export async function monitorCommand<Reply>(
   client: RadosClient,
   request: Readonly<Record<string, string | number | readonly string[]>>,
 ): Promise<Reply> {
-  const json = JSON.stringify({ ...request, format: 'json' });
+  const json = JSON.stringify({ format: 'json', ...request });
   const { result, text } = await client.call('monitors', (cluster, slot, binding) =>
     binding.monitorCommand(cluster, slot, json),
   );
