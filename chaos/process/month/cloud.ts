@@ -15,7 +15,7 @@ import { awaitTrashExpiry, collectGarbage, scrub } from './upkeep.ts';
 /** For each disk, once in the morning and once during the fault. */
 const REQUESTS = 6;
 const WORKDAY_MS = 16_000;
-const DATABASE_BATCHES = 8;
+const DATABASE_BATCHES = 6;
 const VERIFY_DAYS = 5;
 
 export interface CloudContext extends FleetContext {

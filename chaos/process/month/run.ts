@@ -16,7 +16,6 @@ import { type Cloud, type CloudContext, createCloud, spendDay } from './cloud.ts
 import { commandsOf } from './commands.ts';
 import { DailyFaults } from './faults/index.ts';
 import { Figures } from './figures/index.ts';
-import { DATABASE } from './guests/database.ts';
 import { WHOLE_DISK } from './guests/disk.ts';
 import { Phases } from './phases.ts';
 import { type Plan, planFor } from './plan.ts';
@@ -86,8 +85,8 @@ class MonthRun implements CloudContext {
   }
 
   get liveBytes(): number {
-    const { fleet, tenants } = this.cloud!;
-    return fleet.disks.length * WHOLE_DISK.length + DATABASE.size + tenants.liveBytes;
+    const { fleet, database, tenants } = this.cloud!;
+    return fleet.disks.length * WHOLE_DISK.length + database.usedBytes + tenants.liveBytes;
   }
 
   readonly count = (name: string, amount = 1): number => {

@@ -1,4 +1,5 @@
 /** PostgreSQL with pgbench's tables, on a disk of its own. */
+import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type AtEnd, Ending } from '../../ending.ts';
 import { Postgres } from '../../postgres.ts';
@@ -28,6 +29,8 @@ const TOTALS = `SELECT count(*), sum(delta), (SELECT sum(abalance) FROM pgbench_
 export class Database {
   /** Counts of transactions. */
   readonly transactions = { acknowledged: 0, started: 0 };
+  /** In its file system, as of the last `maintain`. */
+  usedBytes = 0;
   private readonly month: FleetContext;
   private readonly server: Postgres;
 
@@ -68,6 +71,8 @@ export class Database {
   async maintain(): Promise<void> {
     await this.server.execute(['psql', '--command=VACUUM pgbench_branches, pgbench_tellers']);
     await this.server.checkpoint(this.month.signal);
+    const { blocks, bfree, bsize } = await statfs(this.server.dataDirectory);
+    this.usedBytes = (blocks - bfree) * bsize;
   }
 }
 
