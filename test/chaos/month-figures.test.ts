@@ -25,7 +25,7 @@ it.each(FIGURE_NAMES.filter((name) => name !== 'nodeFiles'))('detects the steady
 
 it('compares the node directories with a fixed size', () => {
   expect(findGrowth(monthWith('nodeFiles', (day) => day << 20))).toEqual([]);
-  expect(findGrowth(monthWith('nodeFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30M')]);
+  expect(findGrowth(monthWith('nodeFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
 });
 
 it('compares the peaks of a log that is compacted, and of nothing else', () => {

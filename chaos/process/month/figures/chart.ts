@@ -16,7 +16,7 @@ import {
 
 const COLUMNS = 3;
 const PANEL = { width: 310, height: 140 };
-const PLOT = { left: 52, right: 294, top: 34, bottom: 116 };
+const PLOT = { left: 62, right: 294, top: 34, bottom: 116 };
 
 const STYLE = `<style>
 text { font: 11px sans-serif; fill: #555 }
@@ -61,9 +61,9 @@ function drawPanel(name: FigureName, records: readonly DayRecord[]): string[] {
   const heading = text(12, 22, isSawtooth ? `${title} *` : title, 'class="title"');
   if (points.length === 0) return [heading];
   const limit = limitOf(name, records);
-  const peak = Math.max(...points.map(({ value }) => value));
+  const top = Math.max(limit || 0, ...points.map(({ value }) => value));
   const xOf = (day: number) => round(PLOT.left + ((PLOT.right - PLOT.left) * (day - 1)) / (LAST_DAY - 1));
-  const yOf = (value: number) => round(PLOT.bottom - ((PLOT.bottom - PLOT.top) * value) / Math.max(peak, limit || 0));
+  const yOf = (value: number) => round(PLOT.bottom - ((PLOT.bottom - PLOT.top) * value) / top);
   // An unknown day interrupts the line. A segment without length is a dot.
   const line = points.map(({ day, value }, index) =>
     points[index - 1]?.day === day - 1 ? `L${xOf(day)} ${yOf(value)}` : `M${xOf(day)} ${yOf(value)}h0`,
@@ -72,7 +72,7 @@ function drawPanel(name: FigureName, records: readonly DayRecord[]): string[] {
   return [
     heading,
     ...(Number.isNaN(ratio) ? [] : [text(PLOT.right, 22, `${ratio.toFixed(2)}×`, 'class="title" text-anchor="end"')]),
-    ...[0, peak].flatMap((value) => [
+    ...[0, top / 2, top].flatMap((value) => [
       `<path d="M${PLOT.left} ${yOf(value)}H${PLOT.right}"/>`,
       text(PLOT.left - 5, round(yOf(value) + 4), formatFigure(name, value), 'text-anchor="end"'),
     ]),

@@ -2,10 +2,11 @@
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { loadConfig } from '../../../../src/daemon/config.ts';
+import { loadConfig, type NodeConfig } from '../../../../src/daemon/config.ts';
 import { nodePaths } from '../../../../src/daemon/layout.ts';
 import { table } from '../../../../src/terminal/output.ts';
 import { countOsds } from '../../../ceph/counters.ts';
+import { STEADY_NODE } from '../commands.ts';
 import { FINISH_DAY, type Month } from '../context.ts';
 import { drawChart } from './chart.ts';
 import { measureNodeFiles, measureRaft, measureTargets } from './files.ts';
@@ -24,11 +25,9 @@ import {
   sumBy,
   totalOf,
 } from './series.ts';
-import { measureStore } from './store.ts';
+import { measureJournals, measureStore } from './store.ts';
 
 const OUTPUT_DIRECTORY = join(import.meta.dirname, '../../../../dist');
-/** No fault kills this node, so no restart hides a leak in it. */
-const OLDEST_NODE = 'n1';
 /** A measurement can collide with a compaction, or with the exit of a process. */
 const ATTEMPTS = 3;
 
@@ -53,6 +52,9 @@ export class Figures {
       const reads = (after.reads - before.reads) / units;
       this.today.figures[name] = { reads, writes: (after.operations - before.operations) / units - reads };
     }
+    // At the end of the day, the backup and GC have checkpointed nearly all journals.
+    if (name === 'guests')
+      Object.assign(this.today.figures, await this.attempt('the journals', () => measureJournals(this.config)));
     return result;
   }
 
@@ -61,11 +63,10 @@ export class Figures {
     const { cluster, day, liveBytes, diskBackups, siteBackups, note } = this.month;
     const { today } = this;
     const nodes = cluster.names.map((name) => nodePaths(cluster.directory, name));
-    const oldest = nodePaths(cluster.directory, OLDEST_NODE);
     const measured = await Promise.all([
       this.attempt('the processes', () => this.measureProcesses()),
-      this.attempt('the store', () => measureStore(loadConfig(oldest.config), liveBytes)),
-      this.attempt('the Raft log', () => measureRaft(oldest)),
+      this.attempt('the store', () => measureStore(this.config, liveBytes)),
+      this.attempt('the Raft log', () => measureRaft(nodePaths(cluster.directory, STEADY_NODE))),
       this.attempt('the node directories', () => ({ nodeFiles: measureNodeFiles(nodes) })),
       this.attempt('the targets', () => measureTargets(day < FINISH_DAY ? [diskBackups] : [diskBackups, siteBackups])),
     ]);
@@ -102,15 +103,15 @@ export class Figures {
     );
     if (isDeepStrictEqual(pids[0], pids[1])) return [];
     return [
-      `a process of ${OLDEST_NODE} has restarted since day ${BASE_DAY}, which hides leaks: ${JSON.stringify(pids)}`,
+      `a process of ${STEADY_NODE} has restarted since day ${BASE_DAY}, which hides leaks: ${JSON.stringify(pids)}`,
     ];
   }
 
   private measureProcesses(): Measurements {
     const { cluster } = this.month;
     const all = cluster.names.flatMap((node) => listProcesses(cluster, node));
-    // The index process comes and goes with the leadership and the object index.
-    const oldest = all.filter(({ name }) => name.startsWith(`${OLDEST_NODE} `) && !name.endsWith(' index'));
+    // No fault kills the steady node. Only its index process comes and goes, with the leadership and the index.
+    const oldest = all.filter(({ name }) => name.startsWith(`${STEADY_NODE} `) && !name.endsWith(' index'));
     this.today.context['oldestPids'] = Object.fromEntries(oldest.map(({ name, pid }) => [name, pid]));
     return {
       memory: measureMemory(all),
@@ -130,6 +131,10 @@ export class Figures {
       }
     }
     return null;
+  }
+
+  private get config(): NodeConfig {
+    return loadConfig(nodePaths(this.month.cluster.directory, STEADY_NODE).config);
   }
 
   private get today(): DayRecord {

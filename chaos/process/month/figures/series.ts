@@ -27,7 +27,7 @@ const TABLE = {
   targetBytes: { title: 'Backup targets', column: 'targets', isBytes: true },
   targetFiles: { title: 'Files in backup targets', column: 'files' },
   registry: { title: 'Registry', column: 'registry', isBytes: true },
-  raftLog: { title: 'Raft log entries', column: 'raft', isBytes: true, isSawtooth: true },
+  raftLog: { title: 'Raft log', column: 'raft', isBytes: true, isSawtooth: true },
   // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
   nodeFiles: { title: 'Node directories', column: 'nodes', isBytes: true, isSawtooth: true, limit: 3 * (12 << 20) },
   journals: { title: 'Journals', column: 'journals', isBytes: true, isSawtooth: true },
@@ -106,6 +106,6 @@ export function findGrowth(records: readonly DayRecord[]): string[] {
 
 export function formatFigure(name: FigureName, value: number): string {
   if (Number.isNaN(value)) return '?';
-  if (FIGURES[name].isBytes) return formatSize(value);
+  if (FIGURES[name].isBytes) return formatSize(value).replace(/[A-Z]$/, ' $&iB');
   return value.toFixed(value >= 100 || Number.isInteger(value) ? 0 : 2);
 }
