@@ -111,7 +111,7 @@ async function apply(
   // The owner may still have writes of the fenced nodes in flight. Below level 3, no request can make it end them.
   if (fences && supports(cluster.registry.level, 'release')) await endOwnership(cluster, record);
   else await waitForOwner(cluster, record);
-  if (!(await settle(cluster, node))) throw committedButPending(`node ${node} has not applied it yet`);
+  await waitForNode(cluster, node);
   return lockView(cluster.registry.byId(record.id) ?? record);
 }
 
@@ -125,22 +125,37 @@ function breaksHold(command: LockCommand, { hold }: VolumeRecord): boolean {
 async function waitForOwner(cluster: ClusterAccess, changed: VolumeRecord): Promise<void> {
   const { id, name } = changed;
   let owner = '';
-  const retry = { clock: cluster.clock, timeoutMs: SETTLE_TIMEOUT_MS, intervalMs: RETRY_MS };
-  const isApplied = await retryUntil(retry, () => {
+  const isApplied = await retrySettle(cluster, (callMs) => {
     const record = cluster.registry.byId(id);
     // A node that acquires the volume from now on has applied the change.
     if (!record?.owner) return true;
     owner = record.owner.node;
-    return !record.revoked && settle(cluster, owner);
+    return !record.revoked && settle(cluster, owner, callMs);
   });
   if (!isApplied) throw committedButPending(`node ${owner}, the owner of volume '${name}', does not respond`);
   await stopPreviousOwners(cluster, cluster.registry.byId(id) ?? changed);
 }
 
+async function waitForNode(cluster: ClusterAccess, node: string): Promise<void> {
+  let isApplied = false;
+  await retrySettle(cluster, async (callMs) => {
+    isApplied = await settle(cluster, node, callMs);
+    return isApplied || !cluster.registry.node(node)?.alive;
+  });
+  if (!isApplied) throw committedButPending(`node ${node} has not applied it yet`);
+}
+
+/** The first call is short, because a stalled node soon loses its lease. A busy node keeps it, and needs long calls. */
+function retrySettle({ clock }: ClusterAccess, attempt: (callMs: number) => boolean | Promise<boolean>) {
+  return retryUntil({ clock, timeoutMs: SETTLE_TIMEOUT_MS, intervalMs: RETRY_MS }, (remainingMs) =>
+    attempt(Math.max(SETTLE_CALL_MS, Math.min(SETTLE_TIMEOUT_MS - remainingMs, remainingMs))),
+  );
+}
+
 /** Returns true if the node confirms that it has applied all commands that are committed now. */
-async function settle(cluster: ClusterAccess, node: string): Promise<boolean> {
+async function settle(cluster: ClusterAccess, node: string, timeoutMs: number): Promise<boolean> {
   try {
-    await cluster.atNode(node, 'settle', {}, SETTLE_CALL_MS);
+    await cluster.atNode(node, 'settle', {}, timeoutMs);
     return true;
   } catch (error) {
     if (!(error instanceof ArchipelagoError)) throw error;
