@@ -177,21 +177,25 @@ export class MemberOperations {
       throw new ArchipelagoError('in-use', `node ${name} is reachable again`, { hint: 'remove it without `--force`' });
   }
 
-  /** Returns true if this node can reach it. Throws `unavailable` if only other nodes can. */
+  /** Returns true if this node can reach it. Throws `unavailable` if only other nodes can, or might. */
   private async isReachable(name: string): Promise<boolean> {
-    const { links, self } = this.options;
+    const { links, registry, self } = this.options;
     if (await links.reaches(name, DIAL_TIMEOUT_MS)) return true;
     // These keep a link to every member, so that their response needs no dial.
     const others = links.connectedHubs().filter((each) => each !== name);
     const seen = await Promise.all(
-      others.map((other) => links.call(other, 'reaches', { node: name }).catch(() => false)),
+      others.map((other) => links.call(other, 'reaches', { node: name }).catch(() => null)),
     );
     const witness = others.find((_, place) => seen[place] === true);
-    if (witness === undefined) return false;
-    const hint = `its link to ${self} is down; try again with --node ${witness}`;
-    throw new ArchipelagoError('unavailable', `node ${name} is reachable from ${witness}, but not from ${self}`, {
-      hint,
-    });
+    if (witness !== undefined)
+      throw new ArchipelagoError('unavailable', `node ${name} is reachable from ${witness}, but not from ${self}`, {
+        hint: `its link to ${self} is down; try again with --node ${witness}`,
+      });
+    const unresponsive = others.find((_, place) => seen[place] === null);
+    // An expired lease is evidence enough, so that a second failed node does not block the removal.
+    if (unresponsive === undefined || !registry.node(name)?.alive) return false;
+    const message = `node ${name} has a lease, and may be reachable from ${unresponsive}, which does not respond`;
+    throw new ArchipelagoError('unavailable', message, { hint: 'see `archipelago cluster status`, and try again' });
   }
 
   private async proposeRemoval(name: string, force: boolean): Promise<void> {
