@@ -8,6 +8,7 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
+import { requireFeature } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { capabilityProblem, checkCapability, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
@@ -60,6 +61,8 @@ function volumeMethods(
       requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
       const { account, limits, labels, origin } = parseParameters(parameters);
+      // Kubernetes never deletes a volume whose creation was refused.
+      if (limits !== null) requireFeature((await api('clusterStatus')).level, 'ioLimits', 'an I/O limit');
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
       const minBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
       // The content source takes precedence, so that a class with an origin can restore its volumes' snapshots.

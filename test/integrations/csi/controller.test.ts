@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest';
+import { controllerService } from '../../../src/integrations/csi/controller.ts';
+
+it('creates no volume if the feature level does not allow its I/O limits', async () => {
+  const operations: string[] = [];
+  const api = async (operation: string) => {
+    operations.push(operation);
+    return { level: 3 };
+  };
+  const volumeCapabilities = [{ block: {}, accessMode: { mode: 1 } }];
+  const request = { name: 'gold', volumeCapabilities, parameters: { iops: '500' } };
+  const controller = controllerService(api as never, null as never);
+  await expect(controller.CreateVolume(request as never)).rejects.toThrow('needs feature level 4');
+  expect(operations).toEqual(['clusterStatus']);
+});
