@@ -1,5 +1,6 @@
 /** Reads the CLI's command definitions, for the man page and docs/reference/cli.md. */
 import type { Argument, Command, Option } from 'commander';
+import { COMMON_HEADING } from '../../src/gateway/cli/leaf.ts';
 
 /** The commands that have an action, in the order of the help. */
 export function leavesOf(command: Command): Command[] {
@@ -7,7 +8,7 @@ export function leavesOf(command: Command): Command[] {
   return shown.length === 0 ? [command] : shown.flatMap(leavesOf);
 }
 
-export const isCommon = ({ helpGroupHeading }: Option) => helpGroupHeading !== undefined;
+export const isCommon = ({ helpGroupHeading }: Option) => helpGroupHeading === COMMON_HEADING;
 export const sentence = (text: string) => (text.endsWith('.') ? text : `${text}.`);
 
 export function usageOf(command: Command): string {

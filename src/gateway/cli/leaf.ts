@@ -56,10 +56,10 @@ export interface CliSession {
 
 const ALIASES: Readonly<Record<string, readonly string[]>> = { ls: ['list'], rm: ['remove'], remove: ['rm'] };
 
-const COMMON = 'Common options:';
+export const COMMON_HEADING = 'Common options:';
 
 export function jsonOption(): Option {
-  return new Option('--json', 'print the result and errors as JSON').helpGroup(COMMON);
+  return new Option('--json', 'print the result and errors as JSON').helpGroup(COMMON_HEADING);
 }
 
 export function nodeOptions(): Option[] {
@@ -68,11 +68,11 @@ export function nodeOptions(): Option[] {
       '--socket <path>',
       'admin socket of the node (default: $ARCHIPELAGO_URL with $ARCHIPELAGO_TOKEN, then $ARCHIPELAGO_SOCKET, ' +
         'then ./archipelago-data, then the node of this host)',
-    ).helpGroup(COMMON),
+    ).helpGroup(COMMON_HEADING),
     new Option(
       '--node <name>',
       'node to connect to, if there are several (default: the first that responds)',
-    ).helpGroup(COMMON),
+    ).helpGroup(COMMON_HEADING),
   ];
 }
 
@@ -86,7 +86,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
   for (const option of [jsonOption(), ...(leaf.local === true ? [] : nodeOptions())]) {
     if (!command.options.some((own) => own.long === option.long)) command.addOption(option);
   }
-  command.addHelpOption(new Option('-h, --help', 'show this help').helpGroup(COMMON));
+  command.addHelpOption(new Option('-h, --help', 'show this help').helpGroup(COMMON_HEADING));
   command.helpCommand(false);
   const examples = leaf.examples
     .map((example) => `  ${/(^|\| |\$\()archipelago /.test(example) ? '' : 'archipelago '}${example}`)

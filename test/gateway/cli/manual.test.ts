@@ -11,3 +11,8 @@ it('has every command in docs/reference/cli.md', () => {
   if (process.env['UPDATE_DOCS']) writeFileSync(DOCUMENT, renderManual());
   expect(readFileSync(DOCUMENT, 'utf8')).toBe(renderManual());
 });
+
+it('lists only the options of most commands as common', () => {
+  const [introduction] = renderManual().split('\n## ');
+  expect(introduction!.match(/(?<=^\| `)--[a-z-]+/gm)).toEqual(['--json', '--socket', '--node']);
+});
