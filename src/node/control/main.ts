@@ -15,6 +15,7 @@ import { NbdAlias } from '../../daemon/nbd-alias.ts';
 import { notifyWhenReady } from '../../daemon/service-manager.ts';
 import { refuseRemoved, refuseWithoutLog, warnOfUnreachableSockets } from '../../daemon/start-checks.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
+import { localBasesOf, removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
 import { CLIENTS_WITHIN_MS } from '../../services/nodes/status.ts';
 import { LogDiskWatch, testLogDisk } from '../../services/probes/log-disk.ts';
 import { Prober } from '../../services/probes/prober.ts';
@@ -65,6 +66,7 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   startMembership(node);
   startLeases(node);
   node.registry.onChange((change) => node.registryChanged(change));
+  removeBasesAfterAdoption(localBasesOf(config), node.registry, log);
   node.objectGateway.update();
   await serveHttp(node);
   warnOfUnreachableSockets(config, log);

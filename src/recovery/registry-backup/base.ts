@@ -3,8 +3,9 @@
  * backups, because the recovered registry does not record its origin. `gc adopt` then ignores backups older than the
  * base, and applies only the changes from a newer one. If the store is full, the base stays on the recovered node.
  */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { type BackupParts, localBackupParts } from '../../blocker/index.ts';
+import type { Registry } from '../../registry/index.ts';
 import { readCopies, removeSets } from '../registry-backups.ts';
 import type { RegistryBackup } from './format.ts';
 import { packBackup } from './full-backup.ts';
@@ -31,6 +32,20 @@ export function localBasesOf({ dataDirectory }: { readonly dataDirectory: string
 /** Removes the bases of the incarnations up to `adopted`, whose adoption has ended. */
 export function removeBases(bases: BackupParts, adopted: number): Promise<void> {
   return removeSets(bases, baseSetsUpTo(adopted));
+}
+
+/** A base contains secrets, and `gc adopt` may run on another node, or crash after its commit. */
+export function removeBasesAfterAdoption(bases: BackupParts, registry: Registry, log: Log): void {
+  let removed = 0;
+  const remove = () => {
+    if (registry.awaitsAdoption || registry.incarnation === removed) return;
+    removed = registry.incarnation;
+    removeBases(bases, removed).catch((error: unknown) =>
+      log.warn({ error: String(error) }, 'cannot remove the initial state of a recovery; the next start retries'),
+    );
+  };
+  registry.onChange(remove);
+  remove();
 }
 
 /** Stores the base of `incarnation`, which is about to start. */

@@ -1,6 +1,6 @@
 /** Revoked tokens on a full store, and after a recovery from a node that has missed the revocation. */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { loadConfig } from '../../../src/daemon/config.ts';
@@ -75,11 +75,19 @@ requireTools(['root', 'mount', 'umount'])('a full store', () => {
     const config = join(cluster.directory, 'n1', 'node.toml');
     await cluster.json('node', 'recover', '--config', config, '--i-accept-loss');
     await run('umount', [backups]);
+    const bases = join(loadConfig(config).dataDirectory, 'recovery-bases');
+    cpSync(bases, `${bases}.copy`, { recursive: true });
 
     await cluster.up();
     expect(await cluster.info('disk')).not.toMatchObject({ protected: true });
     await cluster.json('gc', 'adopt');
     expect(await cluster.info('disk')).toMatchObject({ protected: true });
-    expect(readdirSync(join(loadConfig(config).dataDirectory, 'recovery-bases'))).toEqual([]);
+    expect(readdirSync(bases)).toEqual([]);
+
+    // As after a crash that followed the commit of the adoption.
+    await cluster.kill('n1');
+    cpSync(`${bases}.copy`, bases, { recursive: true });
+    await cluster.up();
+    await expect.poll(() => readdirSync(bases)).toEqual([]);
   });
 });

@@ -1,8 +1,8 @@
 /** A recovery stores the state that it starts from. */
 import { expect, it, vi } from 'vitest';
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, nextTurn, silentLog } from '../../../src/base/index.ts';
 import { type BackupParts, openMemoryStore } from '../../../src/blocker/index.ts';
-import { baseSetOf, storeBase } from '../../../src/recovery/registry-backup/base.ts';
+import { baseSetOf, removeBasesAfterAdoption, storeBase } from '../../../src/recovery/registry-backup/base.ts';
 import { packBackup } from '../../../src/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../../src/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../src/recovery/registry-backup/sets.ts';
@@ -58,4 +58,19 @@ it('a state whose adoption has not ended keeps the backups of earlier incarnatio
   await storeBase(copies, local, 2, { origin: originAt('1/50'), entries: [...harness.registry.entries()] });
   expect(await readCopies(copies)).toHaveLength(1);
   expect(await originsIn(local)).toEqual(['1/50', '0/5'].map(originAt));
+});
+
+it('a node removes its base when the adoption ends on another node, or at its next start', async () => {
+  const harness = new RegistryHarness();
+  harness.startNode('a');
+  harness.do({ type: 'raiseLevel', level: 3 });
+  const [running, stopped] = [await localBasesWith({ 1: '0/5' }), await localBasesWith({ 1: '0/5' })];
+  removeBasesAfterAdoption(running, harness.registry, silentLog);
+  harness.do({ type: 'recover', incarnation: 1 });
+  await nextTurn();
+  expect(await originsIn(running)).toHaveLength(1);
+  harness.do({ type: 'endAdoption' });
+  removeBasesAfterAdoption(stopped, harness.registry, silentLog);
+  await nextTurn();
+  expect([await originsIn(running), await originsIn(stopped)]).toEqual([[], []]);
 });
