@@ -55,7 +55,9 @@ export type AdoptionView = Infer<typeof adoptionView>;
 const adoptionView = (z: Zod) =>
   z.object({
     copy: z.object({ savedAt: z.string(), index: z.number() }).nullable().describe('the registry backup that was used'),
-    problems: z.array(z.string()).describe('unreadable registry backups, with the reasons'),
+    problems: z
+      .array(z.string())
+      .describe('registry backups that are unreadable or not fully applied, with the reasons'),
     adopted: z.array(
       entry(z).extend({
         size: z.number(),

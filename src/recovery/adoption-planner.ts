@@ -19,6 +19,7 @@ import {
   logOf,
   OBJECT_INDEX_NAME,
   type Registry,
+  shrinkDoubtOf,
   UNKNOWN_LOG_END,
   type VolumeRecord,
   wasOpenedSinceRecovery,
@@ -115,6 +116,7 @@ export class AdoptionPlanner {
       const record = await this.draft.change<'label' | 'limit'>(command);
       this.draft.reportChange(record.name, record);
     }
+    await this.planMissedShrinks(states);
     const secret = newerSecret(states);
     if (secret !== null) await this.draft.rotateSecret(secret);
     const s3Secret = newerS3Secret(states);
@@ -123,6 +125,15 @@ export class AdoptionPlanner {
     for (const command of userChanges(states)) {
       const { account, name } = await this.draft.change<UserChange['type']>(command);
       this.draft.reportUser({ account, name, change: USER_CHANGES[command.type] });
+    }
+  }
+
+  private async planMissedShrinks({ base, newer, current }: States): Promise<void> {
+    for (const record of newer.records()) {
+      const [reason, known] = [shrinkDoubtOf(record), current.recordById(record.id)];
+      // The recovery has marked the shrinks of its base, and the operator may have accepted them since.
+      if (reason === null || base.recordById(record.id)?.zeroFromBytes === record.zeroFromBytes) continue;
+      if (known !== null && logOf(known) === logOf(record)) await this.draft.doubt(known, reason);
     }
   }
 
@@ -169,7 +180,7 @@ export class AdoptionPlanner {
     if (known === null && backedUp.kind === 'snapshot' && report?.isRootMissing)
       return this.draft.giveUp(backedUp, `${report.problem}`);
     const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? backedUp);
-    if (known === null) await this.draft.add(backedUp, 'copy', doubt);
+    if (known === null) await this.draft.add(backedUp, 'copy', doubt ?? shrinkDoubtOf(backedUp));
     else if (doubt !== null) await this.draft.doubt(known, doubt);
   }
 
@@ -186,7 +197,7 @@ export class AdoptionPlanner {
       this.registry.recordById(reverted.logId) !== null
     )
       return;
-    const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy');
+    const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy', shrinkDoubtOf(backedUp));
     await this.draft.doubt(
       known,
       `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`,

@@ -9,12 +9,20 @@ import { ArchipelagoError, batchesOf, type Clock } from '../base/index.ts';
 import type { BackupParts } from '../blocker/index.ts';
 import type { DataMethods } from '../cluster/protocol.ts';
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
-import { type Command, type CommandValues, logOf, type Registry } from '../registry/index.ts';
+import { type Command, type CommandValues, DOUBT_LABEL, logOf, type Registry } from '../registry/index.ts';
 import type { Caller } from '../rpc/index.ts';
 import type { AdoptionStep, AdoptionSteps } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
 import { baseSetOf, baseSetsUpTo, removeBases } from './registry-backup/base.ts';
-import type { States } from './registry-backup/newer-changes.ts';
+import { limitChanges } from './registry-backup/limit-changes.ts';
+import {
+  labelChanges,
+  newerS3Secret,
+  newerSecret,
+  revokedTokens,
+  type States,
+  userChanges,
+} from './registry-backup/newer-changes.ts';
 import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
@@ -121,13 +129,27 @@ function backupsIn(
   }
   return {
     copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
-    problems: [...problems],
+    problems: [...problems, ...withoutBase.flatMap((backup) => describeSkipped(backup, registry))],
     backups: states.map((state) => state.registry),
     mayBeOutdated: problems.length > 0 || origin === undefined,
     since,
     withoutBase,
     usersLostSince: origin === undefined ? baseSavedAt : null,
   };
+}
+
+/** Without a base, either side of a difference may be the newer one, so only the operator can decide. */
+function describeSkipped(backup: Registry, current: Registry): string[] {
+  const states = { base: current, newer: backup, current };
+  const differences = Object.entries({
+    'users or keys': userChanges(states).length > 0,
+    tokens: revokedTokens(states).length > 0,
+    secrets: (newerSecret(states) ?? newerS3Secret(states)) !== null,
+    labels: labelChanges(states).some(({ labels }) => Object.keys(labels).some((key) => key !== DOUBT_LABEL)),
+    'I/O limits': limitChanges(states).length > 0,
+  }).flatMap(([subject, differs]) => (differs ? subject : []));
+  if (differences.length === 0) return [];
+  return [`the recovery's initial state is missing, and a registry backup differs in: ${differences.join(', ')}`];
 }
 
 /**

@@ -22,8 +22,8 @@ import {
   type NodeRecord,
   propose,
   type Registry,
+  shrinkDoubtOf,
   type Token,
-  type VolumeRecord,
 } from '../registry/index.ts';
 import { sealLogs } from '../volume/index.ts';
 import { listLogs } from './log-inspection.ts';
@@ -79,9 +79,8 @@ export async function startIncarnation({
   const recover = { type: 'recover', incarnation } as const;
   // A raise cannot be undone, so recovery goes no higher than its own command requires.
   if (registry.level < levelOf(recover)) await apply({ type: 'raiseLevel', level: levelOf(recover) });
-  // Must precede `recover`, which erases the records' evidence of earlier owners.
-  for (const { id } of await withMissingLog(registry, store))
-    await apply({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  // Must precede `recover`, which erases the records' evidence of earlier owners and of pending shrinks.
+  for (const mark of await findDoubtful(registry, store)) await apply(mark);
   for (const { tokenId } of revoked) await apply({ type: 'removeToken', tokenId });
   for (const { id, client } of revokedGrants) await apply({ type: 'revokeAccess', id, client });
   await apply(recover);
@@ -114,10 +113,13 @@ export async function stopAllOwners(store: BlockStore, incarnation: number): Pro
 }
 
 /**
- * Returns the volumes whose log is missing: they were removed or reverted after this state, or the store lost the log.
- * Unless marked, they could be served as empty.
+ * Returns the commands that mark doubtful volumes. One whose log is missing was removed or reverted after this state,
+ * or the store lost the log. Unless marked, it could be served as empty.
  */
-async function withMissingLog(registry: Registry, store: NodeStore): Promise<VolumeRecord[]> {
+async function findDoubtful(registry: Registry, store: NodeStore): Promise<Command[]> {
   const logs = new Set(await listLogs(store));
-  return [...registry.records()].filter((record) => hadLog(record) && !logs.has(logOf(record)) && canBeMarked(record));
+  return [...registry.records()].filter(canBeMarked).flatMap((record) => {
+    const reason = hadLog(record) && !logs.has(logOf(record)) ? LOG_IS_MISSING : shrinkDoubtOf(record);
+    return reason === null ? [] : { type: 'label', id: record.id, labels: doubtLabel(reason) };
+  });
 }

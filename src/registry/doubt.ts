@@ -15,6 +15,15 @@ export function doubtOf({ labels }: Pick<VolumeRecord, 'labels'>): string | null
   return labels[DOUBT_LABEL] ?? null;
 }
 
+/**
+ * Returns the reason for a recovered record whose shrink is pending, or null. A recovery must not resume that shrink:
+ * the volume may have grown since, and then has valid data beyond that end.
+ */
+export function shrinkDoubtOf({ zeroFromBytes }: VolumeRecord): string | null {
+  if (zeroFromBytes === null) return null;
+  return `its shrink to ${zeroFromBytes} bytes had not finished, so a grow or a larger clone may show old data`;
+}
+
 /** Returns false if the volume cannot take the label because it already has the maximum number. */
 export function canBeMarked(record: VolumeRecord): boolean {
   return doubtOf(record) !== null || Object.keys(record.labels).length < MAX_LABELS;

@@ -11,7 +11,15 @@ export { propose } from './client.ts';
 export { MAX_COMMAND_BYTES, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
-export { canBeMarked, DOUBT_LABEL, doubtLabel, doubtOf, LOG_IS_MISSING, refuseDoubtful } from './doubt.ts';
+export {
+  canBeMarked,
+  DOUBT_LABEL,
+  doubtLabel,
+  doubtOf,
+  LOG_IS_MISSING,
+  refuseDoubtful,
+  shrinkDoubtOf,
+} from './doubt.ts';
 export { drainEndedError, resumptionsOf } from './drains.ts';
 export { withMember } from './entries.ts';
 export { EXPORT_LABEL } from './export-snapshots.ts';

@@ -667,7 +667,8 @@ it('does not mark a volume as doubtful for blocks that its journal has dropped',
     'object',
     [1, 2, 3].map((index) => ({ generation, index })),
   );
-  harness.registry.resize(id, 2 * 65_536, true);
+  const { epoch, sizeBytes } = harness.registry.resize(id, 2 * 65_536, true);
+  harness.registry.do({ type: 'clearZeroFrom', id, epoch, zeroFromBytes: sizeBytes });
   await lost.copy();
   await lost.damageOtherCopy();
   lost.recover();
@@ -784,3 +785,34 @@ it.each(['user', 'retention', 'protection'] as const)(
     expect(await lost.adopt({ acceptsLoss: true })).toMatchObject({ collects: true });
   },
 );
+
+it('marks the pending shrinks that only a newer backup has', async () => {
+  const lost = new Lost();
+  const shrink = (id: VolumeId) => lost.harness.registry.resize(id, 512, true);
+  shrink(await lost.volume('accepted'));
+  const known = await lost.volume('known');
+  await lost.backUpAsBase();
+  shrink(known);
+  shrink(await lost.volume('new'));
+  await lost.copy();
+  lost.recover();
+  await lost.adoptAsPlanned();
+  const reason = expect.stringContaining('shrink to 512 bytes');
+  expect(lost.marks()).toEqual({ known: reason, new: reason });
+});
+
+it('names the changes of a backup that it skips without a base', async () => {
+  const lost = new Lost();
+  const { registry } = lost.harness;
+  const id = await lost.volume('disk');
+  const user = { account: 'demo', name: 'dismissed', role: 'owner', keyHash: 'k', changedAtMs: 0 } as const;
+  registry.do({ type: 'addUser', user, tokenSecret: 'f'.repeat(64) });
+  lost.backUp();
+  lost.recover();
+  await lost.copy();
+  expect((await lost.adopt({ dryRun: true })).problems).toEqual([]);
+  registry.do({ type: 'removeUser', account: user.account, name: user.name });
+  registry.do({ type: 'label', id, labels: { tier: 'gold' } });
+  await lost.copy();
+  expect((await lost.adoptAsPlanned()).problems).toEqual([expect.stringMatching(/differs in: users or keys, labels$/)]);
+});

@@ -120,7 +120,7 @@ it('seals a log that the registry lacks, but not for the owners of the new incar
   expect(await (await takeOver(2 ** 32 + 1)).isUnsealed()).toBe(true);
 });
 
-it.each([3, 4])('marks the volumes whose log is missing, and no other, at level %i', async (level) => {
+it.each([3, 4])('marks the volumes with a missing log or a pending shrink, at level %i', async (level) => {
   const root = mkdtempSync(join(tmpdir(), 'recovery-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const raftDirectory = join(root, 'raft');
@@ -128,11 +128,12 @@ it.each([3, 4])('marks the volumes whose log is missing, and no other, at level 
   harness.do({ type: 'raiseLevel', level });
   harness.startNode('n1');
   harness.create('unused');
-  for (const name of ['lost', 'intact']) {
+  for (const name of ['lost', 'intact', 'shrunk']) {
     const { id, epoch } = harness.acquire(harness.create(name).id, 'n1').record;
     if (level >= 4) harness.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
     harness.do({ type: 'release', id, epoch });
-    if (name === 'intact') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
+    if (name !== 'intact') harness.resize(id, 512, true);
+    if (name !== 'lost') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
   }
   const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: [], log: silentLog });
   await Survivor.plant(storage, 'n1', [...harness.registry.entries()], { index: 100, term: 1 }).finally(() =>
@@ -140,5 +141,10 @@ it.each([3, 4])('marks the volumes whose log is missing, and no other, at level 
   );
   const registry = await recover(raftDirectory, store);
   const marks = Object.fromEntries(Array.from(registry.volumes(), (record) => [record.name, doubtOf(record)]));
-  expect(marks).toEqual({ unused: null, lost: LOG_IS_MISSING, intact: null });
+  expect(marks).toEqual({
+    unused: null,
+    lost: LOG_IS_MISSING,
+    intact: null,
+    shrunk: expect.stringContaining('shrink to 512 bytes'),
+  });
 });

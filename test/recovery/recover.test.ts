@@ -15,7 +15,7 @@ import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../src/recovery/registry-backup/reader.ts';
 import { setOf } from '../../src/recovery/registry-backup/sets.ts';
 import { readCopies } from '../../src/recovery/registry-backups.ts';
-import { LATEST_LEVEL, Registry } from '../../src/registry/index.ts';
+import { DOUBT_LABEL, LATEST_LEVEL, Registry } from '../../src/registry/index.ts';
 import { versionOf } from '../../src/registry/levels.ts';
 import { id, MIB, NOON, ownedDisk } from '../registry/harness.ts';
 import { tokenNamed } from '../registry/tokens.ts';
@@ -107,7 +107,7 @@ it.each([
   const facts = (of: Registry) => {
     const volumes = Array.from(of.volumes(), ({ name, labels, reverted, sizeBytes }) => ({
       name,
-      labels,
+      labels: { ...labels, [DOUBT_LABEL]: undefined },
       reverted,
       sizeBytes,
     }));
@@ -115,6 +115,8 @@ it.each([
   };
   expect(registry.nodes().map(({ name }) => name)).toEqual(['a']);
   expect(facts(registry)).toEqual(facts(late));
+  const doubtful = [...registry.volumes()].filter(({ labels }) => DOUBT_LABEL in labels).map(({ name }) => name);
+  expect(doubtful, 'the unfinished shrink').toEqual('incarnation' in place ? [] : ['database']);
   expect(findBackups(await readCopies(store.backups), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
 });
 

@@ -205,3 +205,15 @@ test('a bad block beyond the end does not prevent a grow', async () => {
   await cluster.until(resize(FULL_BYTES));
   await expectOnlyKeptData(a);
 });
+
+test('a grow by one sector and another shrink drop the data of a shrink that a recovery has discarded', async () => {
+  const finish = vi.spyOn(volumeAt('a').shrink, 'finish').mockRejectedValue(new ArchipelagoError('io-error', 'lost'));
+  const { id, epoch } = await cluster.until(resize(SHRUNK_BYTES));
+  cluster.apply({ type: 'clearZeroFrom', id, epoch, zeroFromBytes: SHRUNK_BYTES });
+  await cluster.turns(50);
+  finish.mockRestore();
+  await cluster.until(resize(SHRUNK_BYTES + 512));
+  expect(await cluster.until(read(await attach('a'), SHRUNK_BYTES, 512))).toBe(9);
+  await cluster.until(resize(SHRUNK_BYTES));
+  await expectFinishedByItself('a');
+});

@@ -30,6 +30,8 @@ export class Rollback {
   private outdated: ReadonlyMap<VolumeId, Disk> = new Map();
   /** Disks that the newest state gives no reason to mark as doubtful. */
   private readonly sound = new Set<VolumeId>();
+  /** Allowance: a volume is doubtful if a surviving state has its unfinished shrink. */
+  private readonly shrinking = new Set<VolumeId>();
   /** The position of the newest surviving registry state. */
   private position = 0;
 
@@ -65,6 +67,7 @@ export class Rollback {
       // Nothing expires before the adoption.
       if (record.trashed) run.model.trash.set(disk.id, { disk, keptUntilMs: Number.POSITIVE_INFINITY });
       else run.model.disks.set(disk.id, disk);
+      if (record.zeroFromBytes !== null) this.shrinking.add(disk.id);
       const live = this.live.get(disk.logId);
       if (live === undefined) this.allowDeletedData(record, state);
       else if (live.sizeBytes <= disk.sizeBytes && doubtOf(record) === null) this.sound.add(disk.id);
@@ -138,7 +141,7 @@ export class Rollback {
       if (logOf(record) === outdated?.logId && this.attached.has(disk.id))
         Object.assign(disk, { logId: outdated.logId, sizeBytes: record.sizeBytes });
       else run.violate('newest-state-wins', `volume ${disk.name} has log ${logOf(record)}, not ${disk.logId}`);
-    } else if (this.sound.has(disk.id) && doubtOf(record) !== null) {
+    } else if (this.sound.has(disk.id) && !this.shrinking.has(disk.id) && doubtOf(record) !== null) {
       run.violate('available', `${disk.kind} ${disk.name} is intact, but doubtful: ${doubtOf(record)}`);
     }
     // Allowance: the adoption shrinks no volume, because a client may have written to its end since the recovery.
