@@ -22,7 +22,7 @@ it.each([
   ['planted-wrapped-crash', /ArchipelagoError: parsing/],
   ['planted-loop', /the input hangs/],
   ['planted-wait', /the input hangs/],
-  ['planted-buffer', /allocation failed/],
+  ['planted-buffer', /allocation failed|failed to allocate/i],
   ['planted-heap', /out of memory/],
   ['planted-split', /deep-equal/],
 ])('%s is detected, and the printed command reproduces it', { timeout: 300_000 }, (name, cause) => {
