@@ -19,6 +19,7 @@ export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleA
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { FEATURES, type FeatureAtLevelOf, levelTooLow, requireFeature, supports } from './features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
+export { countGarbage } from './garbage.ts';
 export {
   frontUnitOf,
   HOST_DIRECTORY,

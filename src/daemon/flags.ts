@@ -28,7 +28,7 @@ export const OBJECT_NODE_FLAGS: readonly string[] = [
   // The first full collection must come early, because V8 keeps the pages that it frees.
   '--initial-old-space-size=48',
   '--heap-growing-percent=60',
-  // For `gateway/object-http/garbage.ts`.
+  // For `base/garbage.ts`.
   '--expose-gc',
 ];
 

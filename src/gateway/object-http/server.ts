@@ -5,14 +5,13 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/node-http.ts';
-import { ArchipelagoError, isSystemError, type Log } from '../../base/index.ts';
+import { ArchipelagoError, countGarbage, isSystemError, type Log } from '../../base/index.ts';
 import { type TlsFiles, tlsServer } from '../../sockets/certificates.ts';
 import { limitConnections } from '../../sockets/connection-limit.ts';
 import { listenAt } from '../../sockets/listeners.ts';
 import { loggablePath } from './access-log.ts';
 import { Connections } from './connections.ts';
 import { type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
-import { countGarbage } from './garbage.ts';
 import type { RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
