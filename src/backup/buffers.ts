@@ -8,6 +8,9 @@ export function freeBuffer({ buffer }: Uint8Array): void {
   if (buffer.byteLength >= MIN_FREED_BYTES) (buffer as ArrayBuffer).transfer(0);
 }
 
+/** glibc raises its mmap threshold to the size of a freed block, if that is below 32 MiB. */
+const MAX_MMAP_THRESHOLD_BYTES = 31 * 1024 ** 2;
+
 /** Another version of V8 may lack the flag, and would print an error. */
 let canRelax = process.versions.v8.startsWith('13.');
 
@@ -19,5 +22,9 @@ export function relaxGarbageCollection(): void {
   if (!canRelax) return;
   canRelax = false;
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
-  setFlagsFromString('--external-memory-accounted-in-global-limit --heap-growing-percent=100');
+  setFlagsFromString('--external-memory-accounted-in-global-limit --heap-growing-percent=100 --expose-gc');
+  // For `countGarbage`. Only a new context has the function.
+  globalThis.gc ??= process.getBuiltinModule('node:vm').runInNewContext('gc');
+  // malloc then keeps twice this much free memory, instead of returning each chunk's pages to the kernel.
+  freeBuffer(Buffer.allocUnsafeSlow(MAX_MMAP_THRESHOLD_BYTES));
 }

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdCompressSync, zstdDecompress } from 'node:zlib';
 import { MAX_BLOCK_BYTES } from '../base/index.ts';
 import { freeBuffer } from './buffers.ts';
+import { unpackRawFrame } from './raw-frames.ts';
 import { hasCode } from './target/errors.ts';
 import { CHUNKS, randomId } from './target/format.ts';
 import type { Target } from './target/target.ts';
@@ -101,14 +102,19 @@ export async function readChunk(target: Target, name: string, expectedBytes = 10
   }
   if (content === null) return null;
   const fileBytes = target.storedSize(content.length);
-  const options = { maxOutputLength: MAX_BLOCK_BYTES, chunkSize: Math.max(expectedBytes + 1, constants.Z_MIN_CHUNK) };
-  // Every failure means that the file is not a valid frame of a permitted size.
-  const data = await promisify(zstdDecompress)(content, options).catch(() => null);
+  const data = unpackRawFrame(content) ?? (await decompress(content, expectedBytes));
   if (data === null) return { fileBytes, problem: `${key} is damaged: it cannot be decompressed` };
-  freeBuffer(content);
   if ((await target.hash(data)) !== hashOf(name))
     return { fileBytes, problem: `${key} is damaged: it fails its checksum` };
   return { fileBytes, data };
+}
+
+/** Consumes the frame. Returns null unless it is valid, and has a permitted size. */
+async function decompress(frame: Buffer, expectedBytes: number): Promise<Buffer | null> {
+  const options = { maxOutputLength: MAX_BLOCK_BYTES, chunkSize: Math.max(expectedBytes + 1, constants.Z_MIN_CHUNK) };
+  const data = await promisify(zstdDecompress)(frame, options).catch(() => null);
+  if (data !== null) freeBuffer(frame);
+  return data;
 }
 
 export async function isIntact(target: Target, name: string): Promise<boolean> {

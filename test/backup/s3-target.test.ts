@@ -1,6 +1,8 @@
 /** The S3 target against a server that misbehaves. The end-to-end tests use a real one. */
-import type { RequestListener, ServerResponse } from 'node:http';
+import { randomBytes } from 'node:crypto';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { inspect } from 'node:util';
+import { S3 } from '@aws-sdk/client-s3';
 import { beforeEach, expect, it } from 'vitest';
 import { chunkKey, readChunk, writeChunk } from '../../src/backup/chunks.ts';
 import { withRestoreLease } from '../../src/backup/restore-leases.ts';
@@ -170,4 +172,56 @@ it('stops waiting for a stalled download when it is aborted', async () => {
   const controller = new AbortController();
   const stall: RequestListener = (_, response) => response.write('da', () => controller.abort(new Error('stopped')));
   await expect(against(stall, read, { signal: controller.signal })).rejects.toThrow('stopped');
+});
+
+it.each([0, 99, 100, 101, 300_000])('reads the start of a response of %i bytes without a length', async (length) => {
+  const content = randomBytes(length);
+  const chunked: RequestListener = (_, response) => {
+    response.write(content.subarray(0, 30));
+    response.end(content.subarray(30));
+  };
+  for (const maxBytes of [100, 2 << 20]) {
+    const start = await against(chunked, (target) => target.read('key', maxBytes));
+    expect(start!.equals(content.subarray(0, maxBytes))).toBe(true);
+  }
+});
+
+const isDirect = ({ headers }: IncomingMessage) => headers['amz-sdk-request'] === undefined;
+
+async function readChunks(target: Transport): Promise<void> {
+  for (const name of ['aa.1', 'bb.2', 'cc.3'])
+    expect(String(await target.read(chunkKey(name), 2 << 20))).toContain(`/bucket/p/${chunkKey(name)}`);
+}
+
+it.each([{}, { sessionToken: 'token' }])(
+  'signs the direct read of a chunk as the SDK would, with %j',
+  async (extra) => {
+    const credentials = { accessKeyId: 'id', secretAccessKey: 'secret', ...extra };
+    const requests: IncomingMessage[] = [];
+    const echo: RequestListener = (request, response) => {
+      requests.push(request);
+      // The client would adjust its clock to this header.
+      response.sendDate = false;
+      response.end(request.url);
+    };
+    const signingDate = new Date('2026-01-31T12:00:00Z');
+    await against(echo, readChunks, { s3: { credentials }, clock: { ...skippingClock(), wallMs: () => +signingDate } });
+    expect(requests.map(isDirect)).toEqual([false, true, true]);
+    const { url, headers } = requests[2]!;
+    const signer = await new S3({ endpoint: `http://${headers.host}`, region: 'test', credentials }).config.signer();
+    const request = { method: 'GET', protocol: 'http:', hostname: '', path: url!, headers: { host: headers.host! } };
+    expect(headers).toMatchObject((await signer.sign(request, { signingDate })).headers);
+  },
+);
+
+it.each([
+  [403, 1],
+  [404, 2],
+  [503, 2],
+])('repeats a direct read with the SDK after HTTP %i', async (status, expected) => {
+  let refusals = 0;
+  const strict: RequestListener = (request, response) =>
+    isDirect(request) ? refuse(status, `Refusal${++refusals}`)(response) : response.end(request.url);
+  await against(strict, readChunks);
+  expect(refusals).toBe(expected);
 });

@@ -48,13 +48,14 @@ export function encrypt(key: KeyObject, name: string, content: Uint8Array): Buff
 
 /**
  * Returns at most the first `maxBytes` of the content, given at most the first `prefixSize(maxBytes)` of the file.
- * Returns null if they fail their authentication.
+ * Returns null if they fail their authentication. `output` may be the file itself, which is then lost in any case.
  */
-export function decrypt(key: KeyObject, name: string, file: Buffer, maxBytes: number): Buffer | null {
+export function decrypt(key: KeyObject, name: string, file: Buffer, maxBytes: number, output?: Buffer): Buffer | null {
   if (file.length < HEADER_BYTES) return null;
   const contentBytes = file.readUInt32BE(MAGIC.length);
   if (file.length !== Math.min(encryptedSize(contentBytes), prefixSize(maxBytes))) return null;
-  const content = Buffer.allocUnsafe(Math.min(contentBytes, maxBytes));
+  const length = Math.min(contentBytes, maxBytes);
+  const content = output?.subarray(0, length) ?? Buffer.allocUnsafe(length);
   const fileKey = deriveFileKey(key, file, name);
   for (let index = 0, offset = HEADER_BYTES; index < segmentCount(content.length); index++) {
     const end = encryptedSize(Math.min(contentBytes, segmentStart(index + 1)));

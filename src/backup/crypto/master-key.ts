@@ -57,8 +57,8 @@ export class MasterKey {
     return encrypt(this.#fileKey, name, content);
   }
 
-  decrypt(name: string, file: Buffer, maxBytes: number): Buffer | null {
-    return decrypt(this.#fileKey, name, file, maxBytes);
+  decrypt(name: string, file: Buffer, maxBytes: number, output?: Buffer): Buffer | null {
+    return decrypt(this.#fileKey, name, file, maxBytes, output);
   }
 
   private derive(purpose: string) {

@@ -1,7 +1,6 @@
 /** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
 import type { TargetAccess } from '../../api/backups.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { freeBuffer } from '../buffers.ts';
 import { encryptedSize, prefixSize } from '../crypto/cipher.ts';
 import { readKeyFile } from '../crypto/key-file.ts';
 import { KeyError } from './errors.ts';
@@ -64,8 +63,7 @@ function targetOver(transport: Transport, identity: TargetIdentity): Target {
       if (!identity.isEncrypted) return transport.read(key, maxBytes);
       const file = await transport.read(key, prefixSize(maxBytes));
       if (file === null || file.length === 0) return file;
-      const content = identity.master!.decrypt(key, file, maxBytes);
-      freeBuffer(file);
+      const content = identity.master!.decrypt(key, file, maxBytes, file);
       if (content !== null) return content;
       throw new ArchipelagoError('corrupt', `${transport.name}/${key} is damaged: it fails its authentication`, {
         hint: 'the file was altered, truncated or swapped; replace it with an intact copy',

@@ -6,6 +6,7 @@ import type { S3Location } from '../location.ts';
 import { TransientError } from '../retries.ts';
 import type { TransportOptions } from '../transport.ts';
 import { ConnectionPool, loadCaBundle } from './connections.ts';
+import { DirectReads } from './direct-reads.ts';
 import { resolveSettings, type S3Settings } from './settings.ts';
 
 /** How long requests may continue after an abort, so that the operation can remove its markers. */
@@ -26,6 +27,7 @@ export class Bucket {
   /** A URL, or 'AWS'. */
   readonly endpoint: string;
   readonly connections: ConnectionPool;
+  readonly directReads: DirectReads;
   private readonly s3: S3;
   private readonly options: TransportOptions;
   private grace: Timer | null = null;
@@ -49,6 +51,7 @@ export class Bucket {
     this.endpoint = settings.endpoint === undefined ? 'AWS' : new URL(settings.endpoint).href;
     this.s3 = createClient(settings, connections);
     this.connections = connections;
+    this.directReads = new DirectReads(this.s3, connections, options.clock);
     this.options = options;
     options.signal?.addEventListener('abort', this.closeSoon);
   }

@@ -1,7 +1,9 @@
 /** A backup target in an S3 bucket. It uses only GET, HEAD, PUT, DELETE and listings, which every S3 server has. */
 import { hash } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import { finished } from 'node:stream';
 import type { S3 } from '@aws-sdk/client-s3';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, countGarbage } from '../../../base/index.ts';
 import type { Retrier } from '../retries.ts';
 import type { FileEntry, FileStatus, Transport, Upload } from '../transport.ts';
 import type { Bucket, SdkError } from './bucket.ts';
@@ -106,8 +108,9 @@ export class S3Target implements Transport {
     const Range = maxBytes <= MAX_RANGE_BYTES ? `bytes=0-${Math.max(0, maxBytes - 1)}` : undefined;
     return this.bucket.attempt('reading', key, async (s3) => {
       try {
-        const { Body } = await s3.getObject({ ...this.bucket.addressOf(key), Range, VersionId });
-        return await readStart(Body as AsyncIterable<Buffer>, maxBytes);
+        const direct = (Range ?? VersionId) === undefined ? await this.bucket.directReads.get(key) : null;
+        const body = direct ?? (await s3.getObject({ ...this.bucket.addressOf(key), Range, VersionId })).Body;
+        return await readStart(body as IncomingMessage, maxBytes);
       } catch (error) {
         // An empty object has no first byte.
         return (error as SdkError).$metadata?.httpStatusCode === 416 ? Buffer.alloc(0) : unlessMissing(error as Error);
@@ -133,13 +136,22 @@ function unlessMissing(error: Error): null {
   throw error;
 }
 
-async function readStart(body: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
-  const parts: Buffer[] = [];
+/** Copies each part as it arrives, so that none survives until a full garbage collection. */
+function readStart(body: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  let content = Buffer.allocUnsafe(Math.min(Number(body.headers['content-length'] ?? 0), maxBytes));
   let bytes = 0;
-  for await (const part of body) {
-    parts.push(part);
-    bytes += part.length;
-    if (bytes > maxBytes) break;
-  }
-  return Buffer.concat(parts, Math.min(bytes, maxBytes));
+  return new Promise((resolve, reject) => {
+    finished(body, (error) => (error ? reject(error) : resolve(content.subarray(0, bytes))));
+    body.on('data', (part: Buffer) => {
+      if (bytes > maxBytes) return;
+      const end = bytes + part.length;
+      if (Math.min(end, maxBytes) > content.length) content = Buffer.concat([content], Math.min(2 * end, maxBytes));
+      part.copy(content, bytes);
+      bytes = end;
+      countGarbage(part.length);
+      if (bytes <= maxBytes) return;
+      resolve(content);
+      body.destroy();
+    });
+  });
 }
