@@ -1,6 +1,7 @@
 /** The cloud on top of the site, and its daily routine. */
 import { FIRST_VOLUME, type Prng } from '../../../src/base/index.ts';
 import type { AtEnd } from '../ending.ts';
+import { sleep } from '../wait.ts';
 import { FINISH_DAY, UPGRADE_DAY } from './context.ts';
 import type { DailyFaults } from './faults/index.ts';
 import type { Figures } from './figures/index.ts';
@@ -17,6 +18,9 @@ const REQUESTS = 6;
 const WORKDAY_MS = 16_000;
 const DATABASE_BATCHES = 6;
 const VERIFY_DAYS = 5;
+/** Twice in a month, each kind of fault hits an additional site backup. */
+const DAYTIME_BACKUP_DAYS = [6, 7, 8, 9, 10, 21, 22, 23, 24, 25];
+const MAX_BACKUP_LEAD_SECONDS = 12;
 
 export interface CloudContext extends FleetContext {
   readonly faults: DailyFaults;
@@ -77,11 +81,17 @@ async function finishUpgrade({ cluster, faults }: CloudContext, cloud: Cloud): P
 
 /** Everything runs at once, so that the fault can hit any of it. */
 async function workThroughFault(month: CloudContext, { fleet, database, tenants, schedules }: Cloud): Promise<void> {
-  const { phases, faults } = month;
+  const { day, seed, phases, faults } = month;
+  const repair = Promise.withResolvers<void>();
+  const hasBackup = DAYTIME_BACKUP_DAYS.includes(day);
+  const backup = hasBackup && phases.run('site backup', () => schedules.backUpSite(repair.promise));
+  // The fault hits a different phase of each run.
+  if (hasBackup) await sleep(((seed + 5 * day) % MAX_BACKUP_LEAD_SECONDS) * 1000);
   const repaired = beside(
     (until) => fleet.keepBusy(until),
     () => phases.require('fault', () => faults.inject()),
   );
+  repair.resolve(repaired);
   const work = phases.runTogether({
     guests: () => fleet.useSlowly(REQUESTS, WORKDAY_MS),
     database: () => database.work(DATABASE_BATCHES).then(() => database.maintain()),
@@ -93,7 +103,7 @@ async function workThroughFault(month: CloudContext, { fleet, database, tenants,
     scrub: () => scrub(month, repaired),
     GC: () => collectGarbage(month, false),
   });
-  await Promise.all([repaired, work]);
+  await Promise.all([repair.promise, work, backup]);
 }
 
 async function spendNight(month: CloudContext, { fleet, tenants, schedules }: Cloud): Promise<void> {

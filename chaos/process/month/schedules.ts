@@ -24,7 +24,7 @@ export class Schedules {
   private readonly fleet: Fleet;
   private readonly cron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
   private readonly snapshots: Capture[] = [];
-  /** The number of site backups that the target must have of each volume. */
+  /** For each volume, the site backups during all of which it has existed. */
   private readonly siteBackupCounts = new Map<string, number>();
 
   constructor(month: FleetContext, fleet: Fleet) {
@@ -71,20 +71,26 @@ export class Schedules {
     await request('removeVolume', { name, query: { permanent: true } });
   }
 
-  async backUpSite(): Promise<void> {
-    const { siteBackups, plan } = this.month;
-    await this.run(siteBackups.name, Promise.resolve());
-    for (const { name } of [DATABASE, ...this.fleet.disks])
-      this.siteBackupCounts.set(name, Math.min(plan.keptBackups, (this.siteBackupCounts.get(name) ?? 0) + 1));
+  /** `repaired` is given for a run during the workday, when disks come and go. */
+  async backUpSite(repaired = Promise.resolve()): Promise<void> {
+    const before = this.fleet.disks;
+    await this.run(this.month.siteBackups.name, repaired);
+    for (const { name } of [DATABASE, ...this.fleet.disks.filter((disk) => before.includes(disk))])
+      this.siteBackupCounts.set(name, (this.siteBackupCounts.get(name) ?? 0) + 1);
   }
 
   /** Checks the retention, and removes the backups of removed disks, because `--keep-removed` counts real days. */
   async auditSiteBackups(): Promise<void> {
-    const { request, violation, siteBackups } = this.month;
+    const { request, violation, siteBackups, plan } = this.month;
     const { target } = siteBackups;
     const { backups, unreadable } = await request('listBackups', { query: { target } });
     if (unreadable.length > 0) violation('state', `unreadable backups: ${JSON.stringify(unreadable)}`);
-    expectSame(this.month, 'backups', countEach(backups.map(({ volume }) => volume)), this.siteBackupCounts);
+    const counts = countEach(backups.map(({ volume }) => volume));
+    for (const [volume, runs] of this.siteBackupCounts) {
+      const count = counts.get(volume) ?? 0;
+      if (count < Math.min(runs, plan.keptBackups) || count > plan.keptBackups)
+        violation('state', `${volume} has ${count} site backups after ${runs} runs`);
+    }
     const names = this.volumeNames();
     const obsolete = backups.filter(({ volume }) => !names.has(volume));
     if (obsolete.length > 0) await request('removeBackups', { body: { target, ids: obsolete.map(({ id }) => id) } });
@@ -125,11 +131,12 @@ export class Schedules {
 
   /** Returns the start of the run. One that a fault has failed is repeated once, as it would be within a real day. */
   private async run(name: string, repaired: Promise<void>): Promise<string> {
-    const { day, count, violation, faults } = this.month;
+    const { day, count, violation, faults, diskBackups } = this.month;
     const startedMs = performance.now();
     const first = await this.attempt(name, false);
     if (first.ok) return first.startedAt;
-    const lacksTarget = name !== SNAPSHOTS && faults.since(startedMs).some(({ kind }) => kind === 'backup-target');
+    const lacksTarget =
+      name === diskBackups.name && faults.since(startedMs).some(({ kind }) => kind === 'backup-target');
     const unexplained = first.failures.filter(({ error }) => !isExplained(faults, startedMs, error.code));
     if (unexplained.length > 0 && !lacksTarget) violation('schedule', `${name} failed: ${JSON.stringify(unexplained)}`);
     await repaired;
