@@ -19,20 +19,24 @@ it('accepts 1.2 times day 15, and names the part that exceeds it', () => {
   ]);
 });
 
-it.each(FIGURE_NAMES.filter((name) => name !== 'nodeFiles'))('detects the steady growth of %s', (name) => {
+it.each(FIGURE_NAMES.filter((name) => name !== 'raftFiles'))('detects the steady growth of %s', (name) => {
   expect(findGrowth(monthWith(name, (day) => 50 + day))).toEqual([expect.stringContaining('1.23 times')]);
 });
 
-it('compares the node directories with a fixed size', () => {
-  expect(findGrowth(monthWith('nodeFiles', (day) => day << 20))).toEqual([]);
-  expect(findGrowth(monthWith('nodeFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
+it('compares the LevelDB files with a fixed size', () => {
+  expect(findGrowth(monthWith('raftFiles', (day) => day << 20))).toEqual([]);
+  expect(findGrowth(monthWith('raftFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
 });
 
 it('compares the peaks of a log that is compacted, and of nothing else', () => {
-  const sawtooth = (day: number) => 10 + 10 * (day % 7);
+  const sawtooth = (day: number) => 40 - 10 * (day % 4);
   expect(findGrowth(monthWith('raftLog', sawtooth))).toEqual([]);
   expect(findGrowth(monthWith('memory', sawtooth))).toHaveLength(1);
   expect(findGrowth(monthWith('raftLog', (day) => (day === 30 ? 1 : day * sawtooth(day))))).toHaveLength(1);
+});
+
+it('ignores the peaks before the retention is reached', () => {
+  expect(findGrowth(monthWith('raftLog', (day) => (day < 12 ? 1000 : day)))).toHaveLength(1);
 });
 
 it.each([null, 0, Number.NaN, Number.POSITIVE_INFINITY])('takes %s for an unknown figure, which fails', (value) => {

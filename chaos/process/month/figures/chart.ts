@@ -26,19 +26,17 @@ path { fill: none; stroke: #ddd }
 .limit { stroke: #c0392b; stroke-dasharray: 4 3 }
 </style>`;
 
+const LINE_HEIGHT = 17;
 const LEGEND = [
-  'Horizontal axis: the day of the month.',
-  `Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
-  `Dashed: the limit, ${MAX_RATIO} times day ${BASE_DAY},`,
-  'or a fixed size for the node directories.',
-  `* Compacted in cycles, so the peaks of the`,
-  `${PEAK_DAYS} days up to those days are compared.`,
+  `Horizontal axis: the day of the month. Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
+  `Dashed: the limit, which is ${MAX_RATIO} times day ${BASE_DAY}, or a fixed size for the LevelDB files.`,
+  `* Compacted in cycles, so the limit applies to the peaks of the ${PEAK_DAYS} days up to those days.`,
 ];
 
 export function drawChart(records: readonly DayRecord[]): string {
-  const legend = LEGEND.map((line, row) => text(PLOT.left, PLOT.top + 17 * row, line));
-  const panels = [...FIGURE_NAMES.map((name) => drawPanel(name, records)), legend];
-  const [width, height] = [COLUMNS * PANEL.width, Math.ceil(panels.length / COLUMNS) * PANEL.height];
+  const panels = FIGURE_NAMES.map((name) => drawPanel(name, records));
+  const legendTop = Math.ceil(panels.length / COLUMNS) * PANEL.height + LINE_HEIGHT;
+  const [width, height] = [COLUMNS * PANEL.width, legendTop + LEGEND.length * LINE_HEIGHT];
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}">`,
     '<title>The daily figures of the month soak</title>',
@@ -49,6 +47,7 @@ export function drawChart(records: readonly DayRecord[]): string {
       ...elements,
       '</g>',
     ]),
+    ...LEGEND.map((line, row) => text(12, legendTop + row * LINE_HEIGHT, line)),
     '</svg>\n',
   ].join('\n');
 }

@@ -11,7 +11,7 @@ import { decodeEntry } from '../../../../src/registry/entries.ts';
 import { isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { filesBelow } from '../../store-files.ts';
 import type { BackupSchedule } from '../context.ts';
-import { type Breakdown, type Measurements, sumBy } from './series.ts';
+import { type Measurements, sumBy } from './series.ts';
 
 export function measureTargets(schedules: readonly BackupSchedule[]): Measurements {
   const files = schedules.flatMap(({ name, target }) => listSizes(name, target));
@@ -19,10 +19,12 @@ export function measureTargets(schedules: readonly BackupSchedule[]): Measuremen
 }
 
 /** Leaves out `node.log`: it is the node's standard output, which the journal of an installed host rotates. */
-export function measureNodeFiles(nodes: readonly NodePaths[]): Breakdown {
-  return sumBy(
-    nodes.flatMap(({ name, directory }) => listSizes(name, directory)).filter(([part]) => !part.endsWith(' node.log')),
-  );
+export function measureNodeFiles(nodes: readonly NodePaths[]): Measurements {
+  const files = nodes.flatMap(({ name, directory }) => listSizes(name, directory));
+  return {
+    raftFiles: sumBy(files.filter(([part]) => part.endsWith(' raft'))),
+    nodeFiles: sumBy(files.filter(([part]) => !/ (raft|node\.log)$/.test(part))),
+  };
 }
 
 /** Returns the size of each file, under the name of its top-level entry. Throws if the directory is missing. */

@@ -67,7 +67,7 @@ export class Figures {
       this.attempt('the processes', () => this.measureProcesses()),
       this.attempt('the store', () => measureStore(this.config, liveBytes)),
       this.attempt('the Raft log', () => measureRaft(nodePaths(cluster.directory, STEADY_NODE))),
-      this.attempt('the node directories', () => ({ nodeFiles: measureNodeFiles(nodes) })),
+      this.attempt('the node directories', () => measureNodeFiles(nodes)),
       this.attempt('the targets', () => measureTargets(day < FINISH_DAY ? [diskBackups] : [diskBackups, siteBackups])),
     ]);
     Object.assign(today.figures, ...measured);

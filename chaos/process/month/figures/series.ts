@@ -4,8 +4,8 @@ import { formatSize } from '../../../../src/terminal/sizes.ts';
 export const BASE_DAY = 15;
 export const LAST_DAY = 30;
 export const MAX_RATIO = 1.2;
-/** The days up to `BASE_DAY` on which the whole load runs. */
-export const PEAK_DAYS = 10;
+/** The days up to `BASE_DAY` on which all retention is reached. */
+export const PEAK_DAYS = 4;
 const NAMED_PARTS = 4;
 
 export interface Figure {
@@ -29,7 +29,8 @@ const TABLE = {
   registry: { title: 'Registry', column: 'registry', isBytes: true },
   raftLog: { title: 'Raft log', column: 'raft', isBytes: true, isSawtooth: true },
   // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
-  nodeFiles: { title: 'Node directories', column: 'nodes', isBytes: true, isSawtooth: true, limit: 3 * (12 << 20) },
+  raftFiles: { title: 'LevelDB files', column: 'leveldb', isBytes: true, limit: 3 * (12 << 20) },
+  nodeFiles: { title: 'Other files of the nodes', column: 'node-files', isBytes: true },
   journals: { title: 'Journals', column: 'journals', isBytes: true, isSawtooth: true },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
@@ -70,7 +71,7 @@ export function totalOf(breakdown: Breakdown | undefined): number {
 }
 
 /** Returns what the check takes as the figure of a day. It is unknown if that day has no measurement. */
-export function comparedOn(day: number, name: FigureName, records: readonly DayRecord[]): Breakdown | undefined {
+function comparedOn(day: number, name: FigureName, records: readonly DayRecord[]): Breakdown | undefined {
   const own = records.find((each) => each.day === day)?.figures[name];
   if (!FIGURES[name].isSawtooth) return own;
   return records
@@ -78,8 +79,10 @@ export function comparedOn(day: number, name: FigureName, records: readonly DayR
     .reduce((peak, { figures }) => (totalOf(figures[name]) > totalOf(peak) ? figures[name] : peak), own);
 }
 
+/** Compares the two single days, whatever the check compares. */
 export function ratioOf(name: FigureName, records: readonly DayRecord[]): number {
-  return totalOf(comparedOn(LAST_DAY, name, records)) / totalOf(comparedOn(BASE_DAY, name, records));
+  const totalOn = (day: number) => totalOf(records.find((each) => each.day === day)?.figures[name]);
+  return totalOn(LAST_DAY) / totalOn(BASE_DAY);
 }
 
 export function limitOf(name: FigureName, records: readonly DayRecord[]): number {
@@ -90,11 +93,11 @@ export function limitOf(name: FigureName, records: readonly DayRecord[]): number
 export function findGrowth(records: readonly DayRecord[]): string[] {
   return FIGURE_NAMES.flatMap((name) => {
     const { title } = FIGURES[name];
-    const ratio = ratioOf(name, records);
+    const [before = {}, after = {}] = [BASE_DAY, LAST_DAY].map((day) => comparedOn(day, name, records));
+    const ratio = totalOf(after) / totalOf(before);
     if (Number.isNaN(ratio)) return `${title}: unknown on day ${BASE_DAY} or ${LAST_DAY}`;
-    if (totalOf(comparedOn(LAST_DAY, name, records)) <= limitOf(name, records)) return [];
-    const before = comparedOn(BASE_DAY, name, records)!;
-    const parts = Object.entries(comparedOn(LAST_DAY, name, records)!)
+    if (totalOf(after) <= limitOf(name, records)) return [];
+    const parts = Object.entries(after)
       .map(([part, amount]) => ({ part, growth: amount - (before[part] ?? 0) }))
       .filter(({ growth }) => growth > 0)
       .sort((a, b) => b.growth - a.growth)
