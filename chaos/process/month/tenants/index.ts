@@ -4,9 +4,8 @@ import { join } from 'node:path';
 import type { Prng } from '../../../../src/base/index.ts';
 import type { Cluster } from '../../cluster.ts';
 import { gatewayOrigins } from '../../file-service.ts';
-import type { Month } from '../context.ts';
 import { Folder, SHARED } from './folder.ts';
-import { authenticate, createUser, runAs, type User } from './user.ts';
+import { authenticate, createUser, runAs, type TenantContext, type User } from './user.ts';
 
 const ACCOUNTS = ['alpha', 'beta', 'gamma'];
 
@@ -29,16 +28,16 @@ const pathOf = (tenant: Tenant, name = '') => `/${tenant.owner.account}/${contai
 const isShared = (name: string) => name.startsWith(`${SHARED}/`);
 
 export class Tenants {
-  private readonly month: Month;
+  private readonly month: TenantContext;
   private readonly tenants: readonly Tenant[];
   private readonly published = new Map<Tenant, Image[]>();
 
-  private constructor(month: Month, tenants: readonly Tenant[]) {
+  private constructor(month: TenantContext, tenants: readonly Tenant[]) {
     this.month = month;
     this.tenants = tenants;
   }
 
-  static async create(month: Month, prng: Prng): Promise<Tenants> {
+  static async create(month: TenantContext, prng: Prng): Promise<Tenants> {
     const users = await Promise.all(ACCOUNTS.map((account) => createUser(month.cluster, account)));
     const members = users.map((owner, place) => ({
       owner,
