@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { nodePaths } from '../../src/daemon/layout.ts';
 import type { Cluster } from './cluster.ts';
 
-/** To its clients, a crash looks like one of the injected kills. */
-export function crashesOf({ directory, names }: Cluster): string[] {
+/** To its clients, a crash looks like one of the injected kills. `pattern` selects the lines. */
+export function crashesOf({ directory, names }: Cluster, pattern = /stopping: unexpected error/): string[] {
   const lines = names.flatMap((node) => readFileSync(nodePaths(directory, node).log, 'utf8').split('\n'));
-  return lines.filter((line) => line.includes('stopping: unexpected error'));
+  return lines.filter((line) => pattern.test(line));
 }
 
 /** Copies the logs to a directory that outlasts the cluster, and returns it. */

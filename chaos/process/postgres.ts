@@ -47,7 +47,8 @@ export class Postgres {
 
   async start(): Promise<void> {
     await this.execute(['pg_ctl', 'start', '--log=server.log', `--options=-k ${this.directory}`]);
-    this.atEnd(() => this.execute(['pg_ctl', 'stop']));
+    // After an interruption, the server exits with I/O errors. One that keeps running fails the unmount.
+    this.atEnd(() => this.execute(['pg_ctl', 'stop']).catch(() => undefined));
   }
 
   /** Also commits the file system's journal, so that the disk is idle afterwards. */

@@ -25,6 +25,7 @@ function setUp(kind?: FaultKind, nodes: string[] = []) {
     cluster: { uri: () => '' },
     faults: { since: () => (kind ? [{ kind, nodes, endMs: Infinity }] : []) },
     signal: new AbortController().signal,
+    maxLatencyMs: 0,
     count: () => ++counter,
     violation: (checker: string) => void violations.push(checker),
   };

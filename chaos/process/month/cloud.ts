@@ -86,7 +86,7 @@ async function workThroughFault(month: CloudContext, { fleet, database, tenants,
   const hasBackup = DAYTIME_BACKUP_DAYS.includes(day);
   const backup = hasBackup && phases.run('site backup', () => schedules.backUpSite(repair.promise));
   // The fault hits a different phase of each run.
-  if (hasBackup) await sleep(((seed + 5 * day) % MAX_BACKUP_LEAD_SECONDS) * 1000);
+  if (hasBackup) await Promise.race([backup, sleep(((seed + 5 * day) % MAX_BACKUP_LEAD_SECONDS) * 1000)]);
   const repaired = beside(
     (until) => fleet.keepBusy(until),
     () => phases.require('fault', () => faults.inject()),

@@ -24,6 +24,8 @@ import { type Site, startSite } from './site.ts';
 
 /** Per checker and day. Further violations are only counted. */
 const MAX_PRINTED = 5;
+/** Faults kill only whole hosts, so no node has a reason to restart one of its processes. */
+const CRASH = /stopping: unexpected error|has exited: restarting it/;
 
 export async function runMonth(options: SoakOptions): Promise<SoakResult> {
   const loss = new Ending();
@@ -50,6 +52,7 @@ class MonthRun implements CloudContext {
   readonly figures: Figures;
   readonly phases: Phases;
   day = 0;
+  maxLatencyMs = 0;
   private cloud: Cloud | null = null;
   private readonly prng: Prng;
   private readonly ended = new AbortController();
@@ -134,7 +137,8 @@ class MonthRun implements CloudContext {
     while (this.day < this.days) {
       this.day = this.count('days');
       await spendDay(this, this.cloud);
-      this.phases.print(`day ${this.day}`);
+      this.phases.print(`day ${this.day} (guest latency up to ${Math.round(this.maxLatencyMs)} ms)`);
+      this.maxLatencyMs = 0;
     }
     this.figures.finish();
     return this.cloud;
@@ -142,7 +146,7 @@ class MonthRun implements CloudContext {
 
   private inspectLogs(cluster: Cluster): void {
     if (this.savedLogs.has(cluster)) return;
-    for (const crash of crashesOf(cluster)) this.violation('crash', crash);
+    for (const crash of crashesOf(cluster, CRASH)) this.violation('crash', crash);
     this.savedLogs.set(cluster, saveLogs(cluster));
   }
 }

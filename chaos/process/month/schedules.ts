@@ -24,6 +24,7 @@ export class Schedules {
   private readonly fleet: Fleet;
   private readonly cron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
   private readonly snapshots: Capture[] = [];
+  private readonly lastStarts = new Map<string, string>();
   /** For each volume, the site backups during all of which it has existed. */
   private readonly siteBackupCounts = new Map<string, number>();
 
@@ -59,12 +60,14 @@ export class Schedules {
 
   /** Also restores one of the new backups, and compares it. */
   async backUpDisks(repaired: Promise<void>): Promise<void> {
-    const { request, cluster, day, diskBackups } = this.month;
+    const { request, cluster, day, diskBackups, plan, violation } = this.month;
     const { target } = diskBackups;
     const disk = this.fleet.busy[day % this.fleet.busy.length]!;
     // A fault of the target starts runs of its own.
     const { states } = await recordStates([disk], () => Promise.all([this.run(diskBackups.name, repaired), repaired]));
     const { backups } = await request('listBackups', { query: { target, volume: disk.name } });
+    if (backups.length < Math.min(day, plan.keptBackups) || backups.length > plan.keptBackups)
+      violation('state', `${disk.name} has ${backups.length} backups`);
     const name = `${disk.name}-restored`;
     await request('restoreBackup', { body: { target, id: backups.at(-1)!.id, name } });
     await disk.verifyCopy(cluster.uri(name, STEADY_NODE), states.get(disk)!);
@@ -133,7 +136,9 @@ export class Schedules {
   private async run(name: string, repaired: Promise<void>): Promise<string> {
     const { day, count, violation, faults, diskBackups } = this.month;
     const startedMs = performance.now();
+    const previous = this.lastStarts.get(name);
     const first = await this.attempt(name, false);
+    if (first.startedAt === previous) violation('schedule', `${name} has not run`);
     if (first.ok) return first.startedAt;
     const lacksTarget =
       name === diskBackups.name && faults.since(startedMs).some(({ kind }) => kind === 'backup-target');
@@ -160,6 +165,7 @@ export class Schedules {
       ({ runningSince }) => runningSince === null,
     );
     count(name === SNAPSHOTS ? 'prunedSnapshots' : 'prunedBackups', lastRun!.pruned);
+    this.lastStarts.set(name, lastRun!.startedAt);
     return lastRun!;
   }
 }

@@ -14,6 +14,8 @@ const RETRY_MS = 500;
 export interface DriveContext extends Pick<Month, 'signal' | 'count' | 'violation'> {
   readonly cluster: Pick<Month['cluster'], 'uri'>;
   readonly faults: FaultRecord;
+  /** Of the successful attempts since the last reset. */
+  maxLatencyMs: number;
 }
 
 export class Drive {
@@ -22,7 +24,7 @@ export class Drive {
   node: string;
   private readonly context: DriveContext;
   private connection: Promise<NbdClient> | null = null;
-  /** When the last successful request began. An idle guest notices a lost connection only with its next one. */
+  /** When the connection or its last successful request began. An idle guest notices a lost connection late. */
   private aliveMs = performance.now();
 
   constructor(context: DriveContext, name: string, node: string) {
@@ -39,6 +41,7 @@ export class Drive {
       const startedMs = performance.now();
       const subject = `${description} of ${this.name} at ${this.node}`;
       const describe = (outcome: string) => `${subject}, ${Math.round(performance.now() - startedMs)} ms: ${outcome}`;
+      if (this.connection === null) this.aliveMs = startedMs;
       this.connection ??= NbdClient.connect(cluster.uri(this.name, this.node), { signal });
       const { connection } = this;
       let client: NbdClient | undefined;
@@ -46,6 +49,7 @@ export class Drive {
         client = await connection;
         const value = await request(client);
         this.aliveMs = startedMs;
+        this.context.maxLatencyMs = Math.max(this.context.maxLatencyMs, performance.now() - startedMs);
         this.history.add(describe('ok'));
         return value;
       } catch (error) {

@@ -26,7 +26,7 @@ export interface Template {
   readonly content: Content;
 }
 
-export interface FleetContext extends Month, Pick<DriveContext, 'faults'> {
+export interface FleetContext extends Month, Pick<DriveContext, 'faults' | 'maxLatencyMs'> {
   readonly plan: Plan;
   readonly request: AdminRequest;
 }
