@@ -9,6 +9,7 @@ import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
+import { ACCOUNT_LABEL } from './volumes/labels.ts';
 import { requireManifest } from './volumes/reading.ts';
 import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
 import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsRequest } from './volumes/settings.ts';
@@ -59,11 +60,11 @@ async function restoreSelection(
   const members: Member[] = [];
   for (const header of headers) {
     const chosen = await chooseSettings(header, nameOf(header), options, context);
-    // Volume and account names are reused, so the two together do not prove that the data is that tenant's.
-    if (selector.startsWith(LATEST) && header.clusterId === (await context.client.request('identity')).clusterId)
-      chosen.settings.accountId = header.settings?.accountId ?? null;
-    if (selector.startsWith(LATEST) && options.account !== undefined && chosen.settings.accountId === null)
-      chosen.warnings.push(`check that backup ${header.id} belongs to the present tenant of '${options.account}'`);
+    if (selector.startsWith(LATEST) && options.account !== undefined) {
+      if (ACCOUNT_LABEL in header.labels)
+        chosen.settings.accountId = await requireSameTenant(header, options.account, context);
+      else chosen.warnings.push(`backup ${header.id} has no account; check that it belongs to '${options.account}'`);
+    }
     members.push({ ...chosen, header, lostRanges: [] });
   }
   members[0]!.warnings.unshift(...warnings);
@@ -80,6 +81,21 @@ async function restoreSelection(
     );
   };
   return open([]);
+}
+
+/**
+ * Volume and account names are reused, so only the account's id proves that the data is that tenant's. Returns the id,
+ * which the publication compares again.
+ */
+async function requireSameTenant(header: Header, name: string, { client, signal }: ClusterContext): Promise<string> {
+  const accountId = header.settings?.accountId;
+  if (accountId) {
+    const body = { accounts: [{ name, accountId }], dryRun: true };
+    const [account] = await client.request('restoreAccounts', { body }, { signal });
+    if (account?.state === 'present') return accountId;
+  }
+  const message = `the latest backup of '${header.volume}' may not belong to the present tenant of account '${name}'`;
+  throw new ArchipelagoError('conflict', message, { hint: `if it does, use the backup id ${header.id}` });
 }
 
 const dataBytesOf = (members: readonly Member[]) => members.reduce((sum, { header }) => sum + header.dataBytes, 0);

@@ -71,7 +71,7 @@ requireTools(['python3'])('restores', () => {
     expect(await site.info('pvc')).toMatchObject({ hold: { nodes: ['n1'] } });
     await expect(fresh.hash(`id:${restored.oldId}`)).rejects.toMatchObject({ code: 'not-found' });
     const copy = ['backup', 'restore', 'latest:golden', 'copy', '--account', 'demo', '--from', old.path];
-    expect((await site.json<RestoredVolume>(...copy)).warnings.join()).toContain("present tenant of 'demo'");
+    expect((await site.json<RestoredVolume>(...copy)).labels).toEqual({ 'archipelago/account': 'demo' });
   });
 
   daemonTest('apply settings only on request, and return a group as a whole or not at all', async () => {
