@@ -5,7 +5,7 @@ import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { forecastOf } from './forecast.ts';
-import { refuseEarlyResume } from './incomplete-restore.ts';
+import { awaitsRestore, incompleteRestore } from './incomplete-restore.ts';
 import { repeatRun } from './repeat.ts';
 import { beginRun } from './run.ts';
 import { volumesOf } from './selection.ts';
@@ -45,7 +45,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       const schedule = await findToChange(cluster, name, principal);
       const { scheduleId } = schedule;
       requireFeature(registry.level, 'scheduleOptions', 'resuming a schedule');
-      refuseEarlyResume(registry, schedule);
+      if (schedule.paused && awaitsRestore(registry, schedule)) throw incompleteRestore();
       return details(await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() }));
     },
     async runSchedule({ name, query }, { principal }) {

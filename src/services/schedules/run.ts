@@ -19,6 +19,7 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { nextStartOf } from './cron.ts';
+import { pruningAwaitsRestore } from './incomplete-restore.ts';
 
 /** Leaves link credit for other requests. */
 const PARALLEL_VOLUMES = 2;
@@ -151,6 +152,7 @@ export class ScheduledRun {
 }
 
 function pruningSuspendedError(schedule: Schedule): ArchipelagoError {
+  if (schedule.target !== null && !schedule.pruningSuspended) return pruningAwaitsRestore();
   const command = `archipelago schedule update ${schedule.name} ${retentionFlags(schedule)}`;
   return new ArchipelagoError(
     'conflict',

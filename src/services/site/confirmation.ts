@@ -8,7 +8,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { resumeObjectDeletion } from '../backups/object-transfers.ts';
 import { listJobs } from '../jobs/handlers.ts';
-import { incompleteRestore, refuseEarlyResume } from '../schedules/incomplete-restore.ts';
+import { awaitsRestore, incompleteRestore } from '../schedules/incomplete-restore.ts';
 
 export function confirmationHandlers(cluster: ClusterAccess, options: AccountOptions) {
   return {
@@ -42,7 +42,7 @@ async function confirm(
   if (restore !== null && !dryRun && !acceptLoss) {
     if (adoptBackups && !restore.isComplete) throw incompleteRestore();
     // The confirmation also unlocks the schedules that it does not resume.
-    for (const schedule of schedules) refuseEarlyResume(registry, schedule);
+    if (schedules.some((schedule) => awaitsRestore(registry, schedule))) throw incompleteRestore();
   }
   const { buckets } = await resumeObjectDeletion(cluster, files, { account, dryRun });
   if (restore === null) return { schedules: [], buckets, source: null };

@@ -37,11 +37,11 @@ async function killAfter({ cluster }: Site, args: readonly string[], count: () =
 }
 
 /** Returns the number of manifests afterwards. */
-async function runSchedule({ api, path }: Site): Promise<number> {
+async function runSchedule({ api, path }: Site, errors: readonly string[] = []): Promise<number> {
   const { runningSince } = await api('runSchedule', { name: 'all' });
   const lastRun = async () => (await api('scheduleInfo', { name: 'all' })).lastRun;
   await expect.poll(lastRun, PATIENT).toMatchObject({ startedAt: runningSince });
-  expect((await lastRun())!.failures).toEqual([]);
+  expect.soft((await lastRun())!.failures.map(({ error }) => error.message)).toEqual(errors);
   return readdirSync(join(path, 'manifests')).length;
 }
 
@@ -79,6 +79,10 @@ daemonTest('restores a plain target without keys, and gives nothing to another t
     expect.objectContaining({ account: 'bert', volumes: 0, objects: 0 }),
   );
   await expect(stranger.read('anna-files', 'note')).rejects.toMatchObject(DENIED);
+  await expect(next.restore('latest:disk', 'copy', '--account', 'bert')).rejects.toMatchObject({
+    code: 'conflict',
+    hint: expect.stringMatching(/backup id [0-9a-f]{16}$/),
+  });
   await expect(next.addUser('carl')).rejects.toMatchObject({ code: 'exists' });
   expect(await (await next.addUser('anna', true)).read('anna-files', 'note')).toBe('of anna');
   expect(await (await next.addUser('carl', true)).read('anna-files', 'note')).toBe('of anna');
@@ -232,6 +236,26 @@ daemonTest('resumes no schedule after an incomplete restore, and prunes no backu
   await expect(drill.api('confirmSiteRestore', { body: { adoptBackups: true } })).rejects.toThrow('incomplete');
   const { stdout } = await cli(['backup', 'confirm', '--socket', drill.cluster.nodes[0]!.adminSocket]);
   expect(stdout).toMatch(/are not pruned.*--adopt-backups/);
+});
+
+daemonTest('prunes no backup of its own cluster while a restore is incomplete', async () => {
+  const target = newTarget('plain');
+  const site = await startSite(target);
+  const { api } = site;
+  const anna = await site.addTenant('anna');
+  await api('createSchedule', { body: { ...target, name: 'all', all: true, cron: '0 0 1 1 *', keep: 1 } });
+  await runSchedule(site);
+  await anna.sdk.putObject({ Bucket: 'anna-files', Key: 'note', Body: 'overwritten' });
+  const { status, run } = await site.restore('--all');
+  expect(status).toBe(1);
+
+  await runSchedule(site, ['nothing was pruned: a site restore is incomplete']);
+  await site.restore('object:/anna/anna-files/note', 'object:/anna/anna-files/old', '--run', run!.id);
+  expect(await anna.read('anna-files', 'old')).toBe('of anna');
+  await expect(api('confirmSiteRestore')).rejects.toThrow('incomplete');
+  await api('confirmSiteRestore', { body: { acceptLoss: true } });
+  await runSchedule(site);
+  expect(await site.cluster.json('backup', 'runs', ...site.from)).toHaveLength(1);
 });
 
 daemonTest('restores accounts that have only a quota or metadata', async () => {

@@ -13,6 +13,7 @@ import { latestStartOf } from '../../../registry/index.ts';
 import type { Handlers } from '../../../rpc/index.ts';
 import { ChangeSignal } from '../../../volume/index.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
+import { awaitsRestore } from '../incomplete-restore.ts';
 import { currentSchedule, hasSameTarget, targetChanged } from '../run.ts';
 import { volumesOf } from '../selection.ts';
 import type { RetentionFacts } from './expiry.ts';
@@ -185,7 +186,7 @@ class HostedWorker {
     const coveredIds = volumesOf(registry, schedule).map(({ id }) => String(id));
     const adoptedClusterIds = registry.siteRestore?.adoptedClusterIds ?? [];
     return {
-      schedule,
+      schedule: awaitsRestore(registry, schedule) ? { ...schedule, pruningSuspended: true } : schedule,
       startedAt,
       clusterId,
       adoptedClusterIds,
