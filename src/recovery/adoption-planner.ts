@@ -139,14 +139,16 @@ export class AdoptionPlanner {
 
   /**
    * Clears the mark from volumes whose log was missing at recovery, if the log has been restored since or a later
-   * revert has replaced it with one that has no owner yet.
+   * revert has replaced it with one that has no owner yet. The mark may have hidden that of a pending shrink.
    */
   private async planFoundLogs(backedUp: readonly VolumeRecord[]): Promise<void> {
     const neverCreated = new Set(backedUp.filter((record) => !hadLog(record)).map(logOf));
+    const shrinks = new Map(backedUp.map((record) => [logOf(record), shrinkDoubtOf(record)]));
     for (const record of [...this.registry.records()]) {
       const log = logOf(record);
       if (doubtOf(record) !== LOG_IS_MISSING || !(this.logs.has(log) || neverCreated.has(log))) continue;
-      await this.draft.change<'label'>({ type: 'label', id: record.id, labels: { [DOUBT_LABEL]: null } });
+      const labels = { [DOUBT_LABEL]: shrinks.get(log) ?? null };
+      await this.draft.change<'label'>({ type: 'label', id: record.id, labels });
     }
   }
 

@@ -801,6 +801,20 @@ it('marks the pending shrinks that only a newer backup has', async () => {
   expect(lost.marks()).toEqual({ known: reason, new: reason });
 });
 
+it('marks a pending shrink when it clears the mark of a missing log', async () => {
+  const lost = new Lost();
+  const { id, snapshot } = await lost.withSnapshot('disk');
+  await lost.backUpAsBase();
+  await lost.harness.revert(id, snapshot);
+  await lost.harness.collect();
+  lost.harness.registry.resize(id, 512, true);
+  await lost.copy();
+  lost.recover();
+  lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  await lost.adoptAsPlanned();
+  expect(lost.marks()).toEqual({ disk: expect.stringContaining('shrink to 512 bytes') });
+});
+
 it('names the changes of a backup that it skips without a base', async () => {
   const lost = new Lost();
   const { registry } = lost.harness;
