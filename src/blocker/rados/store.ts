@@ -203,7 +203,11 @@ class RadosStore implements NodeStore {
   }
 
   async status(): Promise<StoreStatus> {
-    const [{ usedBytes, availableBytes }, downOsds] = await Promise.all([this.space(), findDownOsds(this.client)]);
+    const [{ usedBytes, availableBytes }, downOsds] = await Promise.all([
+      this.space(),
+      // The start of a data process, merges and the finding of a full store need only the space.
+      findDownOsds(this.client).catch(() => []),
+    ]);
     const { kind, location } = this;
     return { kind, location, usedBytes, availableBytes, ...(downOsds.length > 0 && { downOsds }) };
   }

@@ -56,6 +56,17 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expect(bytes).toBeLessThanOrEqual(8192);
   });
 
+  it('reports its space if the monitors do not list the OSDs', async () => {
+    const { second: store } = await createObject();
+    const { client } = store as unknown as { client: { binding: NativeBinding } };
+    const { binding } = client;
+    client.binding = {
+      ...binding,
+      monitorCommand: (cluster, slot, json) => binding.monitorCommand(cluster, slot, json.replace('tree', 'unknown')),
+    };
+    expect(await store.status()).toMatchObject({ usedBytes: expect.any(Number) });
+  });
+
   it('completes the listings in flight when it closes, and refuses later ones', async () => {
     const store = await openAt(newPlace(ceph));
     await store.writeBlock(generationOf(1), 0, pattern(1, 4096));
