@@ -115,9 +115,9 @@ export class IoMeter {
     this.lastRefusals.delete(id);
   }
 
-  /** Records that no node could serve the volume to a new client. */
+  /** Records that no node could serve the volume to a new client, unless a full store or a lock is the cause. */
   refused(id: VolumeId, { code, cause }: ArchipelagoError): void {
-    if (cause instanceof ArchipelagoError && cause.code === 'no-space') return;
+    if (cause instanceof ArchipelagoError && (cause.code === 'no-space' || cause.code === 'in-use')) return;
     this.lastRefusals.set(id, { id, code, atMs: this.clock.nowMs() });
   }
 

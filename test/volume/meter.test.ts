@@ -1,7 +1,7 @@
 /** Statistics of client I/O: latency, bytes, failures and requests in flight. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { type ArchipelagoError, TIMING_BOUNDS_MS, type VolumeId } from '../../src/base/index.ts';
+import { ArchipelagoError, TIMING_BOUNDS_MS, type VolumeId } from '../../src/base/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { FAILED, VolumeCounters } from '../../src/volume/load/counters.ts';
 import { LoadSum } from '../../src/volume/load/rates.ts';
@@ -92,4 +92,11 @@ it('reports the oldest of any number of requests in flight', () => {
   clock.advance(5);
   begin(meter);
   expect(meter.statistics()).toMatchObject({ waiting: 1, oldestMs: 0 });
+});
+
+it('records no attach that a full store or the lock of another node has refused', () => {
+  const meter = new IoMeter(new ManualClock());
+  for (const [id, code] of (['no-space', 'in-use', 'timeout'] as const).entries())
+    meter.refused(id as VolumeId, new ArchipelagoError('unavailable', '', { cause: new ArchipelagoError(code, '') }));
+  expect(meter.failedVolumes('attach', 1000)).toMatchObject([{ id: 2 }]);
 });
