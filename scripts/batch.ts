@@ -20,6 +20,8 @@ interface Result {
   readonly commit: string;
   readonly state: 'passed' | 'failed';
   readonly seconds: number;
+  /** The fresh seed of a failed run. */
+  readonly seed?: string | undefined;
 }
 
 const VITEST = join(import.meta.dirname, '../node_modules/vitest/vitest.mjs');
@@ -35,6 +37,7 @@ const program = new Command('npm run test:batch --')
     'after',
     `
 Results and logs are in ${RESULTS}. A skipped test is a failure. The exit status is 0 once every file has passed.
+A failed file keeps its seed until it passes, and its .failed.log even then.
 
 Examples:
   npm run test:batch -- --minutes 60      one batch; repeat it until no file is left
@@ -52,39 +55,51 @@ const endMs = performance.now() + (options.minutes ?? Number.POSITIVE_INFINITY) 
 await forEachBounded([...entriesIn('pending'), ...entriesIn('failed')], options.jobs, async (entry) => {
   if (performance.now() < endMs) await runEntry(entry);
 });
-for (const entry of entriesIn('failed')) console.log(`failed: ${pathOf(entry, 'log')}`);
+for (const entry of entriesIn('failed')) console.log(`failed: ${pathOf(entry, 'failed.log')}`);
 const counts = (['passed', 'failed', 'pending'] as const).map((state) => `${entriesIn(state).length} ${state}`);
 console.log(counts.join(', '));
 process.exitCode = entriesIn('passed').length === entries.length ? 0 : 1;
 
 async function runEntry(entry: Entry): Promise<void> {
   mkdirSync(dirname(pathOf(entry, 'log')), { recursive: true });
-  // An interrupted file is pending again.
-  rmSync(pathOf(entry, 'json'), { force: true });
+  const previous = readResult(entry);
+  // After an interruption, `--since` must not accept the earlier pass.
+  if (previous?.state === 'passed') rmSync(pathOf(entry, 'json'));
   const log = openSync(pathOf(entry, 'log'), 'w');
   const startedMs = performance.now();
   const vitest = spawn(process.execPath, [VITEST, 'run', `--project=${entry.project}`, entry.file], {
     stdio: ['ignore', log, log],
-    env: { ...process.env, CI: 'true', NO_COLOR: '1' },
+    // Another seed would pass without a fix.
+    env: { ...process.env, CI: 'true', NO_COLOR: '1', ...(previous?.seed && { ARCHIPELAGO_TEST_SEED: previous.seed }) },
   });
   closeSync(log);
   const [status] = await once(vitest, 'exit');
   if ((await readCleanCommit()) !== commit) refuse('the commit changed during the batch');
   const seconds = Math.round((performance.now() - startedMs) / 1000);
-  const result: Result = { commit, state: status === 0 ? 'passed' : 'failed', seconds };
+  const result: Result = { commit, seconds, ...(status === 0 ? { state: 'passed' } : keepFailure(entry, previous)) };
   writeFileSync(pathOf(entry, 'tmp'), JSON.stringify(result));
   renameSync(pathOf(entry, 'tmp'), pathOf(entry, 'json'));
   console.log(`${result.state} ${String(seconds).padStart(5)} s  ${entry.file} (${entry.project})`);
+  if (status === 0 && previous?.commit === commit) console.log(`flaky: ${pathOf(entry, 'failed.log')}`);
+}
+
+function keepFailure(entry: Entry, previous: Result | null): Pick<Result, 'state' | 'seed'> {
+  const log = pathOf(entry, 'failed.log');
+  renameSync(pathOf(entry, 'log'), log);
+  const seed = /^ARCHIPELAGO_TEST_SEED=(\d+) repeats/m.exec(readFileSync(log, 'utf8'))?.[1];
+  return { state: 'failed', seed: seed ?? previous?.seed };
 }
 
 function entriesIn(state: Result['state'] | 'pending'): Entry[] {
-  return entries.filter((entry) => (readResult(entry)?.state ?? 'pending') === state);
+  return entries.filter((entry) => {
+    const result = readResult(entry);
+    return state === (result !== null && acceptedCommits.includes(result.commit) ? result.state : 'pending');
+  });
 }
 
 function readResult(entry: Entry): Result | null {
-  if (!existsSync(pathOf(entry, 'json'))) return null;
-  const result: Result = JSON.parse(readFileSync(pathOf(entry, 'json'), 'utf8'));
-  return acceptedCommits.includes(result.commit) ? result : null;
+  const path = pathOf(entry, 'json');
+  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : null;
 }
 
 function pathOf({ project, file }: Entry, extension: string): string {
