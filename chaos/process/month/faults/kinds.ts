@@ -34,6 +34,8 @@ async function host(month: Month, prng: Prng): Promise<Fault> {
     strike: () =>
       eventually(`the host of ${node} is down`, () => {
         const processes = cluster.processesOf(node);
+        // A supervisor that outlived its child would log a crash.
+        for (const { pid } of processes) signalProcess(pid, 'SIGSTOP');
         for (const { pid } of processes) signalProcess(pid, 'SIGKILL');
         return processes.length === 0;
       }),
