@@ -96,7 +96,7 @@ export function UnconfirmedNotice() {
 async function reviewPaused(): Promise<void> {
   const { schedules, buckets, source } = await api('confirmSiteRestore', { body: { dryRun: true } });
   const list = (names: string[]) => <Name wrap text={names.length === 0 ? 'None' : formatList(names, MAX_NAMED)} />;
-  const facts: Fact[] = [
+  const facts: (Fact | false)[] = [
     ['Schedules', list(schedules)],
     ['Buckets', list(buckets)],
     source?.isAdopted === false && [
