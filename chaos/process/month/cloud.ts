@@ -16,10 +16,10 @@ import { awaitTrashExpiry, collectGarbage, scrub } from './upkeep.ts';
 /** For each disk, once in the morning and once during the fault. */
 const REQUESTS = 6;
 const WORKDAY_MS = 16_000;
-const DATABASE_BATCHES = 6;
+const DATABASE_BATCHES = 4;
 const VERIFY_DAYS = 5;
-/** Twice in a month, each kind of fault hits an additional site backup. */
-const DAYTIME_BACKUP_DAYS = [6, 7, 8, 9, 10, 21, 22, 23, 24, 25];
+/** On these days, each kind of fault hits an additional site backup. */
+const DAYTIME_BACKUP_DAYS = [6, 7, 8, 9, 10];
 const MAX_BACKUP_LEAD_SECONDS = 12;
 
 export interface CloudContext extends FleetContext {

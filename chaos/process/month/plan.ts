@@ -24,6 +24,6 @@ export function planFor(minutes: number): Plan {
     turnover: scale(6, 2),
     lifetimeDays: scale(7, 2),
     keptSnapshots: scale(5, 2),
-    keptBackups: scale(7, 2),
+    keptBackups: scale(6, 2),
   };
 }

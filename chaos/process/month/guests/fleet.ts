@@ -16,7 +16,7 @@ export const SNAPSHOTS = 'daily';
 export const WITH_SNAPSHOTS = { snapshots: 'daily' };
 export const WITH_BACKUPS = { backups: 'daily' };
 const BUSY_DISKS = 9;
-const BUSY_PAUSE_MS = 200;
+const BUSY_PAUSE_MS = 400;
 const PARALLEL = 16;
 const BLOCK_SIZES = [256 << 10, 4 << 20];
 const TRASH_RETENTION_MS = { usual: 10_000, long: 86_400_000 };
@@ -57,9 +57,11 @@ export class Fleet {
   async populate(): Promise<void> {
     const { disks, turnover, lifetimeDays } = this.month.plan;
     await this.setTrashRetention('usual');
-    this.busy.push(...(await this.createDisks(BUSY_DISKS, WITH_BACKUPS)));
-    this.temporary.push(...(await this.createDisks(turnover * lifetimeDays)));
-    this.permanent.push(...(await this.createDisks(disks - this.disks.length)));
+    this.busy.push(...(await this.createDisks(BUSY_DISKS, { ...WITH_SNAPSHOTS, ...WITH_BACKUPS })));
+    this.temporary.push(...(await this.createDisks(turnover * lifetimeDays, WITH_SNAPSHOTS)));
+    this.permanent.push(...(await this.createDisks(Math.ceil((disks - this.disks.length) / 5), WITH_SNAPSHOTS)));
+    // These have only the snapshots that site backups take.
+    this.permanent.push(...(await this.createDisks(disks - this.disks.length, { snapshots: 'none' })));
   }
 
   /** Each guest sends this many requests. */
@@ -96,7 +98,7 @@ export class Fleet {
   /** Creates the day's new disks, and removes as many. */
   async replace(): Promise<void> {
     const { plan, request, count } = this.month;
-    this.temporary.push(...(await this.createDisks(plan.turnover)));
+    this.temporary.push(...(await this.createDisks(plan.turnover, WITH_SNAPSHOTS)));
     for (const disk of this.temporary.splice(0, plan.turnover)) {
       const { name } = disk;
       await disk.verify();
@@ -143,7 +145,7 @@ export class Fleet {
     await this.month.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_MS[kind] } });
   }
 
-  private async createDisks(length: number, labels: Record<string, string> = {}): Promise<Disk[]> {
+  private async createDisks(length: number, labels: Record<string, string>): Promise<Disk[]> {
     const { cluster, count, request } = this.month;
     const images = this.tenants.images();
     const orders = Array.from({ length }, () => ({ number: count('createdDisks'), prng: this.prng.fork() }));
@@ -165,7 +167,7 @@ export class Fleet {
         await request('cloneFile', { query, body: { name, account, file, format: 'raw' } });
         content.acknowledgeWrite(WHOLE_DISK, stamp);
       }
-      await request('labelVolume', { name, body: { ...WITH_SNAPSHOTS, ...labels } });
+      await request('labelVolume', { name, body: labels });
       disks[place] = new Disk(this.month, prng, name, pick(prng, cluster.names), content);
       await disks[place].fill(firstWrite);
     });
