@@ -240,7 +240,8 @@ export class RefusedError extends Error {
 function stateAfter(link: PeerLink, error: unknown, timedOut: boolean, timeoutMs: number): PeerLink['state'] {
   if (error instanceof RefusedError) return { status: 'refused', error: error.error };
   if (error instanceof ArchipelagoError) return { status: 'connecting', error };
-  const { name, message } = error as Error;
+  // libp2p may reject with the close event of a stream, which is no error.
+  const { name, message = 'connection closed' } = error as Partial<Error>;
   if (timedOut) {
     return {
       status: 'connecting',

@@ -1,10 +1,19 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { nextTurn, Prng, pause } from '../../src/base/index.ts';
 import { DialPacer, FALLBACK_RATE, RETRY_RATE } from '../../src/net/dial-pacer.ts';
 import { Dialer, type DialerContext } from '../../src/net/dialer.ts';
 import { DEFAULT_TIMING } from '../../src/net/index.ts';
 import type { PeerLink } from '../../src/net/link.ts';
+
+const hostWith = (clock: ManualClock) => ({
+  peerId: 'a',
+  clock,
+  timing: DEFAULT_TIMING,
+  random: new Prng(1),
+  fallbackPacer: new DialPacer(FALLBACK_RATE),
+  retryPacer: new DialPacer(RETRY_RATE),
+});
 
 it('starts 16 dials a tick, in order of arrival', () => {
   const pacer = new DialPacer(FALLBACK_RATE);
@@ -26,12 +35,7 @@ it('connects a busy host whose handshakes time out when they all run at once', a
   const clock = new ManualClock();
   let handshakes = 0;
   const context: DialerContext = {
-    peerId: 'a',
-    clock,
-    timing: DEFAULT_TIMING,
-    random: new Prng(1),
-    fallbackPacer: new DialPacer(FALLBACK_RATE),
-    retryPacer: new DialPacer(RETRY_RATE),
+    ...hostWith(clock),
     async connect(link, _address, signal) {
       handshakes++;
       for (let cpuMs = 0; cpuMs < HANDSHAKE_CPU_MS && !signal.aborted; ) {
@@ -52,4 +56,12 @@ it('connects a busy host whose handshakes time out when they all run at once', a
     await nextTurn();
   }
   expect(links.filter(({ needsDial }) => needsDial)).toHaveLength(0);
+});
+
+it('names the cause when a stream closes during the handshake', async () => {
+  const context = { ...hostWith(new ManualClock()), connect: () => Promise.reject(new Event('close')) };
+  const link = { name: 'n2', needsDial: true, setState: vi.fn(), dialFailed() {} };
+  new Dialer('b', [link as unknown as PeerLink], context).configure(['address'], 'mutual');
+  await nextTurn();
+  expect(link.setState.mock.lastCall?.[0].error.message).toBe('cannot connect to n2: connection closed');
 });
