@@ -35,6 +35,10 @@ it('compares the peaks of a log that is compacted, and of nothing else', () => {
   expect(findGrowth(monthWith('raftLog', (day) => (day === 30 ? 1 : day * sawtooth(day))))).toHaveLength(1);
 });
 
+it('compares whole cycles of the operations of a backup', () => {
+  expect(findGrowth(monthWith('backup', (day) => (day % 7 === 2 ? 200 : 100)))).toEqual([]);
+});
+
 it('ignores the peaks before the retention is reached', () => {
   expect(findGrowth(monthWith('raftLog', (day) => (day < 12 ? 1000 : day)))).toHaveLength(1);
 });

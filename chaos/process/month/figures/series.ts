@@ -4,8 +4,6 @@ import { formatSize } from '../../../../src/terminal/sizes.ts';
 export const BASE_DAY = 15;
 export const LAST_DAY = 30;
 export const MAX_RATIO = 1.2;
-/** The days up to `BASE_DAY` on which all retention is reached. */
-export const PEAK_DAYS = 4;
 const NAMED_PARTS = 4;
 
 export interface Figure {
@@ -13,11 +11,11 @@ export interface Figure {
   readonly column: string;
   readonly isBytes?: true;
   /**
-   * Set for a log, which fills up until it is compacted. Two single days would compare two phases of that cycle, so the
-   * check compares the peaks of the `PEAK_DAYS` that end with them. Steady growth has the same ratio either way.
+   * Set for a figure that rises until a compaction. Two single days would compare two phases of that cycle, so the
+   * check compares the peaks of this many days up to them. Steady growth has the same ratio either way.
    */
-  readonly isSawtooth?: true;
-  /** Replaces `MAX_RATIO` where a cycle can be longer than `PEAK_DAYS`. */
+  readonly peakDays?: number;
+  /** Replaces `MAX_RATIO` where a cycle can be half a month long. */
   readonly limit?: number;
 }
 
@@ -27,17 +25,18 @@ const TABLE = {
   targetBytes: { title: 'Backup targets', column: 'targets', isBytes: true },
   targetFiles: { title: 'Files in backup targets', column: 'files' },
   registry: { title: 'Registry', column: 'registry', isBytes: true },
-  raftLog: { title: 'Raft log', column: 'raft', isBytes: true, isSawtooth: true },
+  raftLog: { title: 'Raft log', column: 'raft', isBytes: true, peakDays: 4 },
   // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
   raftFiles: { title: 'LevelDB files', column: 'leveldb', isBytes: true, limit: 3 * (12 << 20) },
   nodeFiles: { title: 'Other files of the nodes', column: 'node-files', isBytes: true },
-  journals: { title: 'Journals', column: 'journals', isBytes: true, isSawtooth: true },
+  journals: { title: 'Journals', column: 'journals', isBytes: true, peakDays: 4 },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
   descriptors: { title: 'Descriptors, all nodes', column: 'fds' },
   oldestDescriptors: { title: 'Descriptors, oldest node', column: 'oldest-fds' },
   guests: { title: 'Store operations per guest request', column: 'ops/request' },
-  backup: { title: 'Store operations per site backup', column: 'ops/backup' },
+  // A backup reads each source of a partial block. Blocks gain one a day, and are folded before they exceed eight.
+  backup: { title: 'Store operations per site backup', column: 'ops/backup', peakDays: 8 },
 } as const;
 
 export type FigureName = keyof typeof TABLE;
@@ -73,9 +72,9 @@ export function totalOf(breakdown: Breakdown | undefined): number {
 /** Returns what the check takes as the figure of a day. It is unknown if that day has no measurement. */
 function comparedOn(day: number, name: FigureName, records: readonly DayRecord[]): Breakdown | undefined {
   const own = records.find((each) => each.day === day)?.figures[name];
-  if (!FIGURES[name].isSawtooth) return own;
+  const { peakDays = 1 } = FIGURES[name];
   return records
-    .filter((each) => each.day > day - PEAK_DAYS && each.day < day)
+    .filter((each) => each.day > day - peakDays && each.day < day)
     .reduce((peak, { figures }) => (totalOf(figures[name]) > totalOf(peak) ? figures[name] : peak), own);
 }
 
