@@ -112,6 +112,7 @@ export async function readChunk(target: Target, name: string, expectedBytes = 10
 /** Consumes the frame. Returns null unless it is valid, and has a permitted size. */
 async function decompress(frame: Buffer, expectedBytes: number): Promise<Buffer | null> {
   const options = { maxOutputLength: MAX_BLOCK_BYTES, chunkSize: Math.max(expectedBytes + 1, constants.Z_MIN_CHUNK) };
+  // The caller reports the chunk as damaged.
   const data = await promisify(zstdDecompress)(frame, options).catch(() => null);
   if (data !== null) freeBuffer(frame);
   return data;

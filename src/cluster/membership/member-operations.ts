@@ -184,6 +184,7 @@ export class MemberOperations {
     // These keep a link to every member, so that their response needs no dial.
     const others = links.connectedHubs().filter((each) => each !== name);
     const seen = await Promise.all(
+      // A failed call means unknown, which is not the same as unreachable.
       others.map((other) => links.call(other, 'reaches', { node: name }).catch(() => null)),
     );
     const witness = others.find((_, place) => seen[place] === true);
