@@ -38,6 +38,8 @@ const DEFAULT_TIMEOUT_MS = 10_000;
  */
 const STORE_TICKS = 10;
 const STORE_BYTES = 256 * 1024;
+/** Factor by which the log exceeds its retention limits before it is compacted. */
+const COMPACT_FACTOR = 1.1;
 /** Maximum number of entries compacted in one batch. */
 const COMPACT_ENTRIES = 2048;
 /** Factor by which the log may exceed its retention limits while a snapshot is being sent. */
@@ -586,7 +588,7 @@ export class RaftNode {
   private compaction(): SnapshotMeta | null {
     const { keepEntries, keepBytes } = this;
     const { entries, bytes } = this.core.logSize();
-    if (entries <= keepEntries + keepEntries / 4 && bytes <= keepBytes + keepBytes / 4) return null;
+    if (entries <= keepEntries * COMPACT_FACTOR && bytes <= keepBytes * COMPACT_FACTOR) return null;
     const { baseIndex } = this.core;
     let to = Math.min(this.core.compactionTarget(keepEntries, keepBytes), baseIndex + COMPACT_ENTRIES);
     if (entries <= keepEntries * PINNED_FACTOR && bytes <= keepBytes * PINNED_FACTOR) {

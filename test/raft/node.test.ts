@@ -290,6 +290,18 @@ describe('snapshots', () => {
     await cluster.open(away);
     expect(cluster.machine(away).values.get('once')).toBe('xy');
   });
+
+  it('keep the log within a tenth of its retention', async () => {
+    cluster = await Cluster.start(THREE, { overrides: { keepEntries: 100 } });
+    const leader = await cluster.leader();
+    const lengths = [];
+    for (let i = 0; i < 150; i++) {
+      await cluster.append(leader, `key-${i}`, 'x');
+      const { lastIndex, baseIndex } = cluster.node(leader).coreStatus();
+      lengths.push(lastIndex - baseIndex);
+    }
+    expect(Math.max(...lengths)).toBe(110);
+  });
 });
 
 describe('a snapshot transfer', () => {
