@@ -9,7 +9,12 @@ import { type FuzzPlan, type FuzzReport, POSITION_FD } from './supervisor.ts';
 const MAX_DISTINCT_ERRORS = 1000;
 
 const plan: FuzzPlan = JSON.parse(process.argv[2]!);
-for (const name of plan.targets) console.log(JSON.stringify(await run(name)));
+for (const name of plan.targets) console.log(encodeLine(await run(name)));
+
+/** JSON leaves U+2028 and U+2029 unescaped, but the supervisor's `readline` ends a line at them. */
+function encodeLine(report: FuzzReport): string {
+  return JSON.stringify(report).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
+}
 
 function recordPosition(position: string): void {
   writeSync(POSITION_FD, position.padEnd(64), 0);

@@ -11,3 +11,11 @@ it('each parser gives a usable value or a coded error for mutated input', { time
   const withBothOutcomes = reports.filter(({ intact, accepted, errors }) => intact + accepted > 0 && errors.length > 0);
   expect(withBothOutcomes.map(({ name }) => name)).toEqual(targets);
 });
+
+it('reports a message with Unicode line separators', async () => {
+  const messages: string[] = [];
+  await fuzz({ targets: ['planted-line-separators'], seed: 1, inputs: 100 }, ({ errors }) =>
+    messages.push(...errors.map(([message]) => message)),
+  );
+  expect(messages).toContain('corrupt: one\u2028two\u2029three');
+});

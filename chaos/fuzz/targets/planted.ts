@@ -27,5 +27,8 @@ export const PLANTED: Readonly<Record<string, FuzzTarget>> = {
   'planted-wait': plant((length, text) => new Promise<void>((resolve) => length <= text.length && resolve())),
   'planted-buffer': plant((length) => Buffer.allocUnsafe(length)),
   'planted-heap': plant((length) => Array.from({ length: length >>> 20 }, () => new Array(1 << 20).fill(0))),
+  'planted-line-separators': plant((length, text) => {
+    if (length !== text.length) throw new ArchipelagoError('corrupt', 'one\u2028two\u2029three');
+  }),
   'planted-split': (mutator) => checkStream(mutator, SAMPLE, async ([first], { record }) => record(first![3])),
 };
