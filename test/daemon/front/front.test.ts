@@ -117,11 +117,12 @@ it("keeps one descriptor on the store's file system across crashes, and not afte
   };
   const held = () => openPaths().filter((path) => [directory, join(directory, 'not/yet')].includes(path));
   const first = await launch();
-  expect(inherited(first.pid)).toBe(directory);
+  // A launch can return before the kernel has set up the environment of the new program.
+  await expect.poll(() => inherited(first.pid), { timeout: 10_000 }).toBe(directory);
   mkdirSync(join(directory, 'not/yet'), { recursive: true });
   await first.kill();
   const second = await launch();
-  expect(inherited(second.pid)).toBe(directory);
+  await expect.poll(() => inherited(second.pid), { timeout: 10_000 }).toBe(directory);
   second.port.close();
   await expect.poll(held, { timeout: 10_000 }).toEqual([]);
   // Without a successor, it is closed when the clients are disconnected.
@@ -178,6 +179,6 @@ it('the front admits only its owner, exits only for a stopped node, and ignores 
   await expect(endFront(directory)).rejects.toMatchObject({ code: 'in-use' });
   await first.kill();
   // Retried until the front has seen that process exit.
-  await expect.poll(() => endFront(directory).catch(() => null)).toBe(process.pid);
-  await expect.poll(hasEnded).toBe(true);
+  await expect.poll(() => endFront(directory).catch(() => null), { timeout: 10_000 }).toBe(process.pid);
+  await expect.poll(hasEnded, { timeout: 10_000 }).toBe(true);
 });
