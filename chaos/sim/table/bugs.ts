@@ -231,7 +231,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-maps-are-not-synced',
     mistake: 'a volume is cloned from an object with a map that is not durable',
-    seed: 20,
+    seed: 34,
     caughtBy: 'corrupt',
     hooks: whenOpen((owned) => {
       const { table, service, generations, calls } = owned;

@@ -59,7 +59,7 @@ export class IndexOwner {
   /** The node was drained: only `own` acquires the index. */
   private isDrained = false;
   private isRepairing = false;
-  /** The epoch that a repair has used. The index must not be opened under it again. */
+  /** The epoch of a repair or of a failed log. The index must not be opened under it again. */
   private spentEpoch: Epoch | null = null;
 
   constructor(context: IndexContext) {
@@ -279,7 +279,7 @@ export class IndexOwner {
       bootId,
       log: this.log,
     });
-    const index = new OwnedIndex({ ...context, log: this.log }, table, acquired);
+    const index = new OwnedIndex({ ...context, log: this.log }, table, acquired, () => this.reopen(owned));
     const owned: Ownership = Object.assign(index, { lease, isLost: false });
     // Tools find the owner by this message, also in the logs of earlier versions.
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
@@ -313,11 +313,20 @@ export class IndexOwner {
     });
   }
 
-  /** Releases the index cleanly, so that the next owner has little to recover. */
+  /** Takes a failed log over under a new epoch, because the maintenance must continue even if no request arrives. */
+  private async reopen(owned: Ownership): Promise<void> {
+    if (this.present !== owned || this.isRepairing) return;
+    this.spentEpoch = owned.epoch;
+    if (this.isDrained) return this.releaseUnclean(owned);
+    this.leave(owned);
+    await this.ensureOpen(false);
+  }
+
+  /** Releases the index. Unless its log has failed, the release is clean, and the next owner has little to recover. */
   async release(): Promise<void> {
     const owned = this.present ?? (await this.opening);
     if (owned === null) return this.closed;
-    await owned.table.prepareHandOver();
+    await unlessFailed(owned.table, () => owned.table.prepareHandOver());
     if (this.present !== owned) return this.closed;
     this.present = null;
     owned.stopMaintenance();
@@ -330,13 +339,24 @@ export class IndexOwner {
   private async end({ table, epoch, inFlight }: Ownership): Promise<void> {
     try {
       await Promise.all(inFlight);
-      await table.settled();
+      await unlessFailed(table, () => table.settled());
       await table.drain();
       await table.recordEnd();
-      await this.context.registry.propose<'release'>({ type: 'release', id: table.store.volume, epoch });
+      const type = table.failed === null ? 'release' : 'releaseUnclean';
+      await this.context.registry.propose<typeof type>({ type, id: table.store.volume, epoch });
     } finally {
       await table.close();
     }
+  }
+}
+
+/** Runs a step that only a clean release needs. */
+async function unlessFailed(table: OpenTable, step: () => Promise<void>): Promise<void> {
+  try {
+    await step();
+  } catch (error) {
+    // The journal has logged its failure, and every acknowledged change was durable before it.
+    if (table.failed === null) throw error;
   }
 }
 

@@ -35,12 +35,19 @@ export class OwnedIndex {
   private readonly service: ObjectService;
   private readonly pieceMaps: PieceMaps;
   private readonly lifecycle: LifecycleWalk;
+  /** Ends this ownership after a store failure from which only a takeover recovers. */
+  private readonly onLogFailure: () => Promise<void>;
   private checkpointedAtMs: number;
   private hasDroppedUnnamed = false;
   private timer: Timer | null = null;
   private isStopped = false;
 
-  constructor(context: IndexContext, table: OpenTable, { record, generation }: CommandValues['acquire']) {
+  constructor(
+    context: IndexContext,
+    table: OpenTable,
+    { record, generation }: CommandValues['acquire'],
+    onLogFailure: () => Promise<void>,
+  ) {
     const { clock, log, registry, blockStore: store } = context;
     const { id, epoch, openGenerations, uploads = [] } = record;
     const generations = new UploadGenerations(
@@ -75,6 +82,7 @@ export class OwnedIndex {
     this.lifecycle = new LifecycleWalk(service, log);
     [this.context, this.epoch, this.table] = [context, epoch, table];
     [this.generations, this.space, this.service] = [generations, space, service];
+    this.onLogFailure = onLogFailure;
     this.checkpointedAtMs = clock.nowMs();
     this.calls = {
       ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as IndexCaller),
@@ -105,6 +113,7 @@ export class OwnedIndex {
   private scheduleMaintenance(): void {
     this.timer = this.context.clock.setTimer(MAINTENANCE_MS, () => {
       this.maintain()
+        .finally(() => this.table.failed && this.onLogFailure())
         .catch((error: unknown) => this.context.log.info({ error: String(error) }, 'index maintenance failed'))
         .finally(() => this.isStopped || this.scheduleMaintenance());
     });

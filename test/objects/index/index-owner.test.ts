@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Epoch, VolumeId } from '../../../src/base/index.ts';
 import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
-import { CONTAINER, LEASE_WAIT_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
+import { CONTAINER, LEASE_WAIT_MS, MAINTENANCE_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';
 
 const LEASE_MS = 5_000;
@@ -398,6 +398,50 @@ describe('a store failure', () => {
   });
 });
 
+describe('a failed sync outside a request', () => {
+  beforeEach(async () => {
+    await storeAtA();
+    a.renew(Number.POSITIVE_INFINITY);
+  });
+
+  /** Fails a checkpoint like the one that a long journal starts. */
+  async function failCheckpoint(): Promise<void> {
+    a.calls.fail('sync');
+    a.owner['present']!.table.scheduleCheckpoint();
+    await settle();
+  }
+
+  it.each([
+    ['before', failCheckpoint],
+    ['during', async () => a.calls.fail('sync')],
+  ])('%s a release makes it unclean', async (_, fail) => {
+    await fail();
+    await a.owner.release();
+    expect(cluster.record).toMatchObject({ owner: null, clean: false });
+    expect([a.owner.owned(), a.openLogs]).toEqual([[], 0]);
+    expect(await b.stat('x')).toMatchObject({ upload: stored.upload });
+  });
+
+  it.each([
+    ['a checkpoint', failCheckpoint],
+    ['the maintenance', async () => a.calls.fail('sync')],
+  ])('in %s reopens the index, and the maintenance continues', async (_, fail) => {
+    for (const seconds of [5, 25])
+      await a.put(`expires-${seconds}`, { deleteAt: Math.floor(cluster.clock.wallMs() / 1000) + seconds });
+    await fail();
+    await cluster.run(4 * MAINTENANCE_MS);
+    expect([a.takeovers.at(-1), a.openLogs]).toEqual([{ epoch: 2, clean: false }, 1]);
+    expect((await a.owner.handle('look', { ...CONTAINER, name: null })).container?.objects).toBe(1);
+  });
+
+  it('does not make a drained node acquire the index again', async () => {
+    await a.owner.stopAcquiring();
+    await failCheckpoint();
+    await cluster.run(MAINTENANCE_MS);
+    expect(cluster.record).toMatchObject({ owner: null, clean: false });
+  });
+});
+
 describe('a release', () => {
   it('does nothing on a node that is not the owner', async () => {
     await storeAtA();
@@ -504,8 +548,8 @@ describe('a release', () => {
     await b.owner.own();
     b.calls.fail('sync');
     const [change, released] = [b.createContainer('one'), b.owner.release()];
-    expect(await Promise.all([change, released].map(stateOf))).toEqual([OUTCOME_UNKNOWN, 'io-error']);
-    expect([cluster.record.clean, b.openLogs]).toEqual([false, 0]);
+    expect(await Promise.all([change, released].map(stateOf))).toEqual([OUTCOME_UNKNOWN, 'resolved']);
+    expect([cluster.record.owner, cluster.record.clean, b.openLogs]).toEqual([null, false, 0]);
     expect(await b.stat('x')).toMatchObject({ upload: stored.upload });
   });
 
