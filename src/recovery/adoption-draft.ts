@@ -7,15 +7,17 @@ import type { AdoptionView } from '../api/admin.ts';
 import { type Clock, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../base/index.ts';
 import type { DataMethods } from '../cluster/protocol.ts';
 import {
+  allDoubtsOf,
   type Command,
   type CommandValues,
   canBeMarked,
   doubtLabel,
-  doubtOf,
-  LOG_IS_MISSING,
+  importDoubtOf,
+  joinDoubts,
   logOf,
   propose,
   Registry,
+  shrinkDoubtOf,
   type Token,
   type VolumeRecord,
 } from '../registry/index.ts';
@@ -87,7 +89,7 @@ export class AdoptionDraft {
     const { registry, result } = this;
     const { adopted, changed, gone } = result.outcome;
     for (const record of registry.records()) {
-      const reason = doubtOf(record);
+      const reason = allDoubtsOf(record);
       if (reason !== null) this.reportDoubt(record, reason);
     }
     for (const list of [adopted, changed, gone, result.outcome.doubtful])
@@ -144,12 +146,13 @@ export class AdoptionDraft {
   async add(
     record: VolumeRecord,
     from: AdoptionView['adopted'][number]['from'],
-    doubt: string | null = null,
+    damage: string | null = null,
   ): Promise<VolumeRecord> {
     // If this incarnation had opened and then removed the volume, it must resume above the epochs used then.
     const epoch =
       record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
     const name = this.freeName(record.name);
+    const doubt = joinDoubts(importDoubtOf(record), shrinkDoubtOf(record), damage);
     const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
     const volume = { ...withoutTransientFields(record, this.registry.level), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
@@ -188,12 +191,11 @@ export class AdoptionDraft {
     return value;
   }
 
-  /** Marks a registered volume as doubtful. */
+  /** Marks a registered volume as doubtful. Its earlier reasons stay. */
   async doubt(record: VolumeRecord, reason: string): Promise<void> {
-    // Keep this reason: it prevents an empty log from replacing the missing one.
-    if (doubtOf(this.registry.recordById(record.id) ?? record) === LOG_IS_MISSING) return;
-    const labels = this.markOf(record, reason);
-    if (labels !== null) await this.label(record, labels);
+    const current = this.registry.recordById(record.id) ?? record;
+    const labels = this.markOf(current, reason);
+    if (labels !== null && allDoubtsOf({ labels }) !== allDoubtsOf(current)) await this.label(record, labels);
   }
 
   async label({ id }: VolumeRecord, labels: Record<string, string>): Promise<void> {
@@ -202,7 +204,7 @@ export class AdoptionDraft {
   }
 
   private markOf(record: VolumeRecord, reason: string): Record<string, string> | null {
-    if (canBeMarked(record)) return doubtLabel(reason);
+    if (canBeMarked(record)) return doubtLabel(joinDoubts(allDoubtsOf(record), reason) ?? reason);
     this.risk(
       `${record.kind} '${record.name}' has too many labels to be marked as doubtful, and ` +
         `would be served although ${reason}`,

@@ -10,14 +10,17 @@ import type { MapReport } from '../cluster/recovery-messages.ts';
 import type { SnapshotReferences } from '../objects/index.ts';
 import {
   DOUBT_LABEL,
+  doubtLabel,
   doubtOf,
   hadLog,
   hiddenSnapshotEpoch,
   hiddenSnapshotName,
   incarnationOf,
+  joinDoubts,
   LOG_IS_MISSING,
   logOf,
   OBJECT_INDEX_NAME,
+  otherDoubtsOf,
   type Registry,
   shrinkDoubtOf,
   UNKNOWN_LOG_END,
@@ -139,7 +142,7 @@ export class AdoptionPlanner {
 
   /**
    * Clears the mark from volumes whose log was missing at recovery, if the log has been restored since or a later
-   * revert has replaced it with one that has no owner yet. The mark may have hidden that of a pending shrink.
+   * revert has replaced it with one that has no owner yet. Other reasons stay.
    */
   private async planFoundLogs(backedUp: readonly VolumeRecord[]): Promise<void> {
     const neverCreated = new Set(backedUp.filter((record) => !hadLog(record)).map(logOf));
@@ -147,7 +150,8 @@ export class AdoptionPlanner {
     for (const record of [...this.registry.records()]) {
       const log = logOf(record);
       if (doubtOf(record) !== LOG_IS_MISSING || !(this.logs.has(log) || neverCreated.has(log))) continue;
-      const labels = { [DOUBT_LABEL]: shrinks.get(log) ?? null };
+      const doubt = joinDoubts(otherDoubtsOf(record), shrinks.get(log) ?? null);
+      const labels = doubt === null ? { [DOUBT_LABEL]: null } : doubtLabel(doubt);
       await this.draft.change<'label'>({ type: 'label', id: record.id, labels });
     }
   }
@@ -161,7 +165,7 @@ export class AdoptionPlanner {
     if (problem !== null) {
       await this.draft.remove(record);
       this.draft.giveUp(record, `it had been removed, and ${problem}`);
-    } else if (hasNoLog && doubtOf(record) === null)
+    } else if (hasNoLog && doubtOf(record) !== LOG_IS_MISSING)
       await this.draft.doubt(
         record,
         'it had been removed, and has only the data of the snapshot or object that it started from',
@@ -175,14 +179,16 @@ export class AdoptionPlanner {
       return this.loseSecondIndex(backedUp);
     const lacksLog =
       logOf(known ?? backedUp) === logOf(backedUp) && hadLog(backedUp) && !this.logs.has(logOf(backedUp));
+    // An import may have grown its volume before it finished.
+    const isUnverified = mayBeOutdated || backedUp.importer !== null;
     // The owner of the object index verifies its pages when it reads them.
     const report =
-      mayBeOutdated && !lacksLog && backedUp.kind !== 'table' ? await this.inspect(known ?? backedUp) : null;
+      isUnverified && !lacksLog && backedUp.kind !== 'table' ? await this.inspect(known ?? backedUp) : null;
     // No data of a snapshot is reachable without its root page.
     if (known === null && backedUp.kind === 'snapshot' && report?.isRootMissing)
       return this.draft.giveUp(backedUp, `${report.problem}`);
     const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? backedUp);
-    if (known === null) await this.draft.add(backedUp, 'copy', doubt ?? shrinkDoubtOf(backedUp));
+    if (known === null) await this.draft.add(backedUp, 'copy', doubt);
     else if (doubt !== null) await this.draft.doubt(known, doubt);
   }
 
@@ -199,7 +205,7 @@ export class AdoptionPlanner {
       this.registry.recordById(reverted.logId) !== null
     )
       return;
-    const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy', shrinkDoubtOf(backedUp));
+    const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy');
     await this.draft.doubt(
       known,
       `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`,

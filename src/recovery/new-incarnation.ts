@@ -11,11 +11,13 @@ import { encodeStatusRecord, voteOf } from '../cluster/status-records/status-rec
 import type { NodeConfig } from '../daemon/config.ts';
 import type { Survivor } from '../raft/index.ts';
 import {
+  allDoubtsOf,
   type Command,
   canBeMarked,
   doubtLabel,
   hadLog,
   INCARNATION_RANGE,
+  joinDoubts,
   LOG_IS_MISSING,
   levelOf,
   logOf,
@@ -68,7 +70,8 @@ export async function startIncarnation({
   for (const record of statusRecords.values()) survivor.passTerm(record?.term ?? 0);
   await stopAllOwners(store, incarnation);
   const apply = (command: Command) => propose(survivor, command);
-  // Register this node first: the last node cannot be removed, and this voids its ownerships.
+  // Register this node first: the last node cannot be removed, and this voids its ownerships. Unfinished imports
+  // leave the registry with their nodes, and `gc adopt` takes them from the recovery's base.
   await apply({ type: 'startNode', ...self });
   for (const other of others) {
     const record = registry.node(other.name);
@@ -120,6 +123,7 @@ async function findDoubtful(registry: Registry, store: NodeStore): Promise<Comma
   const logs = new Set(await listLogs(store));
   return [...registry.records()].filter(canBeMarked).flatMap((record) => {
     const reason = hadLog(record) && !logs.has(logOf(record)) ? LOG_IS_MISSING : shrinkDoubtOf(record);
-    return reason === null ? [] : { type: 'label', id: record.id, labels: doubtLabel(reason) };
+    const doubt = reason && joinDoubts(allDoubtsOf(record), shrinkDoubtOf(record), reason);
+    return doubt === null ? [] : { type: 'label', id: record.id, labels: doubtLabel(doubt) };
   });
 }

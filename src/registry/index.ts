@@ -12,11 +12,15 @@ export { MAX_COMMAND_BYTES, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export {
+  allDoubtsOf,
   canBeMarked,
   DOUBT_LABEL,
   doubtLabel,
   doubtOf,
+  importDoubtOf,
+  joinDoubts,
   LOG_IS_MISSING,
+  otherDoubtsOf,
   refuseDoubtful,
   shrinkDoubtOf,
 } from './doubt.ts';

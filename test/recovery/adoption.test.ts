@@ -18,9 +18,10 @@ import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
 import { setOf } from '../../src/recovery/registry-backup/sets.ts';
 import { readCopies } from '../../src/recovery/registry-backups.ts';
 import {
+  allDoubtsOf,
   type Command,
   doubtLabel,
-  doubtOf,
+  expectedLog,
   LOG_IS_MISSING,
   logOf,
   type VolumeRecord,
@@ -97,7 +98,7 @@ class Lost {
   marks(): Record<string, string | null> {
     return Object.fromEntries(
       [...this.here.registry.records()].flatMap((record) =>
-        doubtOf(record) === null ? [] : [[record.name, doubtOf(record)]],
+        allDoubtsOf(record) === null ? [] : [[record.name, allDoubtsOf(record)]],
       ),
     );
   }
@@ -829,4 +830,19 @@ it('names the changes of a backup that it skips without a base', async () => {
   registry.do({ type: 'label', id, labels: { tier: 'gold' } });
   await lost.copy();
   expect((await lost.adoptAsPlanned()).problems).toEqual([expect.stringMatching(/differs in: users or keys, labels$/)]);
+});
+
+it('a log that is missing and then restored does not erase the other reasons of a mark', async () => {
+  const lost = new Lost();
+  const [restored, missing] = [await lost.volume('restored'), await lost.volume('missing')];
+  const reason = 'it may be incomplete';
+  lost.harness.registry.do({ type: 'label', id: restored, labels: doubtLabel(`${LOG_IS_MISSING}; ${reason}`) });
+  lost.harness.registry.do({ type: 'label', id: missing, labels: doubtLabel(reason) });
+  await lost.copy();
+  lost.backUp();
+  await lost.store.removeLog(missing);
+  lost.recover();
+  await lost.adoptAsPlanned();
+  expect(lost.marks()).toEqual({ restored: reason, missing: `${LOG_IS_MISSING}; ${reason}` });
+  expect(expectedLog(lost.here.volume(missing))).toBe('anything');
 });

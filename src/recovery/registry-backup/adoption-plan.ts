@@ -49,8 +49,10 @@ export function planAdoption(
   const isOlder = (id: VolumeId) => incarnationOf(id) < here.incarnation && !backedUp.has(id) && !backedUpLogs.has(id);
   // The log that a volume had before a revert is not unknown either.
   const used = new Set([...here.records()].flatMap((record) => [record.id, logOf(record)]));
+  // An unfinished import is adopted too, because it may have finished since. Once registered, it has a newer record.
+  const isCurrent = ({ id, importer }: VolumeRecord) => importer === null || here.recordById(id) === null;
   return {
-    backedUp: [...backedUp.values()].filter(({ importer }) => importer === null).sort((a, b) => a.id - b.id),
+    backedUp: [...backedUp.values()].filter(isCurrent).sort((a, b) => a.id - b.id),
     missedReverts: [...missed.values()],
     doubtful: [...here.volumes(), ...here.trashed.records()].filter(({ id }) => isOlder(id) && wasKnown(id)),
     unknown: logs.filter((id) => isOlder(id) && !wasKnown(id) && !used.has(id)).sort((a, b) => a - b),

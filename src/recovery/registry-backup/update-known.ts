@@ -62,9 +62,10 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
     access: _access,
     sealBelow: _seal,
     expiredOwners: _owners,
+    staged: _staged,
     ...record
   } = backedUp;
-  const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
+  const unused = { owner: null, importer: null, hold: null, fenced: [], openGenerations: [], reservation: null };
   return {
     ...record,
     ...unused,

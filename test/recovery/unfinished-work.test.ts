@@ -1,0 +1,137 @@
+/** A recovery from a state with unfinished or temporary records, which the lost history has made permanent. */
+import { expect, it, onTestFinished } from 'vitest';
+import { withDevice } from '../../chaos/sim/model/checks.ts';
+import { Cluster } from '../../chaos/sim/model/cluster/cluster.ts';
+import { recoverNode } from '../../chaos/sim/model/cluster/recovery.ts';
+import { collect, raiseLevel, wait } from '../../chaos/sim/model/operations/maintenance.ts';
+import {
+  damageStoredBackups,
+  keepStoredBackups,
+  newestStoredState,
+} from '../../chaos/sim/model/operations/stored-backups.ts';
+import { Run } from '../../chaos/sim/model/run.ts';
+import { submit } from '../../chaos/sim/ownership/io.ts';
+import type { AdminRequest } from '../../src/api/client.ts';
+import { type Command, doubtOf } from '../../src/registry/index.ts';
+import { IO_FLUSH, IO_READ, IO_WRITE } from '../../src/volume/index.ts';
+import { NOON } from '../registry/harness.ts';
+
+const GEOMETRY = { sizeBytes: 1 << 22, blockSizeBytes: 1 << 22 };
+const DATA = new Uint8Array(4096).fill(7);
+
+async function setUp(level = 5) {
+  const cluster = new Cluster({ collectsByItself: false });
+  const run = new Run(cluster);
+  const node = cluster.newName();
+  onTestFinished(() => cluster.kill(node));
+  await run.succeed(cluster.start(node));
+  await raiseLevel(run, level);
+  const api: AdminRequest = (id, ...rest) => cluster.time.until(run.anyNode().admin.request(id, ...rest));
+  const propose = (command: Command) => run.succeed(run.anyNode().propose(command));
+  const record = (name: string) => run.registry.byName(name)!;
+  const write = (name: string) =>
+    run.succeed(
+      withDevice(run.anyNode(), record(name), async (device) => {
+        await submit(device, IO_WRITE, 0, DATA.slice());
+        await submit(device, IO_FLUSH, 0, new Uint8Array());
+      }),
+    );
+  const read = async (name: string) => {
+    const bytes = new Uint8Array(DATA.length);
+    await cluster.time.until(withDevice(run.anyNode(), record(name), (device) => submit(device, IO_READ, 0, bytes)));
+    return bytes;
+  };
+  const importer = { node, livenessEpoch: run.registry.node(node)!.livenessEpoch };
+  const beginImport = (name: string, labels = {}) =>
+    propose({ type: 'create', name, ...GEOMETRY, labels, importer, createdAt: NOON });
+  /** Recovers from the state before `history`. A `late` backup has that history, and turns up after the recovery. */
+  const lose = async (history: () => Promise<unknown> = async () => undefined, backup = 'stale') => {
+    await wait(run, 2);
+    const state = cluster.log.last;
+    cluster.faults.refusesBackups = backup === 'stale';
+    await history();
+    await wait(run, 2);
+    cluster.kill(node);
+    cluster.faults.refusesBackups = false;
+    const putBack = await keepStoredBackups(run);
+    while (backup !== 'stale' && (await newestStoredState(run)) !== null) await damageStoredBackups(run);
+    await recoverNode(cluster, node, state);
+    await run.succeed(cluster.start(node));
+    await run.succeed(run.anyNode().services.exports.removeLeftovers());
+    if (backup === 'late') await putBack();
+  };
+  const adopt = async (acceptLoss = false) => {
+    const view = await api('adopt', { body: { acceptLoss } });
+    await wait(run, 60);
+    await collect(run, false);
+    return view;
+  };
+  return { run, api, propose, record, write, read, importer, beginImport, lose, adopt };
+}
+
+it.each([
+  [3, 'stale', 1],
+  [5, 'stale', 1],
+  [5, 'missing', 1],
+  [5, 'stale', 2],
+])('keeps an unfinished import as doubtful: level %i, %s backup, %i recoveries', async (level, backup, count) => {
+  const { api, propose, record, write, read, beginImport, lose, adopt } = await setUp(level);
+  await beginImport('disk');
+  await lose(() => write('disk').then(() => propose({ type: 'finishImport', id: record('disk').id })), backup);
+  if (count > 1) await lose();
+  const { doubtful } = await adopt(backup === 'missing');
+  expect(doubtful).toMatchObject([{ name: 'disk', reason: expect.stringContaining('import or restore') }]);
+  await expect(read('disk')).rejects.toThrow('doubtful');
+  await api('acceptVolume', { name: 'disk', body: { acceptLoss: false } });
+  expect(await read('disk')).toEqual(DATA);
+});
+
+it('follows a newer backup that has the outcome of an import', async () => {
+  const { api, propose, record, write, read, beginImport, lose, adopt } = await setUp();
+  for (const name of ['finished', 'cancelled']) await beginImport(name).then(() => write(name));
+  await lose(async () => {
+    await propose({ type: 'finishImport', id: record('finished').id });
+    await api('removeVolume', { name: 'cancelled' });
+  }, 'late');
+  expect(await adopt()).toMatchObject({ adopted: [{ name: 'finished' }], doubtful: [] });
+  expect(await read('finished')).toEqual(DATA);
+});
+
+it('keeps the volume and the snapshots of an unfinished restore, and warns of the data of its source', async () => {
+  const { api, propose, record, write, read, importer, lose, adopt } = await setUp();
+  const staging = { source: GEOMETRY, hasOrigin: false, image: null, importer, createdAt: NOON };
+  await propose({ type: 'stageVolume', name: 'disk', ...staging });
+  await write('disk');
+  await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
+  await lose();
+  expect((await adopt()).doubtful).toMatchObject([
+    { name: 'disk', reason: expect.stringContaining('data of another volume') },
+    { name: 'monday' },
+  ]);
+  expect(record('disk')).not.toHaveProperty('staged');
+  await api('acceptVolume', { name: 'monday', body: { acceptLoss: false } });
+  expect(await read('monday')).toEqual(DATA);
+});
+
+it('needs consent to serve an unfinished import that cannot take the mark', async () => {
+  const { beginImport, lose, adopt } = await setUp();
+  await beginImport('disk', Object.fromEntries(Array.from({ length: 64 }, (_, index) => [`key${index}`, 'x'])));
+  await lose();
+  await expect(adopt()).rejects.toThrow('too many labels');
+});
+
+it('a later recovery adds its reason to the mark', async () => {
+  const { run, api, propose, record, beginImport, lose, adopt } = await setUp();
+  await beginImport('disk');
+  await lose();
+  // GC would give the volume an owner, which finishes a shrink at once.
+  await api('adopt', { body: {} });
+  const { id, epoch } = record('disk');
+  const node = run.anyNode().name;
+  await propose({ type: 'resize', id, epoch, sizeBytes: 512, shrink: true });
+  run.cluster.kill(node);
+  await recoverNode(run.cluster, node, run.cluster.log.last);
+  await run.succeed(run.cluster.start(node));
+  await adopt();
+  expect(doubtOf(record('disk'))).toMatch(/import or restore.*shrink to 512/);
+});
