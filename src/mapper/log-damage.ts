@@ -39,6 +39,11 @@ export function mayHaveGaps(
   return isCacheLost === true || (lost != null && (newestEpoch(segments, volume) ?? 0) <= lost.epoch);
 }
 
+/** A takeover creates an empty log in the place of a missing one, and on RADOS it stays after a refused open. */
+export function isEmptyLog({ header, segments }: StoredLog): boolean {
+  return header === null && segments.every(({ bytes }) => bytes.byteLength === 0);
+}
+
 /** Throws `corrupt` or `unsupported-version`. */
 export function decodeLog({ header, segments, isCacheLost }: StoredLog, { expected, ...rules }: LogRules): DecodedLog {
   const checkpoint = header === null ? null : decodeHeader(header, rules.volume);
@@ -53,7 +58,7 @@ export function decodeLog({ header, segments, isCacheLost }: StoredLog, { expect
       ? null
       : (shortfall({ checkpoint, replay }, expected) ?? lostStart({ checkpoint, replay }, segments));
   if (problem === null) return { checkpoint, replay };
-  const isEmpty = header === null && segments.every(({ bytes }) => bytes.byteLength === 0);
+  const isEmpty = isEmptyLog({ header, segments });
   throw new ArchipelagoError(
     'corrupt',
     `log ${hex16(rules.volume)} ${isEmpty ? 'is missing from the store' : problem}`,
@@ -80,6 +85,7 @@ export function damageOf(log: Omit<VolumeLog, 'epoch'> | null, rules: LogRules):
 }
 
 function shortfall({ checkpoint, replay }: DecodedLog, expected: ExpectedLog): string | null {
+  if (expected === 'start') return null;
   if (expected === 'anything') return checkpoint === null && replay.tail === null ? 'has no readable record' : null;
   if (expected === 'checkpoint') return checkpoint === null ? 'has lost its header' : null;
   const { segment, length } = expected;

@@ -11,8 +11,11 @@ import { mutableVolume, ownedVolume, refusal, staleEpoch, update } from './looku
 import { epoch, type LogEnd, logEnd, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
 import { INCARNATION_RANGE, incarnationOf } from './recovery.ts';
 
-/** The minimum that a log must contain: everything up to a position, a checkpoint, or any record at all. */
-export type ExpectedLog = LogEnd | 'checkpoint' | 'anything';
+/**
+ * The minimum that a log must contain: everything up to a position, a checkpoint, or any record at all. With `start`
+ * it may be empty, but a journal must not lack its start.
+ */
+export type ExpectedLog = LogEnd | 'checkpoint' | 'anything' | 'start';
 
 export const logCommands = {
   /** Records that the owner's log is durable up to `end`. */

@@ -44,6 +44,11 @@ export class VolumeCatalog {
     return ids.filter((each) => each !== id).flatMap((each) => this.visible(each) ?? []);
   }
 
+  /** Unlike the other lookups, includes hidden records. */
+  allSnapshotsOf(id: VolumeId): VolumeRecord[] {
+    return this.snapshotsByVolume.ids(id).flatMap((each) => this.records.get(each) ?? []);
+  }
+
   accessOf(client: string, id: VolumeId): AccessMode {
     const grantOn = (record: VolumeRecord | null) => record?.access?.find((grant) => grant.client === client);
     const record = this.visible(id);

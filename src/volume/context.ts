@@ -3,7 +3,7 @@ import type { Clock, Epoch, LivenessEpoch, Log, Turns, VolumeId } from '../base/
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { PageCache } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
-import type { Command, CommandValues } from '../registry/index.ts';
+import type { Command, CommandValues, VolumeRecord } from '../registry/index.ts';
 import type { CompletedChanges, DedupWindows } from './forwarding/sequences.ts';
 import type { Lease } from './lease.ts';
 import type { IoBudget } from './limits/io-budget.ts';
@@ -89,6 +89,8 @@ export interface VolumeContext {
     /** Asks another node to acquire the volume, for a limited time. */
     placeElsewhere(id: VolumeId): Promise<void>;
   };
+  /** Set by `Volumes`, from its catalog. */
+  readonly snapshotsOf?: (id: VolumeId) => readonly VolumeRecord[];
   /** Set in the context of one request, by `bindContext`. */
   readonly refuseLate?: () => void;
 }

@@ -2,10 +2,9 @@
  * Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log up to
  * date.
  */
-import { ArchipelagoError, type Generation, supports } from '../base/index.ts';
-import type { BlockStore, Takeover } from '../blocker/index.ts';
-import { mayHaveGaps, type OpenLogOptions, type OpenMap } from '../mapper/index.ts';
-import { type ExpectedLog, expectedLog, ownersOfLog, type VolumeRecord } from '../registry/index.ts';
+import { ArchipelagoError, supports } from '../base/index.ts';
+import { expectedByOwner, mayHaveGaps, type OpenLogOptions, type OpenMap } from '../mapper/index.ts';
+import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 
 type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'recordEnd' | 'close'>;
@@ -15,7 +14,7 @@ type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'recordEnd' | 'close'>;
  * takeover's store on failure.
  */
 export async function openOwnedLog<Options extends OpenLogOptions, Opened extends OpenedLog>(
-  context: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock' | 'onGarbageEvent'>,
+  context: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock' | 'onGarbageEvent' | 'snapshotsOf'>,
   record: VolumeRecord,
   open: (options: Options) => Promise<Opened>,
   options: Options,
@@ -30,9 +29,7 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
   };
   let log: Opened | null = null;
   try {
-    const expected =
-      expectedLog(record) ??
-      (mayBeLostLog(record, takeover) ? await expectedByBlocks(blockStore, record.openGenerations) : null);
+    const expected = await expectedByOwner(blockStore, record, takeover, () => context.snapshotsOf?.(record.id) ?? []);
     log = await openTaken(open, { ...options, expected, ends, onGarbageEvent });
     if (ends.isEnabled() && (!record.logEnd || expected === 'anything'))
       await recordCreation(log, record.kind === 'volume' && takeover.header === null);
@@ -82,20 +79,4 @@ async function recordCreation(log: OpenedLog, needsCheckpoint: boolean): Promise
     throw error;
   }
   await log.recordEnd();
-}
-
-/**
- * Returns true if the volume had an owner below feature level 4 that left no log, and no power failure explains that.
- */
-function mayBeLostLog(record: VolumeRecord, { store, header, segments, from, isCacheLost }: Takeover): boolean {
-  if (record.kind !== 'volume' || record.logEnd === null || ownersOfLog(record) < 2) return false;
-  if (header !== null || segments.some(({ bytes }) => bytes.byteLength > 0)) return false;
-  return store.isExact === true || (from === null && isCacheLost !== true);
-}
-
-/** An owner writes blocks only after its first journal record. */
-async function expectedByBlocks(store: BlockStore, generations: readonly Generation[]): Promise<ExpectedLog | null> {
-  for await (const batch of store.list('object', (generation) => generations.includes(generation)))
-    if (batch.length > 0) return 'anything';
-  return null;
 }

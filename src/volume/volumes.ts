@@ -84,7 +84,7 @@ export class Volumes implements DeviceDirectory {
   private readonly snapshots = new Map<VolumeId, OpenSnapshot>();
 
   constructor(context: VolumeContext) {
-    this.context = context;
+    this.context = { ...context, snapshotsOf: (id) => this.catalog.allSnapshotsOf(id) };
     this.gcCheckpoints = new GcCheckpoints(context);
     this.loads = new VolumeLoads(context.clock);
     this.groups = new GroupMembers(context, (id, work) => this.withOpenVolume(id, work));

@@ -292,6 +292,16 @@ describe('a space scan', () => {
     expect(usageOf(await scan(fixture), id)).toMatchObject({ exclusiveBytes });
   });
 
+  it.each(['block', 'snapshot'])('marks a lost log of which only a %s is evidence', async (evidence) => {
+    const fixture = new GcFixture();
+    const id = fixture.create('disk');
+    await fixture.open(id);
+    await fixture.write(id, 1);
+    if (evidence === 'snapshot') await fixture.snapshot(id, 'monday');
+    await fixture.store.removeLog(id);
+    expect(usageOf(await scan(fixture), id)?.problem).toMatch(/is missing from the store/);
+  });
+
   it('marks a lost log and a missing page, and fails on any other error of the store', async () => {
     const { fixture, volume, snapshot } = await volumeWithSnapshot();
     const store = Object.create(fixture.store) as typeof fixture.store;

@@ -179,6 +179,63 @@ describe.each([
   });
 });
 
+describe('below level 4, after the only owner was killed', () => {
+  it.each<[string, string, (host: Host) => Promise<unknown>]>([
+    ['a snapshot', 'the log is missing', (host) => host.volumes.snapshot(host.id, 'monday')],
+    ['a snapshot', 'the header is missing', (host) => host.volumes.snapshot(host.id, 'monday')],
+    [
+      'a checkpoint and a takeover',
+      'the header is missing',
+      async (host) => {
+        await host.volumes.root(host.id);
+        await host.halt();
+        await host.boot();
+        await host.fill(1);
+      },
+    ],
+  ])('rejects clients and garbage collection after %s, while %s', async (_history, damage, prepare) => {
+    const host = await Host.start(3);
+    await host.fill(0);
+    await prepare(host);
+    await host.halt();
+    const undo = host.damage(DAMAGES[damage]!);
+    await host.boot();
+    await expect(host.collect()).rejects.toMatchObject({ code: 'corrupt' });
+    await expect(host.attach()).rejects.toMatchObject({ code: 'corrupt' });
+    await host.halt();
+    undo();
+    await host.boot();
+    await host.collect();
+    expect(await read(await host.attach(), 0)).toBe(1);
+  });
+
+  it.each([
+    ['before its log had settled', /^(settled|cache|mount)/],
+    ['before its journal was synced', /^(journal|cache|mount)/],
+  ])('collects garbage if a new volume lost its page cache %s', async (_when, lost) => {
+    const host = await Host.start(3);
+    await write(await host.attach(), 0, 1);
+    await host.halt();
+    for (const path of filesBelow(host.logs)) if (lost.test(basename(path))) rmSync(path);
+    await host.boot();
+    await host.collect();
+    expect(await read(await host.attach(), 0)).toBe(0);
+  });
+
+  it('takes no snapshot from before a revert as evidence of the new log', async () => {
+    const host = await Host.start(3);
+    await host.fill(0);
+    const snapshot = await host.volumes.snapshot(host.id, 'monday');
+    await host.volumes.release(host.id);
+    await host.halt();
+    host.story.do({ type: 'revert', id: host.id, epoch: host.record.epoch, snapshotId: snapshot.id });
+    host.story.acquire(host.id, 'a');
+    await host.boot();
+    await host.collect();
+    expect(await read(await host.attach(), 0)).toBe(1);
+  });
+});
+
 it('serves a repaired volume without a restart', async () => {
   const host = await Host.start(4);
   await host.fill(2);

@@ -2,13 +2,13 @@
 import { ArchipelagoError, EMPTY, type Generation, type PageRef, type VolumeId } from '../../base/index.ts';
 import type { VolumeLog } from '../../blocker/index.ts';
 import { logEpochOf, logOf, openGenerationsOf, pendingReservation } from '../../registry/generations.ts';
-import { expectedLog, type VolumeRecord } from '../../registry/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
 import { decodeHeader } from '../core/header.ts';
 import { type BlockId, IdSet } from '../core/id-set.ts';
 import { visitJournalReferences } from '../core/journal-references.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { PageWalk } from '../core/walk.ts';
-import { damageOf } from '../log-damage.ts';
+import { validateLog } from '../log-evidence.ts';
 import { DAMAGE_HINT } from '../table/core/page.ts';
 import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
 import { type CycleContext, LOG_OPERATIONS } from './cycle-context.ts';
@@ -74,6 +74,8 @@ class ReachableSet {
 
 export class Marking {
   private readonly context: CycleContext;
+  /** The registry from before the logs that are being read. */
+  private records: readonly VolumeRecord[] = [];
 
   constructor(context: CycleContext) {
     this.context = context;
@@ -83,6 +85,7 @@ export class Marking {
   async run(from: PassStart): Promise<Marks> {
     const { begun, options, counts } = this.context;
     const first = await options.records();
+    this.records = first;
     // If a record has dropped an open generation since the first read, it did so after k. A generation that is not in
     // this set was closed before this read.
     const open = new Set(first.flatMap(openGenerationsOf));
@@ -126,6 +129,7 @@ export class Marking {
         if (unread === volumes) this.context.counts.volumesRead++;
       }
       const records = await this.context.options.records();
+      this.records = records;
       // Repeat for each remaining volume that has a new owner, or whose owner has yet to copy the log: that owner may
       // copy a state from before our read.
       unread = records.filter((record) => logs.has(logOf(record)) && !isSettled(record, epochOf(record)));
@@ -162,7 +166,7 @@ export class Marking {
   }
 
   private async readLog(record: VolumeRecord): Promise<VolumeLog | null | 'unstable'> {
-    const { closed, store, bootId } = this.context.options;
+    const { closed, store } = this.context.options;
     const known = closed.recall(record);
     if (known !== undefined) return known;
     for (let reads = 1; ; reads++) {
@@ -173,13 +177,9 @@ export class Marking {
       });
       if (log === 'unstable') return log;
       // A record that does not parse may reference blocks that its owner still serves from memory.
-      const rules = {
-        volume: logOf(record),
-        bootId,
-        isSelfContained: record.kind === 'table',
-        isExact: store.kind === 'rados',
-      };
-      const damage = damageOf(log, { ...rules, expected: expectedLog(record) });
+      const damage = await validateLog(this.context.options, record, log, this.records);
+      // Without a log the volume is not settled, so the cycle waits for an owner to accept or refuse it.
+      if (damage === 'undecided') return null;
       if (damage === null) {
         closed.remember(record, log);
         return log;

@@ -15,7 +15,7 @@ import {
 } from '../../base/index.ts';
 import type { BlockStore, CollectedKind, SpaceMeter } from '../../blocker/index.ts';
 import { logEpochOf, logOf, openGenerationsOf } from '../../registry/generations.ts';
-import { expectedLog, type VolumeRecord } from '../../registry/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
 import { objectsOf } from '../core/entry.ts';
 import { decodeHeader } from '../core/header.ts';
 import { visitJournalReferences } from '../core/journal-references.ts';
@@ -23,7 +23,7 @@ import { Leaf } from '../core/leaf.ts';
 import { decodePage } from '../core/page.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { visitLeaf } from '../core/walk.ts';
-import { damageOf } from '../log-damage.ts';
+import { validateLog } from '../log-evidence.ts';
 import { storedJournal } from '../stored-map.ts';
 import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
 import { type Inventory, ItemSet } from './inventory.ts';
@@ -89,6 +89,8 @@ export class UsageMarking {
   private readonly footprints = new Map<VolumeId, Footprint>();
   /** The items at and below each page, so that a shared subtree is read once. */
   private readonly subtrees = new Map<string, Promise<Runs>>();
+  /** The registry of the current round. */
+  private records: readonly VolumeRecord[] = [];
   private mapCount = 0;
 
   constructor(options: UsageMarkingOptions, inventory: Inventory) {
@@ -112,6 +114,7 @@ export class UsageMarking {
     const { footprints, options } = this;
     for (let round = 1; ; round++) {
       const registry = await options.readRegistry();
+      this.records = registry.records;
       const present = new Set(registry.records.map(logOf));
       for (const id of footprints.keys()) if (!present.has(id)) footprints.delete(id);
       const unread = registry.records.filter((record) => record.kind !== 'table' && !this.isCurrent(record));
@@ -182,13 +185,10 @@ export class UsageMarking {
   }
 
   private async readLog(record: VolumeRecord) {
-    const { store, meter, bootId } = this.options;
     if (record.kind === 'snapshot' || logEpochOf(record) === 0) return null;
-    const volume = logOf(record);
-    const log = await meter.peekLog(volume);
-    const rules = { volume, bootId, isSelfContained: record.kind === 'table', isExact: store.kind === 'rados' };
-    const damage = damageOf(log, { ...rules, expected: expectedLog(record) });
-    if (damage !== null) throw damage;
+    const log = await this.options.meter.peekLog(logOf(record));
+    const damage = await validateLog(this.options, record, log, this.records);
+    if (damage instanceof ArchipelagoError) throw damage;
     return log;
   }
 

@@ -98,3 +98,40 @@ it('the damaged log of a closed volume is not cached, so the cycle after its rep
   await fixture.collect();
   expect(await fixture.stored()).toEqual(['2/1', '2/2', '2/3']);
 });
+
+/** Below level 4: a volume with data in a closed generation, and the empty log that a refused open leaves. */
+async function emptiedDisk(evidence: string): Promise<{ fixture: GcFixture; disk: VolumeId }> {
+  const { fixture, disk } = await openDisk();
+  const snapshot = await fixture.snapshot(disk, 'monday');
+  if (evidence !== 'snapshot') fixture.remove(snapshot);
+  if (evidence === 'block') await fixture.write(disk, 4);
+  if (evidence === 'page') {
+    await fixture.record(disk, { kind: 'absent', index: 1 });
+    await fixture.map(disk).checkpoint();
+  }
+  await fixture.store.removeLog(disk);
+  fixture.registry.startNode('a');
+  const { epoch } = fixture.registry.acquire(disk, 'a').record;
+  await (await fixture.store.takeOver(disk, epoch, false)).store.close();
+  fixture.registry.do({ type: 'releaseUnclean', id: disk, epoch });
+  return { fixture, disk };
+}
+
+it.each(['block', 'page', 'snapshot'])(
+  'on RADOS, an empty log is a lost one if the volume has a %s',
+  async (evidence) => {
+    const { fixture } = await emptiedDisk(evidence);
+    Object.assign(fixture.store, { kind: 'rados' });
+    const before = await fixture.stored();
+    await expect(fixture.collect()).rejects.toThrow('is missing from the store');
+    expect(await fixture.stored()).toEqual(before);
+  },
+);
+
+it('on other stores, the next owner decides about the empty log of a volume that has blocks', async () => {
+  const { fixture, disk } = await emptiedDisk('block');
+  const before = await fixture.stored();
+  await expect(fixture.collect({ takeOver: () => Promise.reject(new Error('refused')) })).rejects.toThrow('refused');
+  expect(await fixture.stored()).toEqual(before);
+  expect(await fixture.collect({ takeOver: async () => void (await fixture.open(disk)) })).toBeGreaterThan(0);
+});
