@@ -95,8 +95,6 @@ const handlers: Handlers<GatewayMethods> = {
 };
 const channel = new Channel<GatewayMethods, GatewayControlMethods>(process, handlers, GATEWAY_CONTROL, systemClock);
 
-lowerCpuPriority();
-
 // The gateway cannot serve without the control process.
 process.on('disconnect', () => process.exit(0));
 // Ctrl-C reaches the whole process group. The control process handles it.
@@ -148,6 +146,8 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const monitor = new RequestMonitor(systemClock, accessLog);
   const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor });
   listening = { server, monitor, accessLog, data };
+  // Not earlier: the command that creates the first user waits for this start, also on a busy host.
+  lowerCpuPriority();
   log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
   return { port: server.port };
 }

@@ -37,6 +37,7 @@ describe('the index process', () => {
     service = await serveObjects(cluster(), 'box');
     const pid = cluster().indexPid('n1')!;
     expect(getPriority(pid)).toBe(Math.max(10, getPriority()));
+    expect(getPriority(cluster().filesPid('n1')!)).toBe(getPriority(pid));
     const ofParent = socketsOf(cluster().dataPid('n1')!);
     expect(socketsOf(pid).filter((socket) => ofParent.includes(socket))).toEqual([]);
     expect(logLines('answering for files')).toMatchObject([{ role: 'index', epoch: 1 }]);
