@@ -1,5 +1,6 @@
 /** Object storage at all nodes of a cluster, with a user created for the test. */
 import { readFileSync } from 'node:fs';
+import { isSystemError } from '../../src/base/index.ts';
 import { loadConfig } from '../../src/daemon/config.ts';
 import { nodePaths } from '../../src/daemon/layout.ts';
 import type { Cluster } from './cluster.ts';
@@ -32,15 +33,24 @@ export async function serveObjects(
   const origins = gatewayOrigins(cluster, addressOf);
   for (const origin of origins) await eventually(`objects are served at ${origin}`, () => isGatewayUp(origin));
   const authUrls = origins.map((origin) => `${origin}/auth/v1.0`);
-  const { headers } = await fetch(authUrls[0]!, { headers: { 'x-auth-user': USER, 'x-auth-key': key } });
+  const { headers } = await fetchRetryingResets(authUrls[0]!, { headers: { 'x-auth-user': USER, 'x-auth-key': key } });
   const token = headers.get('x-auth-token') ?? '';
   const storageUrls = origins.map((origin) => `${origin}/v1/AUTH_${ACCOUNT}`);
-  const { status } = await fetch(`${storageUrls[0]}/${container}`, {
+  const { status } = await fetchRetryingResets(`${storageUrls[0]}/${container}`, {
     method: 'PUT',
     headers: { 'x-auth-token': token },
   });
   if (status !== 201) throw new Error(`the container could not be created: ${status}`);
   return { key, authUrls, storageUrls, token, s3 };
+}
+
+/** Repeats a request after a reset: a pooled connection may lead to an earlier cluster's host with the same address. */
+function fetchRetryingResets(url: string, request: RequestInit): Promise<Response> {
+  return eventually(`${url} responds`, () =>
+    fetch(url, request).catch((error: Error) =>
+      isSystemError(error.cause, 'ECONNRESET') ? null : Promise.reject(error),
+    ),
+  );
 }
 
 export function gatewayOrigins(cluster: Cluster, addressOf?: (node: string) => string | undefined): string[] {
