@@ -66,7 +66,7 @@ export class DailyFaults {
   async inject(): Promise<void> {
     const { month, prng, health } = this;
     const kind = this.plan[(month.day - 1) % PERIOD_DAYS]!;
-    const fault = await FAULTS[kind](month, prng.fork());
+    const fault = FAULTS[kind](month, prng.fork());
     const { subjects } = fault;
     const durationMs = DURATION_MS.least + prng.below(DURATION_MS.spread);
     await sleepUntilAborted(prng.below(MAX_DELAY_MS), month.signal);

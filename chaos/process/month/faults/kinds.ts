@@ -22,23 +22,26 @@ const mortalNodes = ({ cluster }: Month) => cluster.names.slice(1);
 const FAILED_RUNS = ['schedule-failing', 'gc-failing', 'scrub-stalled', 'worker-failing'] as const;
 const ELECTION = ['no-leader', 'node-no-lease', 'check-failed', 'object-index-failing'] as const;
 
-async function host(month: Month, prng: Prng): Promise<Fault> {
+function host(month: Month, prng: Prng): Fault {
   const { cluster } = month;
   const node = pick(prng, mortalNodes(month));
-  if (prng.chance(0.5)) await cluster.json('cluster', 'transfer-leader', node);
+  const becomesLeader = prng.chance(0.5);
   return {
     code: 'node-down',
     subjects: [node],
     consequences: ELECTION,
     aftermath: FAILED_RUNS,
-    strike: () =>
-      eventually(`the host of ${node} is down`, () => {
+    async strike() {
+      // The election belongs to the fault, because health can report it.
+      if (becomesLeader) await cluster.json('cluster', 'transfer-leader', node);
+      await eventually(`the host of ${node} is down`, () => {
         const processes = cluster.processesOf(node);
         // A supervisor that outlived its child would log a crash.
         for (const { pid } of processes) signalProcess(pid, 'SIGSTOP');
         for (const { pid } of processes) signalProcess(pid, 'SIGKILL');
         return processes.length === 0;
-      }),
+      });
+    },
     async repair() {
       await cluster.startFront(node);
       await cluster.start(node);
