@@ -23,14 +23,13 @@ export async function callDaemon<Response>(
   return JSON.parse((await buffer(socket)).toString('utf8', 4)) as Response;
 }
 
-/** Counts each operation once, at its primary OSD. The counts of an OSD start again with its process. */
-export async function countOsds(confFile: string): Promise<{ operations: number; reads: number; bytes: number }> {
-  type Counters = { osd: { op: number; op_r: number; op_in_bytes: number; op_out_bytes: number } };
-  const totals = { operations: 0, reads: 0, bytes: 0 };
+/** Counts each operation at its primary OSD, except reads of missing objects. The counts restart with the OSD. */
+export async function countOsds(confFile: string): Promise<{ operations: number; bytes: number }> {
+  type Counters = { osd: { op: number; op_in_bytes: number; op_out_bytes: number } };
+  const totals = { operations: 0, bytes: 0 };
   for (const number of osdNumbers(dirname(confFile))) {
     const { osd } = await callDaemon<Counters>(confFile, `osd.${number}`, { prefix: 'perf dump', logger: 'osd' });
     totals.operations += osd.op;
-    totals.reads += osd.op_r;
     totals.bytes += osd.op_in_bytes + osd.op_out_bytes;
   }
   return totals;

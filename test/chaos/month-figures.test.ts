@@ -28,18 +28,7 @@ it('compares the LevelDB files with a fixed size', () => {
   expect(findGrowth(monthWith('raftFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
 });
 
-it('compares the peaks of a log that is compacted, and of nothing else', () => {
-  const sawtooth = (day: number) => 40 - 10 * (day % 4);
-  expect(findGrowth(monthWith('raftLog', sawtooth))).toEqual([]);
-  expect(findGrowth(monthWith('memory', sawtooth))).toHaveLength(1);
-  expect(findGrowth(monthWith('raftLog', (day) => (day === 30 ? 1 : day * sawtooth(day))))).toHaveLength(1);
-});
-
-it('compares whole cycles of the operations of a backup', () => {
-  expect(findGrowth(monthWith('backup', (day) => (day % 7 === 2 ? 200 : 100)))).toEqual([]);
-});
-
-it('ignores the peaks before the retention is reached', () => {
+it('ignores the days before the retention is reached', () => {
   expect(findGrowth(monthWith('raftLog', (day) => (day < 12 ? 1000 : day)))).toHaveLength(1);
 });
 

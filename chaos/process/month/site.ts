@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { nodePaths } from '../../../src/daemon/layout.ts';
+import { separateClientLogs } from '../../ceph/client-logs.ts';
 import { type CephCluster, startCeph, startManager, stopCeph } from '../../ceph/cluster.ts';
 import { type Cluster, prepareCluster } from '../cluster.ts';
 import type { AtEnd } from '../ending.ts';
@@ -23,6 +24,7 @@ export async function startSite(atEnd: AtEnd, launcher: string): Promise<Site> {
   atEnd(() => stopCeph(directory, true));
   const ceph = await startCeph({ directory, osds: 3 });
   await startManager(ceph);
+  separateClientLogs(ceph.confFile);
   const cluster = await prepareCluster(atEnd);
   await install(cluster, launcher);
   await cluster.up('--store', 'rados', '--ceph-conf', ceph.confFile);

@@ -29,7 +29,6 @@ const LINE_HEIGHT = 17;
 const LEGEND = [
   `Horizontal axis: the day of the month. Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
   `Dashed: the limit, which is ${MAX_RATIO} times day ${BASE_DAY}, or a fixed size for the LevelDB files.`,
-  '* Rises and falls in cycles, so the limit applies to the peaks of the cycles that end with those days.',
 ];
 
 export function drawChart(records: readonly DayRecord[]): string {
@@ -52,11 +51,11 @@ export function drawChart(records: readonly DayRecord[]): string {
 }
 
 function drawPanel(name: FigureName, records: readonly DayRecord[]): string[] {
-  const { title, peakDays } = FIGURES[name];
+  const { title } = FIGURES[name];
   const points = records
     .map(({ day, figures }) => ({ day, value: totalOf(figures[name]) }))
     .filter(({ day, value }) => day <= LAST_DAY && !Number.isNaN(value));
-  const heading = text(12, 22, peakDays ? `${title} *` : title, 'class="title"');
+  const heading = text(12, 22, title, 'class="title"');
   if (points.length === 0) return [heading];
   const limit = limitOf(name, records);
   const top = Math.max(limit || 0, ...points.map(({ value }) => value));

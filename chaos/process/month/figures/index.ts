@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { loadConfig, type NodeConfig } from '../../../../src/daemon/config.ts';
 import { nodePaths } from '../../../../src/daemon/layout.ts';
 import { table } from '../../../../src/terminal/output.ts';
-import { countOsds } from '../../../ceph/counters.ts';
+import { type ClientOperations, countClientOperations } from '../../../ceph/client-logs.ts';
 import { STEADY_NODE } from '../commands.ts';
 import { FINISH_DAY, type Month } from '../context.ts';
 import { drawChart } from './chart.ts';
@@ -39,23 +39,26 @@ export class Figures {
     this.month = month;
   }
 
-  /** Counts all operations of the OSDs during `work`, so no other load and no fault may overlap it. */
-  async measure<Result>(name: 'guests' | 'backup', work: () => Promise<Result>): Promise<Result> {
-    const { month } = this;
-    const count = () => this.attempt('the store operations', () => countOsds(month.ceph.confFile));
-    const before = await count();
+  /**
+   * Counts the store operations during `work`, so no other load and no fault may overlap it. The index processes are
+   * recorded apart: each removal of a snapshot starts GC there, and timing decides how many cycles overlap `work`.
+   */
+  async measure(name: 'guests' | 'backup', work: () => Promise<unknown>): Promise<void> {
+    const { month, today } = this;
     const earlierRequests = month.guestRequests;
-    const result = await work();
+    const clients = await countClientOperations(month.ceph.confFile, work);
     const units = name === 'guests' ? month.guestRequests - earlierRequests : 1;
-    const after = await count();
-    if (before && after) {
-      const reads = (after.reads - before.reads) / units;
-      this.today.figures[name] = { reads, writes: (after.operations - before.operations) / units - reads };
-    }
+    const perUnit = (counts: readonly ClientOperations[] = []) =>
+      sumBy(
+        counts.flatMap((each) => (['reads', 'writes'] as const).map((kind) => [kind, each[kind] / units] as const)),
+      );
+    const indexPids = month.cluster.names.map((node) => month.cluster.indexPid(node));
+    const { index, others } = Object.groupBy(clients, ({ pid }) => (indexPids.includes(pid) ? 'index' : 'others'));
+    today.figures[name] = perUnit(others);
+    today.context[`${name}IndexOperations`] = perUnit(index);
     // At the end of the day, the backup and GC have checkpointed nearly all journals.
     if (name === 'guests')
-      Object.assign(this.today.figures, await this.attempt('the journals', () => measureJournals(this.config)));
-    return result;
+      Object.assign(today.figures, await this.attempt('the journals', () => measureJournals(this.config)));
   }
 
   /** Ends the day. Its fault must have been repaired, and GC must have finished. */

@@ -10,11 +10,6 @@ export interface Figure {
   readonly title: string;
   readonly column: string;
   readonly isBytes?: true;
-  /**
-   * Set for a figure that rises until a compaction. Two single days would compare two phases of that cycle, so the
-   * check compares the peaks of this many days up to them. Steady growth has the same ratio either way.
-   */
-  readonly peakDays?: number;
   /** Replaces `MAX_RATIO` where a cycle can be half a month long. */
   readonly limit?: number;
 }
@@ -25,18 +20,17 @@ const TABLE = {
   targetBytes: { title: 'Backup targets', column: 'targets', isBytes: true },
   targetFiles: { title: 'Files in backup targets', column: 'files' },
   registry: { title: 'Registry', column: 'registry', isBytes: true },
-  raftLog: { title: 'Raft log', column: 'raft', isBytes: true, peakDays: 4 },
+  raftLog: { title: 'Raft log', column: 'raft', isBytes: true },
   // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
   raftFiles: { title: 'LevelDB files', column: 'leveldb', isBytes: true, limit: 3 * (12 << 20) },
   nodeFiles: { title: 'Other files of the nodes', column: 'node-files', isBytes: true },
-  journals: { title: 'Journals', column: 'journals', isBytes: true, peakDays: 4 },
+  journals: { title: 'Journals', column: 'journals', isBytes: true },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
   descriptors: { title: 'Descriptors, all nodes', column: 'fds' },
   oldestDescriptors: { title: 'Descriptors, oldest node', column: 'oldest-fds' },
   guests: { title: 'Store operations per guest request', column: 'ops/request' },
-  // A backup reads each source of a partial block. Blocks gain one a day, and are folded before they exceed eight.
-  backup: { title: 'Store operations per site backup', column: 'ops/backup', peakDays: 8 },
+  backup: { title: 'Store operations per site backup', column: 'ops/backup' },
 } as const;
 
 export type FigureName = keyof typeof TABLE;
@@ -69,30 +63,23 @@ export function totalOf(breakdown: Breakdown | undefined): number {
   return total > 0 && Number.isFinite(total) ? total : Number.NaN;
 }
 
-/** Returns what the check takes as the figure of a day. It is unknown if that day has no measurement. */
-function comparedOn(day: number, name: FigureName, records: readonly DayRecord[]): Breakdown | undefined {
-  const own = records.find((each) => each.day === day)?.figures[name];
-  const { peakDays = 1 } = FIGURES[name];
-  return records
-    .filter((each) => each.day > day - peakDays && each.day < day)
-    .reduce((peak, { figures }) => (totalOf(figures[name]) > totalOf(peak) ? figures[name] : peak), own);
+function figureOn(day: number, name: FigureName, records: readonly DayRecord[]): Breakdown | undefined {
+  return records.find((each) => each.day === day)?.figures[name];
 }
 
-/** Compares the two single days, whatever the check compares. */
 export function ratioOf(name: FigureName, records: readonly DayRecord[]): number {
-  const totalOn = (day: number) => totalOf(records.find((each) => each.day === day)?.figures[name]);
-  return totalOn(LAST_DAY) / totalOn(BASE_DAY);
+  return totalOf(figureOn(LAST_DAY, name, records)) / totalOf(figureOn(BASE_DAY, name, records));
 }
 
 export function limitOf(name: FigureName, records: readonly DayRecord[]): number {
-  return FIGURES[name].limit ?? MAX_RATIO * totalOf(comparedOn(BASE_DAY, name, records));
+  return FIGURES[name].limit ?? MAX_RATIO * totalOf(figureOn(BASE_DAY, name, records));
 }
 
 /** Describes each figure that is unknown or has grown too much, the latter with the parts that have grown most. */
 export function findGrowth(records: readonly DayRecord[]): string[] {
   return FIGURE_NAMES.flatMap((name) => {
     const { title } = FIGURES[name];
-    const [before = {}, after = {}] = [BASE_DAY, LAST_DAY].map((day) => comparedOn(day, name, records));
+    const [before = {}, after = {}] = [BASE_DAY, LAST_DAY].map((day) => figureOn(day, name, records));
     const ratio = totalOf(after) / totalOf(before);
     if (Number.isNaN(ratio)) return `${title}: unknown on day ${BASE_DAY} or ${LAST_DAY}`;
     if (totalOf(after) <= limitOf(name, records)) return [];
