@@ -264,7 +264,7 @@ const STORE_METHODS = {
   removeCopies: method<{ sets: readonly number[] }>(ESSENTIAL),
   readCopies: method<None, RegistryBackupPart[]>(ESSENTIAL),
   listCopies: method<None, number[]>(ESSENTIAL),
-  /** Lists all volumes that have a log in the store, including those that the registry lacks. */
+  /** Lists all volumes that have a non-empty log in the store, including those that the registry lacks. */
   listLogs: method<None, VolumeId[]>(ESSENTIAL),
   /** Returns the epoch under which a volume's log was written. */
   epochOf: method<ById, Epoch>(ESSENTIAL),

@@ -70,7 +70,7 @@ export class AdoptionPlanner {
   /** The draft's private registry. */
   private readonly registry: Registry;
 
-  /** `logs` lists all logs in the store. */
+  /** `logs` lists the non-empty logs in the store. */
   constructor(options: PlannerOptions, logs: readonly VolumeId[]) {
     this.options = options;
     this.logs = new Set(logs);

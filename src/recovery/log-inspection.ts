@@ -1,16 +1,46 @@
 /** Read-only inspection of logs and maps in the store, whether or not the registry has their volumes. */
-import { ArchipelagoError, type Epoch, type Generation, type PageRef, type VolumeId } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  type Epoch,
+  forEachBounded,
+  type Generation,
+  type PageRef,
+  type VolumeId,
+} from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from '../cluster/recovery-messages.ts';
-import { objectsOf, PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
+import { isEmptyLog, objectsOf, PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../objects/index.ts';
 
-/** The number of concurrent block object lookups. */
+/** The number of concurrent lookups of block objects or logs. */
 const PARALLEL = 16;
 /** The magic number of an object index page. A log's header does not distinguish the object index from a volume. */
 const TABLE_PAGE = 'ArTp';
 
+/** Lists the logs that have a header or a journal. An empty log may stand in the place of a lost one. */
 export async function listLogs(store: BlockStore): Promise<VolumeId[]> {
+  const found = new Set(await listAllLogs(store));
+  await forEachBounded([...found], PARALLEL, async (id) => {
+    if (!(await hasContent(store, id))) found.delete(id);
+  });
+  return [...found];
+}
+
+async function hasContent(store: BlockStore, id: VolumeId): Promise<boolean> {
+  if ((await store.readHeader(id)) !== null) return true;
+  try {
+    // `readLog` may have to write, which a full store refuses.
+    const log = await (store.meter?.peekLog(id) ?? store.readLog(id));
+    return log !== null && !isEmptyLog(log);
+  } catch (error) {
+    // One damaged log must not prevent a recovery. Its owner and GC get the same error.
+    if (error instanceof ArchipelagoError && error.code === 'corrupt') return true;
+    throw error;
+  }
+}
+
+/** Includes empty logs. */
+export async function listAllLogs(store: BlockStore): Promise<VolumeId[]> {
   const found = new Set<VolumeId>();
   for await (const batch of store.listLogs()) for (const id of batch) found.add(id);
   return [...found];

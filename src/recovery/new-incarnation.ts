@@ -28,7 +28,7 @@ import {
   type Token,
 } from '../registry/index.ts';
 import { sealLogs } from '../volume/index.ts';
-import { listLogs } from './log-inspection.ts';
+import { listAllLogs, listLogs } from './log-inspection.ts';
 import type { StatusRecords } from './other-nodes.ts';
 import type { UnconfirmedGrant } from './recovered-grants.ts';
 
@@ -111,7 +111,7 @@ export async function startIncarnation({
  */
 export async function stopAllOwners(store: BlockStore, incarnation: number): Promise<void> {
   const below = (incarnation * INCARNATION_RANGE) as Epoch;
-  const seals = (await listLogs(store)).map((log) => ({ log, below }));
+  const seals = (await listAllLogs(store)).map((log) => ({ log, below }));
   await sealLogs(store, seals);
 }
 

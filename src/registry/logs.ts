@@ -67,9 +67,12 @@ export function expectedLog(record: VolumeRecord): ExpectedLog | null {
   return wasServed ? 'checkpoint' : null;
 }
 
-/** Returns true if the log must have existed. Of two consecutive owners, at least one is assumed to have created it. */
+/**
+ * Returns true if the log may have had data. The record does not show whether an owner died before it created the log,
+ * so every owner counts.
+ */
 export function hadLog(record: VolumeRecord): boolean {
-  return expectedLog(record) !== null || (record.logEnd !== null && ownersOfLog(record) > 1);
+  return expectedLog(record) !== null || (record.logEnd !== null && ownersOfLog(record) > 0);
 }
 
 /** Returns the number of owners that the current log has had in this incarnation of the cluster. */

@@ -467,6 +467,23 @@ it('keeps and marks a volume and an object index that only the backup has, when 
   expect(lost.marks()).toEqual({ disk: LOG_IS_MISSING, '/files': LOG_IS_MISSING });
 });
 
+it.each(['one owner', 'a refused open'])('sets and keeps the mark of a missing log after %s', async (history) => {
+  const lost = new Lost();
+  const create = async (name: string) =>
+    history === 'one owner' ? (await lost.withSnapshot(name)).id : lost.volume(name);
+  const known = await create('known');
+  lost.backUp();
+  for (const id of [known, await create('new')]) {
+    await lost.store.removeLog(id);
+    if (history === 'a refused open') await lost.store.takeOver(id, 2 as Epoch, true);
+  }
+  await lost.copy();
+  lost.recover();
+  lost.here.do({ type: 'label', id: known, labels: doubtLabel(LOG_IS_MISSING) });
+  await lost.adoptAsPlanned();
+  expect(lost.marks()).toEqual({ known: LOG_IS_MISSING, new: LOG_IS_MISSING });
+});
+
 it('clears the mark of a volume whose log was restored', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Epoch, silentLog, type VolumeId } from '../../src/base/index.ts';
-import { type NodeStore, openMemoryStore } from '../../src/blocker/index.ts';
+import { type NodeStore, openMemoryStore, storeCall } from '../../src/blocker/index.ts';
 import { startFile } from '../../src/cluster/status-records/start-file.ts';
 import { statusRecordStore } from '../../src/cluster/status-records/status-record.ts';
 import { StatusRecorder } from '../../src/cluster/status-records/status-recorder.ts';
@@ -135,6 +135,14 @@ it.each([3, 4])('marks the volumes with a missing log or a pending shrink, at le
     if (name !== 'intact') harness.resize(id, 512, true);
     if (name !== 'lost') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
   }
+  harness.acquire(harness.create('one-owner').id, 'n1');
+  const refused = harness.acquire(harness.create('refused').id, 'n1').record;
+  harness.release(refused.id);
+  // On RADOS, a refused open leaves an empty log in the place of the missing one.
+  await store.takeOver(refused.id, harness.acquire(refused.id, 'n1').record.epoch, true);
+  const journaled = harness.acquire(harness.create('journal-only').id, 'n1').record;
+  const log = (await store.takeOver(journaled.id, journaled.epoch, true)).store;
+  await storeCall((waiter) => log.appendJournal(0, 0, new Uint8Array(8), waiter));
   const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: [], log: silentLog });
   await Survivor.plant(storage, 'n1', [...harness.registry.entries()], { index: 100, term: 1 }).finally(() =>
     storage.close(),
@@ -144,6 +152,9 @@ it.each([3, 4])('marks the volumes with a missing log or a pending shrink, at le
   expect(marks).toEqual({
     unused: null,
     lost: LOG_IS_MISSING,
+    'one-owner': LOG_IS_MISSING,
+    refused: LOG_IS_MISSING,
+    'journal-only': null,
     intact: null,
     shrunk: expect.stringContaining('shrink to 512 bytes'),
   });

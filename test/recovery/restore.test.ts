@@ -138,6 +138,9 @@ beforeEach(async () => {
   const { id, epoch: before } = await lost.addVolume('disk', 4 * MIB);
   await lost.apply<'acquire'>({ type: 'acquire', id, node: 'n1', livenessEpoch, epoch: before });
   const { epoch } = lost.registry.byId(id)!;
+  const { store: log } = await store.takeOver(id, epoch, true);
+  await log.writeHeader(new Uint8Array(8));
+  await log.close();
   const generation = await lost.apply<'reserveGeneration'>({ type: 'reserveGeneration', id, epoch });
   await lost.apply<'snapshot'>({
     type: 'snapshot',
