@@ -1,6 +1,6 @@
 /** The ownership-aged scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { OWNERSHIP_AGED } from '../../../chaos/sim/ownership/aged.ts';
-import { itCatchesBugsAtRecordedSeeds, itReaches } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itReaches, itRunsClean } from '../seeds.ts';
 
 itReaches(OWNERSHIP_AGED, 30, [
   'entriesBelowLevel5',
@@ -15,4 +15,6 @@ itReaches(OWNERSHIP_AGED, 30, [
   'reverts',
   'migrations',
 ]);
+// The liveness check breaks the lock of a node on which it has already opened the volume.
+itRunsClean(OWNERSHIP_AGED, [571_403_770]);
 itCatchesBugsAtRecordedSeeds(OWNERSHIP_AGED);

@@ -74,6 +74,9 @@ async function openAgain(sim: OwnershipSimulation): Promise<void> {
       await after(sim, RETRY_MS);
     }
   }
+  // A late lock request can follow the open of its node. Breaking that lock fences the node until it opens again.
+  const fenced = sim.nodes.at(-1)?.control?.registry.byName('v')?.fenced ?? [];
+  if (sim.nodes.some(({ name }) => fenced.includes(name))) await openAgain(sim);
 }
 
 /** Reads each sector before the guests return. Stops early if the power fails again. */
