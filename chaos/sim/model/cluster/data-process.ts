@@ -37,6 +37,8 @@ export interface DataProcessOptions {
 export class DataProcess {
   readonly services: DataServices;
   /** The directory through which clients attach. */
+  /** The feature level that this process has applied. */
+  readonly level: () => number;
   readonly devices: CurrentNames;
   /** The control process's end. */
   readonly channel: DataChannel;
@@ -61,6 +63,7 @@ export class DataProcess {
       links: () => registry.nodes().flatMap(({ name }) => (name === config.name ? [] : [this.linkTo(name)])),
     });
     const { volumes, lease } = this.services;
+    this.level = () => notices.level;
     this.devices = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
     const peers = {
       setLevel: () => undefined,

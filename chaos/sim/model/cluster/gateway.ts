@@ -2,7 +2,7 @@
  * The object gateway of a simulated node: the production Swift and S3 handlers, without HTTP. All authenticated
  * requests are an operator's.
  */
-import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type Clock, pause, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
 import { retrying } from '../../../../src/cluster/index-client.ts';
 import type { GatewayControlMethods } from '../../../../src/cluster/objects-methods.ts';
@@ -41,6 +41,7 @@ const USERS = {
   tokenSecret: async () => SECRET,
 };
 const S3_KEYS = s3KeysOf(SECRET, OPERATOR);
+const RETRY_MS = 20;
 const ORIGIN = 'http://gateway';
 const TOKEN = signToken(SECRET, {
   account: ACCOUNT,
@@ -60,6 +61,8 @@ export interface GatewayOptions {
   readonly sender: string;
   /** Passes a request to the node's data process. */
   readonly route: (request: IndexCall) => Promise<unknown>;
+  /** Whether the node has yet to apply a raise of the feature level. */
+  readonly lacksLevel: () => boolean;
 }
 
 export interface SwiftResponse {
@@ -129,14 +132,15 @@ export class Gateway {
     headers: Record<string, string> = {},
     content = new Uint8Array(0),
   ): Promise<SwiftResponse> {
-    const answer = await this.swift.handle({
-      method,
-      url: `/v1/AUTH_${ACCOUNT}${path}`,
-      origin: ORIGIN,
-      headers: { 'x-auth-token': TOKEN, 'content-length': String(content.byteLength), ...headers },
-      body: piecesOf(content),
-    });
-    return receive(answer);
+    return this.exchange(() =>
+      this.swift.handle({
+        method,
+        url: `/v1/AUTH_${ACCOUNT}${path}`,
+        origin: ORIGIN,
+        headers: { 'x-auth-token': TOKEN, 'content-length': String(content.byteLength), ...headers },
+        body: piecesOf(content),
+      }),
+    );
   }
 
   /** Throws like `request`. */
@@ -145,7 +149,22 @@ export class Gateway {
     const url = new URL(path, ORIGIN);
     const sent = call.isAnonymous ? call.headers : signedHeaders(S3_KEYS, url, call, this.options.clock.wallMs());
     const headers = { host: url.host, 'content-length': String(body.byteLength), ...sent };
-    return receive(await this.s3.handle({ method, url: path, origin: ORIGIN, headers, body: piecesOf(body) }));
+    return this.exchange(() => this.s3.handle({ method, url: path, origin: ORIGIN, headers, body: piecesOf(body) }));
+  }
+
+  /**
+   * Repeats a request that the node has refused just after a raise of the feature level: a new feature with 501, or a
+   * change without a request id in a versioned container with 503.
+   */
+  private async exchange(handle: () => Promise<HttpResponse>): Promise<SwiftResponse> {
+    const { lacksLevel, clock } = this.options;
+    for (;;) {
+      const isEarly = lacksLevel();
+      const response = await handle();
+      const isRefused = response.status === 501 || (response.status === 503 && response.error === undefined);
+      if (!isEarly || !isRefused) return receive(response);
+      await pause(clock, RETRY_MS);
+    }
   }
 
   private async send(request: IndexCall): Promise<unknown> {

@@ -1,8 +1,9 @@
 /** `gc adopt`, and what an operator does with its result. */
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../../src/base/index.ts';
-import { doubtOf } from '../../../../src/registry/index.ts';
+import { doubtOf, isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { checkDisk, withDevice } from '../checks.ts';
+import { type RegistryState, registryOf } from '../cluster/registry-log.ts';
 import type { Rollback } from '../rollback.ts';
 import { FAILED, type Run } from '../run.ts';
 import { endStoreFaults } from './store-faults.ts';
@@ -91,4 +92,17 @@ export async function finishRecovery(run: Run, { live }: Rollback): Promise<void
     if (disk.sizeBytes < sizeBytes) await resize(run, disk, sizeBytes);
   }
   run.damaged.clear();
+}
+
+/** Allowance: a recovery can bring back a removed backup snapshot without its data. It blocks GC until its removal. */
+export async function removeDoubtfulBases(run: Run, lostState: RegistryState): Promise<void> {
+  for (const record of [...run.registry.volumes()]) {
+    const { id, name } = record;
+    if (!isBackupSnapshot(record) || doubtOf(record) === null) continue;
+    if (registryOf(lostState).byId(id) !== null)
+      run.violate('nothing-removed', `${name} (id ${id}) was never removed, but is doubtful: ${doubtOf(record)}`);
+    await endStoreFaults(run);
+    run.note('remove doubtful backup base', name);
+    await run.succeed(run.anyNode().admin.request('removeVolume', { name, query: { permanent: true } }));
+  }
 }

@@ -4,7 +4,7 @@ import { recoverNode, restoreCluster } from '../cluster/recovery.ts';
 import type { RegistryState } from '../cluster/registry-log.ts';
 import { Rollback } from '../rollback.ts';
 import type { Operation, Run } from '../run.ts';
-import { adopt, finishRecovery, interruptAdoption } from './adoption.ts';
+import { adopt, finishRecovery, interruptAdoption, removeDoubtfulBases } from './adoption.ts';
 import { collect, wait } from './maintenance.ts';
 import { download, upload } from './objects.ts';
 import { damageStoredBackups, keepStoredBackups, newestStoredState } from './stored-backups.ts';
@@ -48,6 +48,7 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
   const { cluster, random } = run;
   run.note(event);
   const lostNodes = killAll(run);
+  const lostState = cluster.log.last;
   cluster.faults.refusesBackups = false;
   const intact = { state: await newestStoredState(run), putBack: await keepStoredBackups(run) };
   while (random.chance(0.45)) await damageStoredBackups(run);
@@ -87,6 +88,7 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
 
   discardFilesAfter(run, newest);
   await finishRecovery(run, rollback);
+  await removeDoubtfulBases(run, lostState);
   await run.succeed(cluster.start(cluster.newName()));
   run.joinedAt = run.position;
   await checkClosedAccounts(run);

@@ -52,7 +52,9 @@ async function runSchedule(run: Run): Promise<void> {
   const taken = model.scheduledSnapshots.get(schedule.scheduleId)!;
   const isConfirmed = model.confirmedSchedules.has(schedule.scheduleId);
   for (const volume of volumes) {
-    if (!addSnapshot(run, volume, taken) || !isConfirmed) continue;
+    // A run whose snapshot fails for lack of space still prunes.
+    const prunes = addSnapshot(run, volume, taken) || cluster.faults.fullFor !== null;
+    if (!prunes || !isConfirmed) continue;
     const isDoubtful = (id: VolumeId) => before.has(id) && doubtOf(before.get(id)!) !== null;
     // A recovery can undo a removal, so only the registry knows whether a snapshot has been in the trash.
     const wasTrashed = (id: VolumeId) => before.get(id)?.disconnected !== undefined;
