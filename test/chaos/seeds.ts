@@ -7,6 +7,9 @@ import { checkRecord, searchSeed } from '../../chaos/sim/recorded-seeds.ts';
 import { type Report, replayCommand, runSeed, type Scenario } from '../../chaos/sim/scenario.ts';
 import { SEED } from '../support/seed.ts';
 
+/** A series of the long tier takes minutes of CPU time, and the machine may be busy. */
+const SERIES = { timeout: 60 * 60_000 };
+
 /** `count` seeds from `first` on. */
 export function seedRange(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, position) => first + position);
@@ -40,7 +43,7 @@ export function itRunsClean(scenario: Scenario, seeds: readonly number[]): void 
 
 /** A scenario that no longer reaches the states that it was written for must not pass. */
 export function itReaches(scenario: Scenario, seeds: number, counters: readonly string[]): void {
-  it(`${seeds} seeds pass all checkers, and reach: ${counters.join(', ')}`, async () => {
+  it(`${seeds} seeds pass all checkers, and reach: ${counters.join(', ')}`, SERIES, async () => {
     const counts = await sumCleanRuns(scenario, seedRange(1, seeds));
     expect(counters.filter((name) => !counts.get(name))).toEqual([]);
   });
@@ -57,7 +60,7 @@ export function itCatchesBugsAtRecordedSeeds(scenario: Scenario): void {
 
 /** Runs `count` consecutive seeds from the base seed that the long tier draws, or that ARCHIPELAGO_TEST_SEED names. */
 export function itRunsFreshSeeds(scenario: Scenario, count: number): void {
-  it(`${count} seeds from ARCHIPELAGO_TEST_SEED=${SEED} on pass all checkers`, async () => {
+  it(`${count} seeds from ARCHIPELAGO_TEST_SEED=${SEED} on pass all checkers`, SERIES, async () => {
     await sumCleanRuns(scenario, seedRange(SEED, count));
   });
 }
@@ -68,7 +71,7 @@ export function itRunsFreshSeeds(scenario: Scenario, count: number): void {
  */
 export function itFindsBugsBySearch(scenario: Scenario, budget: number): void {
   for (const bug of scenario.bugs) {
-    it(`a search of ${budget} seeds finds ${bug.name} through '${bug.caughtBy}'`, async () => {
+    it(`a search of ${budget} seeds finds ${bug.name} through '${bug.caughtBy}'`, SERIES, async () => {
       const { seed, others } = await searchSeed(scenario, bug, 1, budget);
       expect(seed, `first seeds of other detectors: ${JSON.stringify([...others])}`).not.toBeNull();
     });

@@ -41,15 +41,16 @@ describe('a reported failure', () => {
 });
 
 it('a new process gives the same runs as this one, which runs the seeds in reverse order', async () => {
-  // Seed S runs scenario S modulo their number: these are all but the slow fleet scenario.
-  const [first, count] = [SCENARIOS.length, SCENARIOS.length - 1];
+  // Seed S runs scenario S modulo their number, so each runs once.
+  const [first, count] = [SCENARIOS.length, SCENARIOS.length];
   const [totals, counts] = [{}, {}] as [Record<string, number>, Record<string, number>];
-  for (const [position, scenario] of [...SCENARIOS.entries()].slice(0, count).reverse()) {
+  for (const [position, scenario] of [...SCENARIOS.entries()].reverse()) {
     const report = await runClean(scenario, first + position);
     for (const [name, value] of Object.entries(report.totals)) totals[name] = (totals[name] ?? 0) + value;
     for (const [name, value] of Object.entries(report.counts)) counts[name] = (counts[name] ?? 0) + value;
   }
-  const [faults = '', , summary = ''] = await sim('--seed', `${first}`, '--seeds', `${count}`);
+  const [next, faults = '', , summary = ''] = await sim('--seed', `${first}`, '--seeds', `${count}`);
+  expect(next).toBe(`continue with --seed ${first + count}`);
   expect(JSON.parse(faults.replace('faults: ', ''))).toEqual(counts);
   expect(JSON.parse(summary)).toMatchObject({ seeds: count, ...totals });
 });
