@@ -86,6 +86,8 @@ export async function startIncarnation({
   for (const mark of await findDoubtful(registry, store)) await apply(mark);
   for (const { tokenId } of revoked) await apply({ type: 'removeToken', tokenId });
   for (const { id, client } of revokedGrants) await apply({ type: 'revokeAccess', id, client });
+  // The lost history may have used or revoked an invitation, and no registry backup records that.
+  for (const { id } of registry.openInvitations(0)) await apply({ type: 'revokeInvitation', invitationId: id });
   await apply(recover);
 
   const own = statusRecords.get(name) ?? null;
