@@ -77,6 +77,14 @@ const adoptionView = (z: Zod) =>
       .array(entry(z).extend({ reason: z.string() }))
       .exactOptional()
       .describe('damaged or possibly stale; kept, but not served until the operator accepts them; since 0.4.0'),
+    warnings: z
+      .array(entry(z).extend({ reason: z.string() }))
+      .exactOptional()
+      .describe('kept and served, but possibly incomplete or no longer needed; absent if empty; since 0.5.0'),
+    unconfirmedUsers: z
+      .array(z.object({ account: z.string(), name: z.string() }))
+      .exactOptional()
+      .describe('valid, but possibly removed or given a new key in the lost history; absent if empty; since 0.5.0'),
     users: z
       .array(z.object({ account: z.string(), name: z.string(), change: z.enum(['added', 'key', 'removed']) }))
       .exactOptional()

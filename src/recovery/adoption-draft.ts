@@ -22,6 +22,7 @@ import {
   type VolumeRecord,
 } from '../registry/index.ts';
 import type { Caller } from '../rpc/index.ts';
+import { hasUserKey, userReport } from './recovered-users.ts';
 import type { UserChange } from './registry-backup/newer-changes.ts';
 import { withoutTransientFields } from './registry-backup/update-known.ts';
 
@@ -48,7 +49,8 @@ export interface AdoptionSteps {
       AdoptionView,
       'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'
     >
-  >;
+  > &
+    Pick<AdoptionView, 'warnings' | 'unconfirmedUsers'>;
 }
 
 export interface PlannerOptions {
@@ -106,6 +108,12 @@ export class AdoptionDraft {
 
   reportUser(user: AdoptionSteps['outcome']['users'][number]): void {
     this.result.outcome.users.push(user);
+  }
+
+  /** Reports the users that still have their key of one of these states. */
+  reportUnconfirmedUsers(states: readonly Registry[]): void {
+    const users = this.registry.users().filter((user) => states.some((state) => hasUserKey(state, user)));
+    Object.assign(this.result.outcome, userReport(users));
   }
 
   /** The recovered secret must not stay in use, because it may have been replaced after a leak. */
@@ -198,9 +206,12 @@ export class AdoptionDraft {
     if (labels !== null && allDoubtsOf({ labels }) !== allDoubtsOf(current)) await this.label(record, labels);
   }
 
-  async label({ id }: VolumeRecord, labels: Record<string, string>): Promise<void> {
-    const steps = this.options.registry.recordById(id) === null ? this.result.marks : this.result.ordered;
-    await this.apply<'label'>(steps, { type: 'label', id, labels });
+  async label({ id }: VolumeRecord, labels: Record<string, string | null>): Promise<void> {
+    await this.apply<'label'>(this.stepsFor(id), { type: 'label', id, labels });
+  }
+
+  private stepsFor(id: VolumeId): AdoptionStep[] {
+    return this.options.registry.recordById(id) === null ? this.result.marks : this.result.ordered;
   }
 
   private markOf(record: VolumeRecord, reason: string): Record<string, string> | null {
@@ -220,6 +231,12 @@ export class AdoptionDraft {
 
   private reportDoubt({ id, name, kind }: Subject, reason: string): void {
     this.result.outcome.doubtful.push({ id: String(id), name, kind, reason });
+  }
+
+  /** Reports a record that needs the operator's attention, without marking it. */
+  warn({ id, name, kind }: Subject, reason: string): void {
+    this.result.outcome.warnings ??= [];
+    this.result.outcome.warnings.push({ id: String(id), name, kind, reason });
   }
 
   giveUp({ id, name, kind }: Subject, reason: string): void {

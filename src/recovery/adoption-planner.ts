@@ -42,6 +42,7 @@ import {
   userChanges,
 } from './registry-backup/newer-changes.ts';
 import { updateKnown } from './registry-backup/update-known.ts';
+import { keepTemporaryRecords } from './temporary-records.ts';
 import { TrashAdoption } from './trash-adoption.ts';
 
 /** The block size assumed for a volume that is found by its log, which does not record it. */
@@ -61,6 +62,8 @@ export interface Backups {
   readonly withoutBase: readonly Registry[];
   /** The time of the recovered state if the store has no backup, otherwise null. */
   readonly usersLostSince: string | null;
+  /** The recovered states that may be older than the loss, without an intact backup of a leader to correct them. */
+  readonly unconfirmed: readonly Registry[];
 }
 
 export class AdoptionPlanner {
@@ -78,7 +81,14 @@ export class AdoptionPlanner {
     this.registry = this.draft.registry;
   }
 
-  async plan({ backups, mayBeOutdated, since, withoutBase, usersLostSince }: Backups): Promise<AdoptionSteps> {
+  async plan({
+    backups,
+    mayBeOutdated,
+    since,
+    withoutBase,
+    usersLostSince,
+    unconfirmed,
+  }: Backups): Promise<AdoptionSteps> {
     const { registry, draft } = this;
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
     const trash = new TrashAdoption(draft, this.options.request, backups);
@@ -108,6 +118,12 @@ export class AdoptionPlanner {
     for (const record of missedReverts) await this.planMissedRevert(record);
     for (const id of unknown) await this.planUnknown(id);
     await this.planHiddenSnapshots(backedUp.filter(isHiddenSnapshot), mayBeOutdated);
+    await keepTemporaryRecords(draft);
+    // A log does not record whether an import was writing it. An interrupted adoption may have added the volume.
+    for (const record of registry.volumes())
+      if (record.name === foundName(record.id))
+        draft.warn(record, 'if it was being imported or restored, it may be incomplete');
+    draft.reportUnconfirmedUsers(unconfirmed);
     const table = registry.table();
     if (table !== null && usersLostSince !== null) await draft.label(table, { [USERS_LOST_LABEL]: usersLostSince });
     return draft.finish();
@@ -215,7 +231,7 @@ export class AdoptionPlanner {
   /** Handles a log that has no record in the registry or in any backup. */
   private async planUnknown(id: VolumeId): Promise<void> {
     const { request, clock } = this.options;
-    const found = { ...UNUSED, id, name: `found-${id}`, createdAt: new Date(clock.wallMs()).toISOString() };
+    const found = { ...UNUSED, id, name: foundName(id), createdAt: new Date(clock.wallMs()).toISOString() };
     const { content, blocks, hasCheckpoint, problem } = await request('blocksOf', { id, root: null });
     if (content === 'table') {
       const table = {
@@ -295,6 +311,8 @@ export class AdoptionPlanner {
     });
   }
 }
+
+const foundName = (id: VolumeId) => `found-${id}`;
 
 const isHiddenSnapshot = ({ name }: VolumeRecord) => hiddenSnapshotEpoch(name) !== null;
 

@@ -116,6 +116,7 @@ function backupsIn(
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();
   const withoutBase: Registry[] = [];
+  const unconfirmed: Registry[] = [];
   // Each recovery since the last adoption may have missed a backup.
   const adopted = states.find((state) => !state.registry.awaitsAdoption)?.origin.incarnation ?? 0;
   for (let incarnation = adopted + 1; incarnation <= registry.incarnation; incarnation++) {
@@ -126,6 +127,7 @@ function backupsIn(
     if (base && newer && newer !== base) since.set(incarnation, { base: base.registry, newer: newer.registry });
     const previous = ofLeaders.find((backup) => backup.origin.incarnation === incarnation - 1);
     if (!base && previous) withoutBase.push(stateOfBackup(previous).registry);
+    if (previous === undefined || problems.length > 0) unconfirmed.push(newer?.registry ?? registry);
   }
   return {
     copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
@@ -134,6 +136,7 @@ function backupsIn(
     mayBeOutdated: problems.length > 0 || origin === undefined,
     since,
     withoutBase,
+    unconfirmed,
     usersLostSince: origin === undefined ? baseSavedAt : null,
   };
 }

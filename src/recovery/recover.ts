@@ -16,6 +16,7 @@ import { type OtherNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
+import { unconfirmedUsers, userReport } from './recovered-users.ts';
 import { localBasesOf, storeBase } from './registry-backup/base.ts';
 import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
@@ -101,6 +102,7 @@ async function recoverFrom(
     missing: record === null ? null : Math.max(0, record.index - index),
   }));
   const revokedGrants = unconfirmedGrants(newest, parts, await store.incarnation());
+  const users = unconfirmedUsers(newest, parts, await store.incarnation());
   const revoked = unconfirmedTokens(newest, parts, await store.incarnation());
   const source = newest === own ? 'node' : 'store';
   const found = {
@@ -110,6 +112,7 @@ async function recoverFrom(
     members,
     ...tokenReport(newest, revoked),
     ...grantReport(revokedGrants),
+    ...userReport(users),
   } as const;
   await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };

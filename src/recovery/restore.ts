@@ -20,6 +20,7 @@ import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
+import { unconfirmedUsers, userReport } from './recovered-users.ts';
 import { localBasesOf, storeBase } from './registry-backup/base.ts';
 import { decodeBackup } from './registry-backup/format.ts';
 import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
@@ -94,6 +95,7 @@ async function restoreFrom(
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   await checkAllStopped(store, statusRecords, clock);
   const revokedGrants = unconfirmedGrants(saved, parts, await store.incarnation());
+  const users = unconfirmedUsers(saved, parts, await store.incarnation());
   const revoked = unconfirmedTokens(saved, parts, await store.incarnation());
   await storeBase(store.backups, localBases, (await store.incarnation()) + 1, saved);
   const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
@@ -124,6 +126,7 @@ async function restoreFrom(
     removed: others.map((other) => other.name),
     ...tokenReport(saved, revoked),
     ...grantReport(revokedGrants),
+    ...userReport(users),
   };
 }
 

@@ -140,3 +140,23 @@ it('recovers a node whose record has more than its identity, such as a zone', as
   await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
   expect(await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) })).toMatchObject({ incarnation: 1 });
 });
+
+it.each([1, 5])('revokes all invitations, which may have been used or revoked since, at level %i', async (level) => {
+  const { config, withLog } = await stoppedNode();
+  const harness = ownedDisk();
+  harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
+  if (level > 1) harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'invite', invitation: { id: 'used', secretHash: 'f'.repeat(64), expiresAtMs: 1000 }, nowMs: 0 });
+  await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
+  await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) });
+  const registry = new Registry();
+  await withLog((storage) => Survivor.open(storage, registry));
+  expect(registry.openInvitations(0)).toEqual([]);
+});
+
+it('reports its users as unconfirmed if the store has no backup, because it may have missed a removal', async () => {
+  const { config, withLog } = await stoppedNode();
+  await withLog((storage) => Survivor.plant(storage, 'a', [...history(false).early.entries()], { index: 50, term: 3 }));
+  const { unconfirmedUsers } = await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) });
+  expect(unconfirmedUsers).toEqual(['changed', 'kept', 'removed'].map((name) => ({ account: 'demo', name })));
+});

@@ -12,7 +12,7 @@ import {
 import { Run } from '../../chaos/sim/model/run.ts';
 import { submit } from '../../chaos/sim/ownership/io.ts';
 import type { AdminRequest } from '../../src/api/client.ts';
-import { type Command, doubtOf } from '../../src/registry/index.ts';
+import { type Command, doubtOf, EXPORT_LABEL } from '../../src/registry/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE } from '../../src/volume/index.ts';
 import { NOON } from '../registry/harness.ts';
 
@@ -134,4 +134,44 @@ it('a later recovery adds its reason to the mark', async () => {
   await run.succeed(run.cluster.start(node));
   await adopt();
   expect(doubtOf(record('disk'))).toMatch(/import or restore.*shrink to 512/);
+});
+
+it.each(['stale', 'late'])('keeps the snapshot of an export that was protected since: %s backup', async (backup) => {
+  const { api, propose, record, write, read, importer, lose, adopt } = await setUp();
+  await api('createVolume', { body: { name: 'disk', size: GEOMETRY.sizeBytes } }).then(() => write('disk'));
+  await api('snapshotVolume', { name: 'disk', body: { name: 'export' } });
+  await propose({ type: 'label', id: record('export').id, labels: { [EXPORT_LABEL]: importer.node } });
+  await lose(() => api('protectVolume', { name: 'export' }), backup);
+  expect(record('export')).not.toBeNull();
+  expect((await adopt()).warnings).toMatchObject([{ name: 'export' }]);
+  expect([record('export').labels, await read('export')]).toEqual([{}, DATA]);
+});
+
+it('clears the label that lets the CSI driver remove a new volume', async () => {
+  const { api, record, lose, adopt } = await setUp();
+  await api('createVolume', { body: { name: 'disk', size: 512, labels: { 'kubernetes/unfinished': '1' } } });
+  await lose();
+  await adopt();
+  expect(record('disk').labels).toEqual({});
+});
+
+it('warns that a volume found by its log may be an unfinished import', async () => {
+  const { write, beginImport, lose, adopt } = await setUp();
+  await lose(() => beginImport('disk').then(() => write('disk')));
+  expect((await adopt()).warnings).toMatchObject([{ name: 'found-1', reason: expect.stringContaining('import') }]);
+});
+
+it.each([
+  ['missing', 1, [{ account: 'demo', name: 'anna' }]],
+  ['missing', 2, [{ account: 'demo', name: 'anna' }]],
+  ['late', 1, undefined],
+])('reports the users that no backup confirms: %s backup, %i recoveries', async (backup, count, expected) => {
+  const { propose, lose, adopt } = await setUp();
+  const user = { account: 'demo', role: 'owner', keyHash: 'hash', changedAtMs: 0 } as const;
+  const addUser = (name: string) => propose({ type: 'addUser', user: { ...user, name }, tokenSecret: 'f'.repeat(64) });
+  await addUser('anna');
+  await lose(() => propose({ type: 'removeUser', account: 'demo', name: 'anna' }), backup);
+  if (count > 1) await lose();
+  await addUser('new');
+  expect((await adopt(true)).unconfirmedUsers).toEqual(expected);
 });

@@ -9,6 +9,7 @@ import { visible } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
+import { unconfirmedUserLines } from './unconfirmed-users.ts';
 
 const POLL_MS = 200;
 /** A cycle outlasts an election and the restart of a node, and so does the wait for it. */
@@ -93,7 +94,9 @@ function adoptionReport({
   changed,
   gone,
   doubtful = [],
+  warnings = [],
   users = [],
+  unconfirmedUsers,
   secretRotated,
   s3SecretChanged,
   revokedTokens = [],
@@ -115,6 +118,7 @@ function adoptionReport({
     ]),
     ...gone.map(({ name, kind, reason }) => [name, kind, '-', `discarded: ${reason}`]),
     ...doubtful.map(({ name, kind, reason }) => [name, kind, '-', `kept, not served: ${reason}`]),
+    ...warnings.map(({ name, kind, reason }) => [name, kind, '-', `kept: ${reason}`]),
     ...users.map(({ account, name, change }) => [
       `${account}:${name}`,
       'user',
@@ -131,6 +135,7 @@ function adoptionReport({
     rows.length === 0 ? 'There is nothing to adopt.' : table(['NAME', 'KIND', 'SIZE', 'OUTCOME'], rows, ['SIZE']),
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
     collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
+    ...unconfirmedUserLines(unconfirmedUsers),
   ].join('\n');
 }
 

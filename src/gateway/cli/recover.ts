@@ -6,6 +6,7 @@ import { type RevokedGrant, revokedGrantLines } from './access.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { startCommand } from './start-command.ts';
 import { type RecoveredTokens, recoveredTokenLines } from './token.ts';
+import { type UnconfirmedUser, unconfirmedUserLines } from './unconfirmed-users.ts';
 
 export interface Recovery {
   readonly node: string;
@@ -23,6 +24,7 @@ export interface Recovery {
   /** Absent if the registry has no admin API tokens. */
   readonly tokens?: RecoveredTokens;
   readonly revokedGrants?: readonly RevokedGrant[];
+  readonly unconfirmedUsers?: readonly UnconfirmedUser[];
 }
 
 /** Without `acceptsLoss` this is a dry run. */
@@ -82,6 +84,7 @@ function nextSteps(found: Recovery, configFile: string): string {
     `${found.node} is now the only member, and ${missingChangesText(found)}.`,
     ...recoveredTokenLines(found.tokens),
     ...revokedGrantLines(found.revokedGrants),
+    ...unconfirmedUserLines(found.unconfirmedUsers),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

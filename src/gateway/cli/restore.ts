@@ -9,6 +9,7 @@ import { userOption } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { startCommand } from './start-command.ts';
 import { type RecoveredTokens, recoveredTokenLines } from './token.ts';
+import { type UnconfirmedUser, unconfirmedUserLines } from './unconfirmed-users.ts';
 
 export interface Restoration {
   readonly node: string;
@@ -30,6 +31,7 @@ export interface Restoration {
   /** Absent if the registry has no admin API tokens. */
   readonly tokens?: RecoveredTokens;
   readonly revokedGrants?: readonly RevokedGrant[];
+  readonly unconfirmedUsers?: readonly UnconfirmedUser[];
 }
 
 /** If `file` is null, restores the registry backup in the store. `user` is the value of --user. */
@@ -69,6 +71,7 @@ function report(
     removed,
     tokens,
     revokedGrants,
+    unconfirmedUsers,
   }: Restoration,
   configFile: string,
 ): string {
@@ -88,6 +91,7 @@ function report(
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
     ...recoveredTokenLines(tokens),
     ...revokedGrantLines(revokedGrants),
+    ...unconfirmedUserLines(unconfirmedUsers),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

@@ -8,7 +8,7 @@ import type { Input, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../api/job.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { EXPORT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { EXPORT_LABEL, incarnationOf, type VolumeRecord } from '../../registry/index.ts';
 import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
 import { disconnectClients } from './clients.ts';
 import { labelVolume, takeSnapshot } from './handlers.ts';
@@ -76,6 +76,8 @@ export class ExportSnapshots {
     const { registry, node } = this.cluster;
     const leftovers = registry
       .byIds(registry.indexes.byLabel(EXPORT_LABEL).ids(node))
+      // A recovery may have lost the rename or the protection of an earlier one.
+      .filter(({ id }) => incarnationOf(id) === registry.incarnation)
       .filter(({ kind, name }) => kind === 'snapshot' && !this.active.has(name));
     await Promise.all(leftovers.map((snapshot) => this.remove(snapshot)));
   }
