@@ -55,7 +55,19 @@ export async function adopt(run: Run): Promise<boolean> {
     run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
   // Allowance: a cluster that was recovered below that level cannot take a newer secret.
   if (!supports(run.registry.level, 'secretRotation')) run.model.tokenSecret = run.registry.tokenSecret;
+  await releaseTemporaryRecords(run);
   return plan.copy !== null;
+}
+
+/** Unprotects the snapshots of backups, and removes what the adoption has kept of restores that never finished. */
+async function releaseTemporaryRecords(run: Run): Promise<void> {
+  for (const record of [...run.registry.volumes()]) {
+    const { id, epoch } = record;
+    if (isBackupSnapshot(record) && record.protected)
+      await run.succeed(run.anyNode().propose({ type: 'protect', id, isProtected: false }));
+    else if (doubtOf(record)?.includes('may not have finished') && !run.model.contents.has(id))
+      await run.succeed(run.anyNode().propose({ type: 'remove', id, epoch }));
+  }
 }
 
 /**
