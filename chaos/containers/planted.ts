@@ -49,7 +49,7 @@ export const BUGS: readonly PlantedBug[] = [
     seed: 1,
     checker: 'linearizability',
     file: 'src/mapper/open-log.ts',
-    from: 'for (const change of replay.changes) await this.replay(change);',
+    from: 'await this.replay(change);',
     to: '',
   },
 ];
