@@ -3,4 +3,4 @@ import { TABLE } from '../../../chaos/sim/table/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(TABLE, 200);
-itFindsBugsBySearch(TABLE, 150);
+itFindsBugsBySearch(TABLE, 500);

@@ -3,4 +3,4 @@ import { VOLUME_AGED } from '../../../chaos/sim/volume/aged.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(VOLUME_AGED, 200);
-itFindsBugsBySearch(VOLUME_AGED, 200);
+itFindsBugsBySearch(VOLUME_AGED, 500);

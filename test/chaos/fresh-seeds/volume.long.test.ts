@@ -3,4 +3,4 @@ import { VOLUME } from '../../../chaos/sim/volume/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
 itRunsFreshSeeds(VOLUME, 200);
-itFindsBugsBySearch(VOLUME, 200);
+itFindsBugsBySearch(VOLUME, 500);
