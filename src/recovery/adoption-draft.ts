@@ -40,7 +40,7 @@ export interface AdoptionSteps {
   readonly ordered: AdoptionStep[];
   /** New records, independent of each other. */
   readonly additions: AdoptionStep[];
-  /** Labels for records in `additions` that are set later in the plan. They run last. */
+  /** Labels and protection for records in `additions` that are set later in the plan. They run last. */
   readonly marks: AdoptionStep[];
   /** Data that would be discarded without proof that it had been removed. The operator must accept these losses. */
   readonly losses: string[];
@@ -208,6 +208,10 @@ export class AdoptionDraft {
 
   async label({ id }: VolumeRecord, labels: Record<string, string | null>): Promise<void> {
     await this.apply<'label'>(this.stepsFor(id), { type: 'label', id, labels });
+  }
+
+  async protect({ id }: VolumeRecord): Promise<void> {
+    await this.apply<'protect'>(this.stepsFor(id), { type: 'protect', id, isProtected: true });
   }
 
   private stepsFor(id: VolumeId): AdoptionStep[] {

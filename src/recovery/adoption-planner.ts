@@ -118,7 +118,7 @@ export class AdoptionPlanner {
     for (const record of missedReverts) await this.planMissedRevert(record);
     for (const id of unknown) await this.planUnknown(id);
     await this.planHiddenSnapshots(backedUp.filter(isHiddenSnapshot), mayBeOutdated);
-    await keepTemporaryRecords(draft);
+    await keepTemporaryRecords(draft, doubtful);
     // A log does not record whether an import was writing it. An interrupted adoption may have added the volume.
     for (const record of registry.volumes())
       if (record.name === foundName(record.id))

@@ -12,7 +12,8 @@ import {
 import { Run } from '../../chaos/sim/model/run.ts';
 import { submit } from '../../chaos/sim/ownership/io.ts';
 import type { AdminRequest } from '../../src/api/client.ts';
-import { type Command, doubtOf, EXPORT_LABEL } from '../../src/registry/index.ts';
+import { backupSnapshotName, type Command, doubtOf, EXPORT_LABEL } from '../../src/registry/index.ts';
+import { removeIfUnused } from '../../src/services/backups/sweeper.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE } from '../../src/volume/index.ts';
 import { NOON } from '../registry/harness.ts';
 
@@ -145,6 +146,22 @@ it.each(['stale', 'late'])('keeps the snapshot of an export that was protected s
   expect(record('export')).not.toBeNull();
   expect((await adopt()).warnings).toMatchObject([{ name: 'export' }]);
   expect([record('export').labels, await read('export')]).toEqual([{}, DATA]);
+});
+
+it("protects a backup's snapshot, which may have been protected since, until the operator releases it", async () => {
+  const { run, api, record, write, read, lose, adopt } = await setUp();
+  const name = backupSnapshotName('disk', 'a'.repeat(16));
+  await api('createVolume', { body: { name: 'disk', size: GEOMETRY.sizeBytes } }).then(() => write('disk'));
+  await api('snapshotVolume', { name: 'disk', body: { name } });
+  await lose(() => api('protectVolume', { name }));
+  // A backup that finishes before the adoption releases the previous base in this way.
+  await run.succeed(removeIfUnused(run.anyNode().services.cluster, record(name).id));
+  expect(record(name)).not.toBeNull();
+  expect((await adopt()).warnings).toMatchObject([{ name }]);
+  expect(await read(name)).toEqual(DATA);
+  await api('unprotectVolume', { name });
+  await wait(run, 60);
+  expect(record(name)).toBeNull();
 });
 
 it('clears the label that lets the CSI driver remove a new volume', async () => {

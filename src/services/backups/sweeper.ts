@@ -7,6 +7,7 @@ import { visitInSlices } from '../../cluster/slices.ts';
 import {
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
+  incarnationOf,
   isBackupSnapshot,
   type Registry,
   type RegistryChange,
@@ -77,6 +78,8 @@ export async function removeIfUnused(cluster: ClusterAccess, id: VolumeId): Prom
 
 function isUnused(registry: Registry, record: VolumeRecord): boolean {
   if (!isBackupSnapshot(record) || record.protected) return false;
+  // A recovery may have lost its protection, and `gc adopt` has yet to protect it.
+  if (registry.awaitsAdoption && incarnationOf(record.id) < registry.incarnation) return false;
   if (isBase(record) && record.originId !== null && registry.byId(record.originId) !== null) return false;
   const [name = '', livenessEpoch] = record.labels[BACKUP_SESSION_LABEL]?.split('/') ?? [];
   const node = registry.node(name);
