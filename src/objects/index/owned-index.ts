@@ -112,11 +112,18 @@ export class OwnedIndex {
 
   private scheduleMaintenance(): void {
     this.timer = this.context.clock.setTimer(MAINTENANCE_MS, () => {
-      this.maintain()
-        .finally(() => this.table.failed && this.onLogFailure())
+      this.maintainOrRecover()
         .catch((error: unknown) => this.context.log.info({ error: String(error) }, 'index maintenance failed'))
         .finally(() => this.isStopped || this.scheduleMaintenance());
     });
+  }
+
+  private async maintainOrRecover(): Promise<void> {
+    try {
+      await this.maintain();
+    } finally {
+      if (this.table.failed !== null) await this.onLogFailure();
+    }
   }
 
   private async maintain(): Promise<void> {
