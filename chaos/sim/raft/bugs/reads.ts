@@ -4,7 +4,7 @@ export const READ_BUGS: readonly Bug[] = [
   {
     name: 'read-index-before-noop',
     mistake: 'a new leader serves reads before it has committed an entry in its term',
-    seed: 25,
+    seed: 17,
     caughtBy: 'linearizability',
     plant({ inside: { core, state } }) {
       const { log } = state;
