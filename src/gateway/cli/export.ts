@@ -170,6 +170,8 @@ async function removeSnapshot(name: string, client: AdminClient, clock: Clock): 
     );
   } catch (error) {
     const { code, message } = ArchipelagoError.from(error, 'removing the snapshot');
+    // The operator has protected or changed the snapshot. The node decides about it when the session closes.
+    if (code === 'conflict') return;
     const hint = `remove it with \`archipelago volume rm '${name}'\``;
     throw new ArchipelagoError(code, `cannot remove the export's temporary snapshot ${name}: ${message}`, {
       cause: error,

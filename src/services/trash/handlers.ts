@@ -7,6 +7,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import { isTrashed, type Registry, type TrashedRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
+import { proposeKeeping } from '../volumes/keeping.ts';
 import { viewVolume } from '../volumes/lists.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { expiryOf, PURGED_AT_ONCE, purgeCommand } from './expiry.ts';
@@ -17,7 +18,8 @@ const MAX_CHOICES = 5;
 export function trashHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
   const protect = async (volume: string, isProtected: boolean, signal: AbortSignal) => {
-    const record = await proposeChange(cluster, { volume, signal }, ({ id }) => ({ type: 'protect', id, isProtected }));
+    const propose = isProtected ? proposeKeeping : proposeChange<'protect'>;
+    const record = await propose(cluster, { volume, signal }, ({ id }) => ({ type: 'protect', id, isProtected }));
     return viewVolume(cluster, record);
   };
   return {
@@ -36,7 +38,7 @@ export function trashHandlers(cluster: ClusterAccess) {
     listTrash: ({ query }) => listTrash(cluster, query),
     async restoreFromTrash({ name: reference, body }, { signal }) {
       const request = { volume: () => findInTrash(cluster, reference), signal };
-      const restored = await proposeChange(cluster, request, ({ id, trashed }) => {
+      const restored = await proposeKeeping(cluster, request, ({ id, trashed }) => {
         const { name = trashed!.name } = body;
         if (!registry.isTaken(name)) return { type: 'restoreFromTrash', id, name };
         const hint = `restore it under another name: archipelago trash restore id:${id} --as NAME`;

@@ -3,8 +3,8 @@
 import { supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { proposeChange } from './changing.ts';
 import { endOwnership } from './ending-ownership.ts';
+import { proposeKeeping } from './keeping.ts';
 
 export async function renameVolume(
   cluster: ClusterAccess,
@@ -12,7 +12,7 @@ export async function renameVolume(
   name: string,
   signal?: AbortSignal,
 ): Promise<VolumeRecord> {
-  const record = await proposeChange(cluster, { volume, signal }, ({ id }) => ({ type: 'rename', id, name }));
+  const record = await proposeKeeping(cluster, { volume, signal }, ({ id }) => ({ type: 'rename', id, name }));
   // An isolated node still resolves the old name, which may pass to another volume. It cannot serve this volume once
   // the ownership has ended, because it receives the next epoch only after the new name.
   const mayBeServed = !record.clean && supports(cluster.registry.level, 'release');

@@ -4,8 +4,10 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
 import { decodeCommand } from '../../../src/registry/codec.ts';
 import { LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
+import { trashHandlers } from '../../../src/services/trash/handlers.ts';
 import { ExportSnapshots } from '../../../src/services/volumes/export-snapshots.ts';
 import { Imports } from '../../../src/services/volumes/imports.ts';
+import { renameVolume } from '../../../src/services/volumes/renaming.ts';
 import { settle, TestClock } from '../../objects/support.ts';
 import { NOON, ownedDisk, type RegistryHarness } from '../../registry/harness.ts';
 
@@ -94,6 +96,31 @@ it('keeps a renamed export snapshot across a restart', async () => {
   harness.do({ type: 'rename', id: harness.registry.byName('temporary')!.id, name: 'kept' });
   job.cancel();
   await Promise.allSettled([job.result]);
+  await new ExportSnapshots(cluster).removeLeftovers();
+  expect(harness.registry.isTaken('kept')).toBe(true);
+});
+
+it.each([null, 'rename'])('keeps a renamed export snapshot across a crash; lost response: %s', async (response) => {
+  await beginExport();
+  lost = response;
+  await Promise.allSettled([renameVolume(cluster, 'temporary', 'kept'), passMinutes(2)]);
+  await new ExportSnapshots(cluster).removeLeftovers();
+  expect(harness.registry.isTaken('kept')).toBe(true);
+});
+
+it('removes an export snapshot at the end of the export if its rename was refused', async () => {
+  const { job } = await beginExport();
+  await expect(renameVolume(cluster, 'temporary', 'disk')).rejects.toMatchObject({ code: 'exists' });
+  job.cancel();
+  await Promise.allSettled([job.result]);
+  expect(harness.registry.isTaken('temporary')).toBe(false);
+});
+
+it('keeps an export snapshot that was restored from the trash across a restart', async () => {
+  await beginExport();
+  const { id, epoch } = harness.registry.byName('temporary')!;
+  harness.do({ type: 'trash', id, epoch, isDrained: false, removedAt: NOON, retentionMs: 60_000, blocks: null });
+  await trashHandlers(cluster).restoreFromTrash({ name: 'temporary', body: { name: 'kept' } }, {} as never);
   await new ExportSnapshots(cluster).removeLeftovers();
   expect(harness.registry.isTaken('kept')).toBe(true);
 });
