@@ -17,6 +17,27 @@ import { damageOf, isEmptyLog } from './log-damage.ts';
 type LogContent = Pick<VolumeLog, 'header' | 'segments'>;
 type ListedStore = Pick<BlockStore, 'kind' | 'list' | 'listLogs'>;
 
+/** How often a reader waits for an owner to create its log. */
+const CREATION_WAITS = 10;
+
+/**
+ * Reads a log for `validateLog`, and gives a first owner time to create it. On RADOS, the validation of an empty log
+ * lists both pools, and would take the blocks that this owner writes meanwhile as evidence of a loss.
+ */
+export async function readCreatedLog(
+  store: Pick<BlockStore, 'kind'>,
+  record: VolumeRecord,
+  read: () => Promise<VolumeLog | null>,
+  wait: () => Promise<void>,
+): Promise<VolumeLog | null> {
+  const mayBeOpening = store.kind === 'rados' && record.owner !== null && expectedLog(record) === null;
+  for (let waits = 0; ; waits++) {
+    const log = await read();
+    if (!mayBeOpening || waits === CREATION_WAITS || (log !== null && !isEmptyLog(log))) return log;
+    await wait();
+  }
+}
+
 /** Returns the minimum content of the log that an owner has taken over. `record` must belong to that ownership. */
 export async function expectedByOwner(
   store: ListedStore,

@@ -1,6 +1,6 @@
 /** Space scans of real maps, compared with a model that lists the block objects of each volume, and with real GC. */
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { SpaceMeter } from '../../src/blocker/index.ts';
 import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
@@ -300,6 +300,20 @@ describe('a space scan', () => {
     if (evidence === 'snapshot') await fixture.snapshot(id, 'monday');
     await fixture.store.removeLog(id);
     expect(usageOf(await scan(fixture), id)?.problem).toMatch(/is missing from the store/);
+  });
+
+  it('on RADOS, lists the pools no more often while a first open is in flight', async () => {
+    const fixture = new GcFixture();
+    const id = fixture.create('disk');
+    await fixture.open(id);
+    await fixture.write(id, 1);
+    const store = Object.assign(fixture.store, { kind: 'rados' });
+    const list = vi.spyOn(store, 'list');
+    const expected = usageOf(await scan(fixture), id);
+    const listings = list.mock.calls.length;
+    vi.spyOn(store, 'readLog').mockResolvedValueOnce(null);
+    expect(usageOf(await scan(fixture), id)).toEqual(expected);
+    expect(list).toHaveBeenCalledTimes(2 * listings);
   });
 
   it('marks a lost log and a missing page, and fails on any other error of the store', async () => {

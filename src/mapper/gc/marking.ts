@@ -8,7 +8,7 @@ import { type BlockId, IdSet } from '../core/id-set.ts';
 import { visitJournalReferences } from '../core/journal-references.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { PageWalk } from '../core/walk.ts';
-import { validateLog } from '../log-evidence.ts';
+import { readCreatedLog, validateLog } from '../log-evidence.ts';
 import { DAMAGE_HINT } from '../table/core/page.ts';
 import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
 import { type CycleContext, LOG_OPERATIONS } from './cycle-context.ts';
@@ -169,9 +169,11 @@ export class Marking {
     const { closed, store } = this.context.options;
     const known = closed.recall(record);
     if (known !== undefined) return known;
+    const read = () => store.readLog(logOf(record));
+    const wait = () => this.context.pause(WAIT_STEP_MS);
     for (let reads = 1; ; reads++) {
       await this.context.take(LOG_OPERATIONS);
-      const log = await store.readLog(logOf(record)).catch((error: unknown) => {
+      const log = await readCreatedLog(store, record, read, wait).catch((error: unknown) => {
         if (error instanceof ArchipelagoError && error.code === 'unavailable') return 'unstable' as const;
         throw error;
       });
@@ -187,7 +189,7 @@ export class Marking {
       // Removing or rolling back a volume removes its log. The cycle then has nothing to keep for it.
       if (!(await this.context.options.records()).some((each) => logOf(each) === logOf(record))) return null;
       if (reads === DAMAGED_READS) throw unreadable(record, damage);
-      await this.context.pause(WAIT_STEP_MS);
+      await wait();
     }
   }
 

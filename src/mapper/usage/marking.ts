@@ -23,7 +23,7 @@ import { Leaf } from '../core/leaf.ts';
 import { decodePage } from '../core/page.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { visitLeaf } from '../core/walk.ts';
-import { validateLog } from '../log-evidence.ts';
+import { readCreatedLog, validateLog } from '../log-evidence.ts';
 import { storedJournal } from '../stored-map.ts';
 import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
 import { type Inventory, ItemSet } from './inventory.ts';
@@ -186,7 +186,9 @@ export class UsageMarking {
 
   private async readLog(record: VolumeRecord) {
     if (record.kind === 'snapshot' || logEpochOf(record) === 0) return null;
-    const log = await this.options.meter.peekLog(logOf(record));
+    const { store, meter, clock } = this.options;
+    const read = () => meter.peekLog(logOf(record));
+    const log = await readCreatedLog(store, record, read, () => pause(clock, RETRY_MS));
     const damage = await validateLog(this.options, record, log, this.records);
     if (damage instanceof ArchipelagoError) throw damage;
     return log;

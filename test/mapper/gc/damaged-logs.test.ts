@@ -1,5 +1,5 @@
 /** Garbage collection validates a log as its next owner would, and removes nothing while one is damaged. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { Epoch, VolumeId } from '../../../src/base/index.ts';
 import type { VolumeLog } from '../../../src/blocker/index.ts';
 import { parseSegment } from '../../../src/mapper/core/segment.ts';
@@ -134,4 +134,16 @@ it('on other stores, the next owner decides about the empty log of a volume that
   await expect(fixture.collect({ takeOver: () => Promise.reject(new Error('refused')) })).rejects.toThrow('refused');
   expect(await fixture.stored()).toEqual(before);
   expect(await fixture.collect({ takeOver: async () => void (await fixture.open(disk)) })).toBeGreaterThan(0);
+});
+
+it('on RADOS, a first open that is in flight causes no further listing of the pools', async () => {
+  const countListings = async (emptyReads: number) => {
+    const { fixture, disk } = await openDisk();
+    Object.assign(fixture.store, { kind: 'rados' });
+    distort(fixture, disk, (log) => ({ ...log, header: null, segments: [] }), emptyReads);
+    const list = vi.spyOn(fixture.store, 'list');
+    await fixture.collect();
+    return list.mock.calls.length;
+  };
+  expect(await countListings(2)).toBe(await countListings(0));
 });
