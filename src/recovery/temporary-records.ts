@@ -2,8 +2,15 @@
  * The part of `gc adopt` that withdraws records from automatic removal. A record that is temporary in the recovered
  * state may have been renamed, protected or handed to its user since.
  */
-import { supports } from '../base/index.ts';
-import { EXPORT_LABEL, incarnationOf, isBackupSnapshot, type VolumeRecord } from '../registry/index.ts';
+import { plural, supports } from '../base/index.ts';
+import {
+  EXPORT_LABEL,
+  incarnationOf,
+  isBackupSnapshot,
+  MAX_LABELS,
+  RECOVERED_LABEL,
+  type VolumeRecord,
+} from '../registry/index.ts';
 import type { AdoptionDraft } from './adoption-draft.ts';
 
 /** Lets the CSI driver remove a volume whose preparation it refuses. */
@@ -21,19 +28,30 @@ export async function keepTemporaryRecords(draft: AdoptionDraft, removed: readon
       await draft.label(record, { [EXPORT_LABEL]: null });
       draft.warn(record, 'an export took it; remove it unless you need it');
     }
-    if (isBackupSnapshot(record) && !removedIds.has(id)) await keepBackupSnapshot(draft, record);
   }
+  const snapshots = [...registry.volumes()].filter(
+    (record) =>
+      isBackupSnapshot(record) && incarnationOf(record.id) < registry.incarnation && !removedIds.has(record.id),
+  );
+  if (supports(registry.level, 'trash')) for (const record of snapshots) await keepBackupSnapshot(draft, record);
+  else if (snapshots[0] !== undefined)
+    draft.risk(
+      `${plural(snapshots.length, 'backup snapshot')}, such as '${snapshots[0].name}', may have been protected, and ` +
+        'will be removed automatically unless you run `archipelago cluster upgrade --finish` first',
+    );
 }
 
-/** A base needs the protection too, because the next backup removes it. */
+/**
+ * A base needs the protection too, because the next backup removes it. An intact registry backup does not rule a lost
+ * protection out: it lags behind the registry, without a limit while the store refuses it.
+ */
 async function keepBackupSnapshot(draft: AdoptionDraft, record: VolumeRecord): Promise<void> {
-  if (!supports(draft.registry.level, 'trash')) {
-    return draft.risk(
-      `snapshot '${record.name}' may have been protected, and is removed automatically unless you run ` +
-        '`archipelago cluster upgrade --finish` first',
-    );
-  }
+  // An interrupted adoption may have labeled and protected it without a report.
+  const isLabeled = RECOVERED_LABEL in record.labels;
+  if (record.protected && !isLabeled) return;
+  const needsLabel = !isLabeled && Object.keys(record.labels).length < MAX_LABELS;
+  if (needsLabel) await draft.label(record, { [RECOVERED_LABEL]: 'true' });
   if (!record.protected) await draft.protect(record);
-  // An interrupted adoption may have protected it without a report.
-  draft.warn(record, 'a backup took it, and it is protected; run `volume unprotect` unless you need it');
+  const command = isLabeled || needsLabel ? 'gc unprotect' : 'volume unprotect';
+  draft.warn(record, `taken by a backup, and protected until \`${command}\``);
 }

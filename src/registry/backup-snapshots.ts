@@ -11,6 +11,8 @@ export const BACKUP_SESSION_LABEL = 'archipelago/backup-session';
 export const BACKUP_BASE_LABEL = 'archipelago/backup-base.';
 /** Likewise marks a snapshot that site backups store. It does not count as a backup of its volume. */
 export const BACKUP_PART_LABEL = 'archipelago/backup-part.';
+/** With the value `true`, marks a snapshot whose protection comes from `gc adopt` and not from an operator. */
+export const RECOVERED_LABEL = 'archipelago/recovered';
 
 const NAME = /@archipelago-backup-[0-9a-f]{16}$/;
 

@@ -5,6 +5,7 @@ export {
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   isBackupSnapshot,
+  RECOVERED_LABEL,
 } from './backup-snapshots.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
@@ -42,7 +43,7 @@ export { type ExpectedLog, expectedLog, hadLog, ownersOfLog, UNKNOWN_LOG_END } f
 export { refuseProtected } from './lookup.ts';
 export { SMALL_CLUSTER_NODES } from './membership.ts';
 export { rewordError } from './messages.ts';
-export { checkSize, isHidden } from './names.ts';
+export { checkSize, isHidden, MAX_LABELS } from './names.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
 export type {
   FreedSpace,

@@ -142,7 +142,8 @@ it.each(['stale', 'late'])('keeps the snapshot of an export that was protected s
   await api('createVolume', { body: { name: 'disk', size: GEOMETRY.sizeBytes } }).then(() => write('disk'));
   await api('snapshotVolume', { name: 'disk', body: { name: 'export' } });
   await propose({ type: 'label', id: record('export').id, labels: { [EXPORT_LABEL]: importer.node } });
-  await lose(() => api('protectVolume', { name: 'export' }), backup);
+  // Unlike this version, 0.4.0 leaves the label on a protected snapshot.
+  await lose(() => propose({ type: 'protect', id: record('export').id, isProtected: true }), backup);
   expect(record('export')).not.toBeNull();
   expect((await adopt()).warnings).toMatchObject([{ name: 'export' }]);
   expect([record('export').labels, await read('export')]).toEqual([{}, DATA]);
@@ -191,4 +192,29 @@ it.each([
   if (count > 1) await lose();
   await addUser('new');
   expect((await adopt(true)).unconfirmedUsers).toEqual(expected);
+});
+
+it("does not advise to end the operator's own protection of a backup's snapshot", async () => {
+  const { api, record, lose, adopt } = await setUp();
+  const name = backupSnapshotName('disk', 'a'.repeat(16));
+  await api('createVolume', { body: { name: 'disk', size: 512 } });
+  await api('snapshotVolume', { name: 'disk', body: { name } });
+  await api('protectVolume', { name });
+  await lose();
+  expect((await adopt()).warnings).toBeUndefined();
+  expect([record(name).protected, record(name).labels]).toEqual([true, {}]);
+});
+
+it("below level 4, a backup's snapshot needs consent or an upgrade", async () => {
+  const { run, api, record, lose, adopt } = await setUp(3);
+  const name = backupSnapshotName('disk', 'a'.repeat(16));
+  await api('createVolume', { body: { name: 'disk', size: 512 } });
+  await lose(async () => {
+    await raiseLevel(run, 4);
+    await api('snapshotVolume', { name: 'disk', body: { name } });
+  }, 'late');
+  await expect(adopt()).rejects.toThrow(/may have been protected.*cluster upgrade --finish/);
+  await raiseLevel(run, 4);
+  expect((await adopt()).warnings).toMatchObject([{ name }]);
+  expect(record(name).protected).toBe(true);
 });

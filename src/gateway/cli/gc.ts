@@ -7,6 +7,7 @@ import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
+import { addUnprotect } from './gc-unprotect.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 import { unconfirmedUserLines } from './unconfirmed-users.ts';
@@ -18,6 +19,7 @@ const STATUS_RETRY = {
   intervalMs: 500,
   retryOn: ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout',
 };
+const MAX_EQUAL_WARNINGS = 5;
 const DOUBTFUL_ADVICE =
   'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm --permanent`. ' +
   'For /files, run `objects check`.';
@@ -25,6 +27,7 @@ const DOUBTFUL_ADVICE =
 export function addGcCommands(program: Command, session: CliSession): void {
   const gc = addGroup(program, 'gc', 'Run and monitor garbage collection');
   addAdopt(gc, session);
+  addUnprotect(gc, session);
   addLeaf<{ now?: true; wait: boolean }>(gc, session, {
     usage: 'run',
     summary: 'Run garbage collection to reclaim space',
@@ -118,7 +121,7 @@ function adoptionReport({
     ]),
     ...gone.map(({ name, kind, reason }) => [name, kind, '-', `discarded: ${reason}`]),
     ...doubtful.map(({ name, kind, reason }) => [name, kind, '-', `kept, not served: ${reason}`]),
-    ...warnings.map(({ name, kind, reason }) => [name, kind, '-', `kept: ${reason}`]),
+    ...warningRows(warnings),
     ...users.map(({ account, name, change }) => [
       `${account}:${name}`,
       'user',
@@ -137,6 +140,15 @@ function adoptionReport({
     collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
     ...unconfirmedUserLines(unconfirmedUsers),
   ].join('\n');
+}
+
+/** Each backed-up volume causes a warning, and thousands of them would bury the other rows. */
+function warningRows(warnings: NonNullable<AdoptionView['warnings']>): string[][] {
+  return [...Map.groupBy(warnings, ({ reason }) => reason)].flatMap(([reason, group]) => {
+    const names = group.slice(0, MAX_EQUAL_WARNINGS).map(({ name }) => name);
+    if (group.length > names.length) names.push(`(${group.length - names.length} more)`);
+    return names.map((name) => [name, group[0]!.kind, '-', `kept: ${reason}`]);
+  });
 }
 
 async function waitForCycle(

@@ -1,12 +1,12 @@
 /** The changes with which an operator keeps a temporary snapshot: a rename, a protection, a restore from the trash. */
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type Command, EXPORT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { type Command, EXPORT_LABEL, RECOVERED_LABEL, type VolumeRecord } from '../../registry/index.ts';
 import { type ChangeRequest, changeVolume, isStale } from './changing.ts';
 
 type KeepingType = 'rename' | 'protect' | 'restoreFromTrash';
 
-/** These labels let a cleanup remove a snapshot. */
-const TEMPORARY_LABELS = [EXPORT_LABEL];
+/** These labels let a cleanup remove or unprotect a snapshot. */
+const TEMPORARY_LABELS = [EXPORT_LABEL, RECOVERED_LABEL];
 
 /** Like `proposeChange`. The labels are removed first, so that no crash leaves them on a kept snapshot. */
 export function proposeKeeping(
