@@ -36,9 +36,9 @@ export interface DataProcessOptions {
 
 export class DataProcess {
   readonly services: DataServices;
-  /** The directory through which clients attach. */
   /** The feature level that this process has applied. */
   readonly level: () => number;
+  /** The directory through which clients attach. */
   readonly devices: CurrentNames;
   /** The control process's end. */
   readonly channel: DataChannel;
