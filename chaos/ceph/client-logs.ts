@@ -28,7 +28,11 @@ export async function countClientOperations(
   const setLogLevel = (level: number) => ceph(confFile, 'config', 'set', 'client', 'debug_ms', String(level));
   await setLogLevel(1);
   for (const pid of readdirSync(directory)) truncateSync(join(directory, pid));
-  await work().finally(() => setLogLevel(0));
+  try {
+    await work();
+  } finally {
+    await setLogLevel(0);
+  }
   return readdirSync(directory).flatMap((pid) => {
     const sent = readFileSync(join(directory, pid), 'latin1').match(SENT_OPERATION);
     if (sent === null) return [];

@@ -294,7 +294,7 @@ describe('snapshots', () => {
   it('keep the log within a tenth of its retention', async () => {
     cluster = await Cluster.start(THREE, { overrides: { keepEntries: 100 } });
     const leader = await cluster.leader();
-    const lengths = [];
+    const lengths: number[] = [];
     for (let i = 0; i < 150; i++) {
       await cluster.append(leader, `key-${i}`, 'x');
       const { lastIndex, baseIndex } = cluster.node(leader).coreStatus();
