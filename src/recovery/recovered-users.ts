@@ -1,6 +1,6 @@
 /**
- * The recovered state may be older than the removal of a user or the change of a key. Unlike tokens, such users are only
- * reported: revoking them would lock every tenant out.
+ * The recovered state may be older than the removal of a user or the change of a key. Unlike tokens, such users are
+ * only reported: revoking them would lock every tenant out.
  */
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { UnconfirmedUser } from '../gateway/cli/unconfirmed-users.ts';

@@ -57,7 +57,7 @@ it.each([3, 4])('discards a missing log only if the loss is accepted, at level %
 });
 
 it('shortens a reason to a valid label', () => {
-  expect(doubtOf(doubtful(3, `line\n${'ä'.repeat(200)}`).record())).toBe(`line ${'ä'.repeat(125)}`);
+  expect(doubtOf(doubtful(3, `line\n${'ä'.repeat(200)}`).record())).toBe(`line ${'ä'.repeat(123)}...`);
 });
 
 it('refuses to clone or revert to a doubtful snapshot until it is accepted', async () => {
