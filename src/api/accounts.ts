@@ -79,6 +79,10 @@ const purgeView = (z: Zod) =>
 const userParams = (z: Zod) => z.strictObject({ account: z.string(), user: z.string() });
 const userKey = (z: Zod) => z.string().min(1).max(1024).nullable().default(null).describe('default: a generated key');
 
+const revocationFields = (z: Zod) => ({
+  warnings: z.array(z.string()).optional().describe('present if a recovery could restore the access; since 0.5.0'),
+});
+
 const UPGRADE_HINT = 'upgrade all nodes, then run `archipelago cluster upgrade --finish`';
 
 export const accountOperations = {
@@ -110,7 +114,7 @@ export const accountOperations = {
     role: 'admin',
     params: userParams,
     body: (z) => z.strictObject({ key: userKey(z) }),
-    response: keyView,
+    response: (z) => keyView(z).extend(revocationFields(z)),
   },
   issueS3Keys: {
     route: 'POST /v1/users/:account/:user/s3',
@@ -125,21 +129,25 @@ export const accountOperations = {
     summary: "Remove a user; the account's data is kept",
     role: 'admin',
     params: userParams,
-    response: userView,
+    response: (z) => userView(z).extend(revocationFields(z)),
   },
   rotateSecret: {
     route: 'POST /v1/cluster/rotate-secret',
     summary: 'Replace the token signing secret; after the response, no node accepts an earlier token',
     role: 'admin',
     response: (z) =>
-      z.object({ rotated: z.boolean().describe('false if the cluster never had a user, and thus has no secret') }),
+      z.object({
+        rotated: z.boolean().describe('false if the cluster never had a user, and thus has no secret'),
+        ...revocationFields(z),
+      }),
     olderNodeHint: UPGRADE_HINT,
   },
   rotateS3Secret: {
     route: 'POST /v1/cluster/rotate-s3-secret',
     summary: 'Replace the S3 secret; after the response, no node accepts an earlier secret key or presigned URL',
     role: 'admin',
-    response: (z) => z.object({ rotated: z.boolean().describe('false if no S3 keys had been issued') }),
+    response: (z) =>
+      z.object({ rotated: z.boolean().describe('false if no S3 keys had been issued'), ...revocationFields(z) }),
     olderNodeHint: UPGRADE_HINT,
   },
   listAccounts: {
@@ -172,6 +180,6 @@ export const accountOperations = {
       z
         .strictObject({ resume: flag(z, 'set it after the first batch: fails if the account has a user again') })
         .prefault({}),
-    response: purgeView,
+    response: (z) => purgeView(z).extend(revocationFields(z)),
   },
 } as const satisfies Operations;

@@ -133,4 +133,10 @@ export const gcOperations = {
         .prefault({}),
     response: adoptionView,
   },
+  unprotectRecovered: {
+    route: 'POST /v1/gc/unprotect',
+    summary: 'End the protection that an adoption gave to the snapshots of backups',
+    role: 'operator',
+    response: (z) => z.object({ unprotected: z.array(z.object({ id: z.string(), name: z.string() })) }),
+  },
 } as const satisfies Operations;

@@ -49,7 +49,9 @@ async function keepBackupSnapshot(draft: AdoptionDraft, record: VolumeRecord): P
   // An interrupted adoption may have labeled and protected it without a report.
   const isLabeled = RECOVERED_LABEL in record.labels;
   if (record.protected && !isLabeled) return;
-  const needsLabel = !isLabeled && Object.keys(record.labels).length < MAX_LABELS;
+  // A node of 0.4.0 would leave the label on a snapshot that the operator protects.
+  const canLabel = supports(draft.registry.level, 'basis') && Object.keys(record.labels).length < MAX_LABELS;
+  const needsLabel = !isLabeled && canLabel;
   if (needsLabel) await draft.label(record, { [RECOVERED_LABEL]: 'true' });
   if (!record.protected) await draft.protect(record);
   const command = isLabeled || needsLabel ? 'gc unprotect' : 'volume unprotect';

@@ -21,6 +21,10 @@ export function isBackupSnapshot({ kind, name }: Pick<VolumeRecord, 'kind' | 'na
   return kind === 'snapshot' && NAME.test(name);
 }
 
+export function isBackupBase({ labels }: VolumeRecord): boolean {
+  return Object.keys(labels).some((key) => key.startsWith(BACKUP_BASE_LABEL));
+}
+
 /** Truncates the volume's name at a character boundary if the result would be too long. */
 export function backupSnapshotName(volume: string, backupId: string): string {
   const suffix = `@archipelago-backup-${backupId}`;

@@ -4,6 +4,7 @@ export {
   BACKUP_PART_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
+  isBackupBase,
   isBackupSnapshot,
   RECOVERED_LABEL,
 } from './backup-snapshots.ts';

@@ -67,6 +67,10 @@ export function printDiagnostic(text: string, level: keyof typeof JOURNAL_PREFIX
   process.stderr.write(`${prefix}${withoutControls(text).replaceAll('\n', `\n${prefix}`)}\n`);
 }
 
+export function warn(warnings: readonly string[] = []): void {
+  for (const warning of warnings) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
+}
+
 /**
  * Renders a table. `right` names the right-aligned (numeric) columns. `optional` names those that a narrow terminal may
  * hide, the most useful first. A pipe gets all columns, and one line for each row.

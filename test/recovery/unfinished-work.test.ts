@@ -1,74 +1,11 @@
 /** A recovery from a state with unfinished or temporary records, which the lost history has made permanent. */
-import { expect, it, onTestFinished } from 'vitest';
-import { withDevice } from '../../chaos/sim/model/checks.ts';
-import { Cluster } from '../../chaos/sim/model/cluster/cluster.ts';
+import { expect, it } from 'vitest';
 import { recoverNode } from '../../chaos/sim/model/cluster/recovery.ts';
-import { collect, raiseLevel, wait } from '../../chaos/sim/model/operations/maintenance.ts';
-import {
-  damageStoredBackups,
-  keepStoredBackups,
-  newestStoredState,
-} from '../../chaos/sim/model/operations/stored-backups.ts';
-import { Run } from '../../chaos/sim/model/run.ts';
-import { submit } from '../../chaos/sim/ownership/io.ts';
-import type { AdminRequest } from '../../src/api/client.ts';
-import { backupSnapshotName, type Command, doubtOf, EXPORT_LABEL } from '../../src/registry/index.ts';
+import { raiseLevel, wait } from '../../chaos/sim/model/operations/maintenance.ts';
+import { backupSnapshotName, doubtOf, EXPORT_LABEL } from '../../src/registry/index.ts';
 import { removeIfUnused } from '../../src/services/backups/sweeper.ts';
-import { IO_FLUSH, IO_READ, IO_WRITE } from '../../src/volume/index.ts';
 import { NOON } from '../registry/harness.ts';
-
-const GEOMETRY = { sizeBytes: 1 << 22, blockSizeBytes: 1 << 22 };
-const DATA = new Uint8Array(4096).fill(7);
-
-async function setUp(level = 5) {
-  const cluster = new Cluster({ collectsByItself: false });
-  const run = new Run(cluster);
-  const node = cluster.newName();
-  onTestFinished(() => cluster.kill(node));
-  await run.succeed(cluster.start(node));
-  await raiseLevel(run, level);
-  const api: AdminRequest = (id, ...rest) => cluster.time.until(run.anyNode().admin.request(id, ...rest));
-  const propose = (command: Command) => run.succeed(run.anyNode().propose(command));
-  const record = (name: string) => run.registry.byName(name)!;
-  const write = (name: string) =>
-    run.succeed(
-      withDevice(run.anyNode(), record(name), async (device) => {
-        await submit(device, IO_WRITE, 0, DATA.slice());
-        await submit(device, IO_FLUSH, 0, new Uint8Array());
-      }),
-    );
-  const read = async (name: string) => {
-    const bytes = new Uint8Array(DATA.length);
-    await cluster.time.until(withDevice(run.anyNode(), record(name), (device) => submit(device, IO_READ, 0, bytes)));
-    return bytes;
-  };
-  const importer = { node, livenessEpoch: run.registry.node(node)!.livenessEpoch };
-  const beginImport = (name: string, labels = {}) =>
-    propose({ type: 'create', name, ...GEOMETRY, labels, importer, createdAt: NOON });
-  /** Recovers from the state before `history`. A `late` backup has that history, and turns up after the recovery. */
-  const lose = async (history: () => Promise<unknown> = async () => undefined, backup = 'stale') => {
-    await wait(run, 2);
-    const state = cluster.log.last;
-    cluster.faults.refusesBackups = backup === 'stale';
-    await history();
-    await wait(run, 2);
-    cluster.kill(node);
-    cluster.faults.refusesBackups = false;
-    const putBack = await keepStoredBackups(run);
-    while (backup !== 'stale' && (await newestStoredState(run)) !== null) await damageStoredBackups(run);
-    await recoverNode(cluster, node, state);
-    await run.succeed(cluster.start(node));
-    await run.succeed(run.anyNode().services.exports.removeLeftovers());
-    if (backup === 'late') await putBack();
-  };
-  const adopt = async (acceptLoss = false) => {
-    const view = await api('adopt', { body: { acceptLoss } });
-    await wait(run, 60);
-    await collect(run, false);
-    return view;
-  };
-  return { run, api, propose, record, write, read, importer, beginImport, lose, adopt };
-}
+import { DATA, GEOMETRY, setUp } from './lost-node.ts';
 
 it.each([
   [3, 'stale', 1],
@@ -150,10 +87,10 @@ it.each(['stale', 'late'])('keeps the snapshot of an export that was protected s
 });
 
 it("protects a backup's snapshot, which may have been protected since, until the operator releases it", async () => {
-  const { run, api, record, write, read, lose, adopt } = await setUp();
+  const { run, api, record, write, read, takeAsBackup, lose, adopt } = await setUp();
   const name = backupSnapshotName('disk', 'a'.repeat(16));
   await api('createVolume', { body: { name: 'disk', size: GEOMETRY.sizeBytes } }).then(() => write('disk'));
-  await api('snapshotVolume', { name: 'disk', body: { name } });
+  await takeAsBackup(name);
   await lose(() => api('protectVolume', { name }));
   // A backup that finishes before the adoption releases the previous base in this way.
   await run.succeed(removeIfUnused(run.anyNode().services.cluster, record(name).id));
@@ -195,10 +132,10 @@ it.each([
 });
 
 it("does not advise to end the operator's own protection of a backup's snapshot", async () => {
-  const { api, record, lose, adopt } = await setUp();
+  const { api, record, takeAsBackup, lose, adopt } = await setUp();
   const name = backupSnapshotName('disk', 'a'.repeat(16));
   await api('createVolume', { body: { name: 'disk', size: 512 } });
-  await api('snapshotVolume', { name: 'disk', body: { name } });
+  await takeAsBackup(name);
   await api('protectVolume', { name });
   await lose();
   expect((await adopt()).warnings).toBeUndefined();
@@ -206,15 +143,48 @@ it("does not advise to end the operator's own protection of a backup's snapshot"
 });
 
 it("below level 4, a backup's snapshot needs consent or an upgrade", async () => {
-  const { run, api, record, lose, adopt } = await setUp(3);
+  const { run, api, record, takeAsBackup, lose, adopt } = await setUp(3);
   const name = backupSnapshotName('disk', 'a'.repeat(16));
   await api('createVolume', { body: { name: 'disk', size: 512 } });
   await lose(async () => {
     await raiseLevel(run, 4);
-    await api('snapshotVolume', { name: 'disk', body: { name } });
+    await takeAsBackup(name);
   }, 'late');
   await expect(adopt()).rejects.toThrow(/may have been protected.*cluster upgrade --finish/);
   await raiseLevel(run, 4);
   expect((await adopt()).warnings).toMatchObject([{ name }]);
   expect(record(name).protected).toBe(true);
+});
+
+it('`gc unprotect` does not undo a protection that overtakes it', async () => {
+  const { run, api, record, takeAsBackup, lose, adopt } = await setUp();
+  const kept = backupSnapshotName('disk', 'a'.repeat(16));
+  const released = backupSnapshotName('disk', 'b'.repeat(16));
+  await api('createVolume', { body: { name: 'disk', size: 512 } });
+  for (const name of [kept, released]) await takeAsBackup(name);
+  await lose();
+  await adopt();
+  const { admin, services } = run.anyNode();
+  const propose = services.cluster.propose.bind(services.cluster);
+  services.cluster.propose = async (command) => {
+    if ('id' in command && command.id === record(kept).id) {
+      services.cluster.propose = propose;
+      await admin.request('protectVolume', { name: kept });
+    }
+    return propose(command);
+  };
+  expect((await api('unprotectRecovered')).unprotected).toMatchObject([{ name: released }]);
+  await wait(run, 60);
+  expect([record(kept).protected, record(released)]).toEqual([true, null]);
+});
+
+it('`gc unprotect` spares the snapshots that a node of 0.4.0 may have protected', async () => {
+  const { run, api, takeAsBackup, lose, adopt } = await setUp(4);
+  await api('createVolume', { body: { name: 'disk', size: 512 } });
+  await takeAsBackup(backupSnapshotName('disk', 'a'.repeat(16)));
+  await lose();
+  expect((await adopt()).warnings).toMatchObject([{ reason: expect.stringContaining('`volume unprotect`') }]);
+  await expect(api('unprotectRecovered')).rejects.toThrow('needs feature level 5');
+  await raiseLevel(run, 5);
+  expect(await api('unprotectRecovered')).toEqual({ unprotected: [] });
 });

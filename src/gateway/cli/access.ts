@@ -1,7 +1,7 @@
 /** `archipelago access`: the grants of NBD clients that connect over TLS. */
 import { type Command, Option } from 'commander';
-import type { GrantChangeView, GrantView } from '../../api/access.ts';
-import { printDiagnostic, table } from '../../terminal/output.ts';
+import type { GrantView } from '../../api/access.ts';
+import { table, warn } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { removeEach } from './removals.ts';
@@ -27,7 +27,7 @@ export function addAccessCommands(program: Command, session: CliSession): void {
     async run({ args, options: { readOnly = false, snapshots = false }, api, asJson }) {
       const body = { client: args[1]!, readOnly, snapshots };
       const view = await api('grantAccess', { name: checkedName(args[0]!), body });
-      if (!asJson) printWarnings(view);
+      if (!asJson) warn(view.warnings);
       const scope = `'${visible(view.volume)}'${view.snapshots ? ', and can read its snapshots' : ''}`;
       return { json: view, text: `Client '${view.client}' has ${modeOf(view)} access to ${scope}.` };
     },
@@ -58,17 +58,13 @@ export function addAccessCommands(program: Command, session: CliSession): void {
     run: (call) =>
       removeEach(call, async (client) => {
         const view = await call.api('revokeAccess', { name: checkedName(call.args[0]!), client });
-        if (!call.asJson) printWarnings(view);
+        if (!call.asJson) warn(view.warnings);
         return { json: view, text: `Revoked the grant of client '${view.client}' on '${visible(view.volume)}'.` };
       }),
   });
 }
 
 const modeOf = ({ readOnly }: GrantView) => (readOnly ? 'read-only' : 'read-write');
-
-function printWarnings({ warnings }: GrantChangeView): void {
-  for (const warning of warnings) printDiagnostic(`warning: ${warning}`, 'warn');
-}
 
 /** Returns the lines about grants in the report of a recovery. */
 export function revokedGrantLines(grants: readonly RevokedGrant[] = []): string[] {

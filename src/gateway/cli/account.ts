@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander';
 import type { AccountView, KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { type Result, sheet, table } from '../../terminal/output.ts';
+import { type Result, sheet, table, warn } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
@@ -81,6 +81,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     async run({ args, options, api }) {
       const user = findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER);
       const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
+      warn(view.warnings);
       return { json: view, text: keySheet(view) };
     },
   });
@@ -113,6 +114,7 @@ function addRemoveCommand(account: Command, session: CliSession): void {
       const users = await api('listUsers');
       return removeEach(call, async (name) => {
         const view = await api('removeUser', findUser(users, name, options.user, null));
+        warn(view.warnings);
         return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
       });
     },
@@ -157,24 +159,26 @@ async function purge(
   { api, clock, asJson }: Pick<CommandContext<unknown>, 'api' | 'clock' | 'asJson'>,
 ): Promise<Result> {
   const total = { users: 0, volumes: 0, containers: 0, objects: 0, bytes: 0 };
+  let warnings: string[] | undefined;
   const progress = progressOf(`Purging ${account}`, clock, asJson ? 'none' : 'bar');
   try {
     for (let resume = false, done = false; !done; resume = true) {
       const step = await api('purgeAccount', { account, body: { resume } });
       for (const count of Object.keys(total) as (keyof typeof total)[]) total[count] += step[count];
       progress.update(total.bytes, total.bytes + step.remainingBytes);
-      done = step.done;
+      ({ done, warnings } = step);
     }
   } finally {
     progress.stop();
   }
+  warn(warnings);
   const counts = sheet([
     ['users removed', String(total.users)],
     ['objects deleted', `${total.objects} (${formatSize(total.bytes)})`],
     ['containers deleted', String(total.containers)],
     ['volumes unlabelled', String(total.volumes)],
   ]);
-  return { json: { account, ...total }, text: `Purged account ${account}.\n${counts}` };
+  return { json: { account, ...total, warnings }, text: `Purged account ${account}.\n${counts}` };
 }
 
 /**

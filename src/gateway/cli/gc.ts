@@ -7,7 +7,6 @@ import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
-import { addUnprotect } from './gc-unprotect.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 import { unconfirmedUserLines } from './unconfirmed-users.ts';
@@ -27,7 +26,19 @@ const DOUBTFUL_ADVICE =
 export function addGcCommands(program: Command, session: CliSession): void {
   const gc = addGroup(program, 'gc', 'Run and monitor garbage collection');
   addAdopt(gc, session);
-  addUnprotect(gc, session);
+  addLeaf(gc, session, {
+    usage: 'unprotect',
+    summary: 'End the protection that `gc adopt` gave to the snapshots of backups',
+    details:
+      'The cluster then removes each of them permanently once no backup uses it. ' +
+      '`volume ls --label archipelago/recovered=true` lists them. ' +
+      'To keep one, first run `volume protect` on it, or rename it. Requires feature level 5.',
+    examples: ['gc unprotect'],
+    async run({ api }) {
+      const view = await api('unprotectRecovered');
+      return { json: view, text: `Unprotected ${plural(view.unprotected.length, 'snapshot')}.` };
+    },
+  });
   addLeaf<{ now?: true; wait: boolean }>(gc, session, {
     usage: 'run',
     summary: 'Run garbage collection to reclaim space',

@@ -1,5 +1,6 @@
 /** `archipelago cluster rotate-secret`. */
 import { type Command, Option } from 'commander';
+import { warn } from '../../terminal/output.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 const BACKUP_ADVICE =
@@ -25,9 +26,11 @@ export function addRotateSecretCommand(cluster: Command, session: CliSession): v
     async run({ options, api }) {
       if (options.s3) {
         const view = await api('rotateS3Secret');
+        warn(view.warnings);
         return { json: view, text: view.rotated ? S3_ROTATED : 'No S3 keys had been issued, so none have changed.' };
       }
       const view = await api('rotateSecret');
+      warn(view.warnings);
       const text = view.rotated
         ? TOKENS_ROTATED
         : 'The cluster has never had an object user, so it has no secret to replace.';

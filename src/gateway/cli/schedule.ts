@@ -6,9 +6,8 @@ import { KEEP_RULES, newerOptionOf, nounOf } from '../../api/schedule-text.ts';
 import type { ScheduleUpdate, ScheduleView } from '../../api/schedules.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../base/index.ts';
-import { printDiagnostic } from '../../terminal/output.ts';
+import { printDiagnostic, warn } from '../../terminal/output.ts';
 import { keyFileOption } from './backup/options.ts';
-import { warn } from './backup/runner.ts';
 import { listFiltered } from './filtered-lists.ts';
 import { withJobProgress } from './jobs.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from './leaf.ts';
@@ -119,7 +118,7 @@ function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
       await requireOptions(node.request, newerOptionOf(body, 'create'));
       const view = await node.request('createSchedule', { body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
-      warn(view.warnings ?? []);
+      warn(view.warnings);
       const created = `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now.`;
       return { json: view, text: `${created} ${forecastText(view, 'first')}` };
     },
@@ -154,7 +153,7 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
       await requireOptions(node.request, newerOptionOf(body, 'update'));
       const view = await node.request('updateSchedule', { name: args[0]!, body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
-      warn(view.warnings ?? []);
+      warn(view.warnings);
       const extent = body.labels || body.all ? `, which covers ${plural(view.volumes!, 'volume')} now` : '';
       const updated = `Updated schedule '${view.name}'${extent}. ${forecastText(view, 'next')}`;
       return { json: view, text: [updated, ...(view.notes ?? [])].join('\n\n') };

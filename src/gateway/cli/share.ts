@@ -2,8 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { Group } from '../../object-client/groups.ts';
 import type { Share, ShareResult } from '../../object-client/shares.ts';
-import { printDiagnostic, sheet, table } from '../../terminal/output.ts';
-import { visible } from '../../terminal/text.ts';
+import { sheet, table, warn } from '../../terminal/output.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { CREDENTIALS, connected } from './object-session.ts';
 import { repeatable } from './repeated-options.ts';
@@ -53,7 +52,7 @@ function addSetCommand(share: Command, session: CliSession): void {
       const { read = [], write = [] } = options;
       const change = { read, write, isPublic: options.public === true, revokes: options.revoke === true };
       const result = await connected(clock, (client) => changeShare(client, location, change));
-      if (!asJson) for (const warning of result.warnings) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
+      if (!asJson) warn(result.warnings);
       return { json: result, text: shareSheet(result) };
     },
   });

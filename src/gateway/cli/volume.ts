@@ -5,7 +5,7 @@ import { parseArgument } from '../../api/arguments.ts';
 import type { AdminClient } from '../../api/client.ts';
 import { parseNewSize } from '../../api/quantities.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { printDiagnostic } from '../../terminal/output.ts';
+import { printDiagnostic, warn } from '../../terminal/output.ts';
 import { appearance, visible } from '../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../nbd/attaching.ts';
 import { withJobProgress } from './jobs.ts';
@@ -128,9 +128,7 @@ function addCreateCommands(volume: Command, session: CliSession): void {
               { kind: 'clone', target: body.name },
               api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } }),
             );
-      // Older nodes send no warnings.
-      if (!asJson)
-        for (const warning of created.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
+      if (!asJson) warn(created.warnings);
       return { json: await ensureLabels(api, created, labels), text: cloneLine(createdVerb(options), created) };
     },
   });

@@ -36,6 +36,7 @@ import { loadHandlers } from '../../services/volumes/load.ts';
 import { lockHandlers } from '../../services/volumes/locks.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
+  readonly raft: ClusterOptions['raft'];
   readonly exports: ExportSnapshots;
   readonly health: HealthMonitor;
   readonly jobs: JobTable;

@@ -7,13 +7,13 @@ import type { AccountView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, type Clock, supports, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { NodeConfig } from '../../daemon/config.ts';
 import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../registry/index.ts';
+import { confirmRevocation } from '../tokens/revocations.ts';
 import { bucketHandlers } from './buckets.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';
-import { userHandlers } from './users.ts';
+import { type UserOptions, userHandlers } from './users.ts';
 
 /** How long `listAccounts` waits for the object index. */
 const USAGE_TIMEOUT_MS = 3_000;
@@ -33,24 +33,26 @@ const UNKNOWN_USAGE = Object.fromEntries(Object.keys(NO_USAGE).map((count) => [c
 
 type Usage = Pick<AccountView, keyof typeof NO_USAGE>;
 
-export interface AccountOptions {
-  readonly config: NodeConfig;
+export interface AccountOptions extends UserOptions {
   readonly files: IndexCaller;
-  readonly gatewayStarted?: () => Promise<void>;
 }
 
-export function accountHandlers(cluster: ClusterAccess, { config, files, gatewayStarted }: AccountOptions) {
+export function accountHandlers(cluster: ClusterAccess, options: AccountOptions) {
+  const { files } = options;
   const accounts = new AccountList({ registry: cluster.registry, clock: cluster.clock, files });
   const removal = new AccountRemoval(cluster, files);
   return {
-    ...userHandlers(cluster, config, removal, gatewayStarted),
+    ...userHandlers(cluster, options, removal),
     ...bucketHandlers(cluster, files),
     ...quotaHandlers(cluster, files),
     async listAccounts() {
       await cluster.barrier();
       return accounts.list(USAGE_TIMEOUT_MS);
     },
-    purgeAccount: ({ account, body }) => removal.purge(account, body),
+    async purgeAccount({ account, body }) {
+      const view = await removal.purge(account, body);
+      return view.done ? confirmRevocation(cluster, options, view) : view;
+    },
   } satisfies Partial<AdminHandlers>;
 }
 

@@ -9,6 +9,7 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
 import { beforeUserRemoval } from '../../recovery/lost-users.ts';
 import type { User } from '../../registry/index.ts';
+import { confirmRevocation, type RevocationOptions } from '../tokens/revocations.ts';
 import type { AccountRemoval } from './removal.ts';
 
 const SECRET_BYTES = 32;
@@ -17,12 +18,13 @@ const S3_REGION = 'us-east-1';
 /** HTTP forbids control characters in a header value, and strips white space from its ends. */
 const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
 
-export function userHandlers(
-  cluster: ClusterAccess,
-  config: NodeConfig,
-  removal: AccountRemoval,
-  gatewayStarted?: () => Promise<void>,
-) {
+export interface UserOptions extends RevocationOptions {
+  readonly config: NodeConfig;
+  readonly gatewayStarted?: () => Promise<void>;
+}
+
+export function userHandlers(cluster: ClusterAccess, options: UserOptions, removal: AccountRemoval) {
+  const { config, gatewayStarted } = options;
   const { registry, clock } = cluster;
   const now = () => Math.floor(clock.wallMs());
   const endpoint = () => gatewayUrl(config.objects);
@@ -39,6 +41,12 @@ export function userHandlers(
     const url = endpoint();
     const authUrl = url === null ? null : `${url}/auth/v1.0`;
     return { ...userView(user), key, authUrl, ...(secret !== null && { s3: s3View(secret, user) }) };
+  }
+  async function finishRotation({ rotated }: { rotated: boolean }) {
+    if (!rotated) return { rotated };
+    // The object gateways cache verified tokens and secret keys.
+    await pause(clock, REVOCATION_MS);
+    return confirmRevocation(cluster, options, { rotated });
   }
   return {
     async listUsers() {
@@ -65,7 +73,8 @@ export function userHandlers(
     },
     async changeKey({ account, user: name, body }) {
       const { key, keyHash } = await prepareKey(body.key, registry.level);
-      return issueKey(key, () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() }));
+      const commit = () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() });
+      return confirmRevocation(cluster, options, await issueKey(key, commit));
     },
     async issueS3Keys({ account, user: name }) {
       await cluster.barrier();
@@ -78,20 +87,11 @@ export function userHandlers(
     },
     async removeUser({ account, user: name }) {
       await beforeUserRemoval(cluster.raft, registry);
-      return userView(await cluster.propose({ type: 'removeUser', account, name }));
+      const removed = await cluster.propose({ type: 'removeUser', account, name });
+      return confirmRevocation(cluster, options, userView(removed));
     },
-    async rotateSecret() {
-      const view = await cluster.propose({ type: 'rotateSecret', tokenSecret: newSecret() });
-      // The object gateways cache verified tokens.
-      if (view.rotated) await pause(clock, REVOCATION_MS);
-      return view;
-    },
-    async rotateS3Secret() {
-      const { rotated } = await setS3Secret(cluster, true);
-      // The object gateways cache secret keys.
-      if (rotated) await pause(clock, REVOCATION_MS);
-      return { rotated };
-    },
+    rotateSecret: () => cluster.propose({ type: 'rotateSecret', tokenSecret: newSecret() }).then(finishRotation),
+    rotateS3Secret: () => setS3Secret(cluster, true).then(finishRotation),
   } satisfies Partial<AdminHandlers>;
 }
 

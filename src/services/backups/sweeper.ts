@@ -5,14 +5,15 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import {
-  BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
   incarnationOf,
+  isBackupBase,
   isBackupSnapshot,
   type Registry,
   type RegistryChange,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { outlastsSession } from '../volumes/keeping.ts';
 import { removeRecord } from '../volumes/removing.ts';
 
 /** Longer than the timeout of the proposal that labels a new snapshot. */
@@ -53,7 +54,7 @@ export class BackupSweeper implements LeaderWorker {
     const { registry } = this.cluster;
     const { id } = change.volume;
     if (registry.byId(id) !== null) return;
-    const bases = registry.byIds(registry.indexes.byOrigin.ids(id)).filter(isBase);
+    const bases = registry.byIds(registry.indexes.byOrigin.ids(id)).filter(isBackupBase);
     for (const base of bases) void this.remove(base.id, tenure);
   }
 
@@ -77,13 +78,10 @@ export async function removeIfUnused(cluster: ClusterAccess, id: VolumeId): Prom
 }
 
 function isUnused(registry: Registry, record: VolumeRecord): boolean {
-  if (!isBackupSnapshot(record) || record.protected) return false;
+  if (!isBackupSnapshot(record) || outlastsSession(registry, record)) return false;
   // A recovery may have lost its protection, and `gc adopt` has yet to protect it.
   if (registry.awaitsAdoption && incarnationOf(record.id) < registry.incarnation) return false;
-  if (isBase(record) && record.originId !== null && registry.byId(record.originId) !== null) return false;
   const [name = '', livenessEpoch] = record.labels[BACKUP_SESSION_LABEL]?.split('/') ?? [];
   const node = registry.node(name);
   return !node?.alive || String(node.livenessEpoch) !== livenessEpoch;
 }
-
-const isBase = ({ labels }: VolumeRecord) => Object.keys(labels).some((key) => key.startsWith(BACKUP_BASE_LABEL));

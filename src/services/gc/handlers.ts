@@ -15,6 +15,7 @@ import { planInChild } from '../../recovery/adoption-child.ts';
 import { type GcRecord, gcSuspendedError, rewordError } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
+import { unprotectRecovered } from './unprotecting.ts';
 
 /** How long `collect` waits for its cycle to start. */
 const START_TIMEOUT_MS = 10_000;
@@ -64,6 +65,7 @@ export function gcHandlers(
       const plan = runJob && (() => planInChild(options, config, runJob, signal));
       return adopt(options, { dryRun, acceptsLoss: acceptLoss }, plan);
     },
+    unprotectRecovered: (_, { signal }) => unprotectRecovered(cluster, signal),
   } satisfies Partial<AdminHandlers>;
 }
 

@@ -5,13 +5,11 @@ import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
-import { saveBackup, type TokenOptions } from './handlers.ts';
+import { NOT_BACKED_UP, type RevocationOptions, saveBackup } from './revocations.ts';
 
 const CONFIRM_TIMEOUT_MS = 3000;
-const NOT_BACKED_UP =
-  'the registry backup in the store could not be updated; until it is, a disaster recovery would restore the access';
 
-export function accessHandlers(cluster: ClusterAccess, options: TokenOptions) {
+export function accessHandlers(cluster: ClusterAccess, options: RevocationOptions) {
   const { registry } = cluster;
   return {
     async listAccess({ name }) {
@@ -48,7 +46,7 @@ export function accessHandlers(cluster: ClusterAccess, options: TokenOptions) {
  */
 async function confirmChange(
   cluster: ClusterAccess,
-  options: TokenOptions,
+  options: RevocationOptions,
   { id, kind }: VolumeRecord,
 ): Promise<string[]> {
   const snapshotIds = kind === 'volume' ? cluster.registry.indexes.byOrigin.ids(id) : [];

@@ -1,21 +1,18 @@
 /** The handlers for the tokens of the admin API. */
 import type { Output, TokenView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, requireFeature, retryUntil, SerialQueue } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { generateToken } from '../../gateway/admin/token-format.ts';
-import type { RaftNode } from '../../raft/index.ts';
 import type { Token } from '../../registry/index.ts';
+import { type RevocationOptions, saveBackup } from './revocations.ts';
 
 const CREATE_TIMEOUT_MS = 10_000;
-/** How long a revocation waits for the registry backup in the store. */
-const BACKUP_RETRY = { timeoutMs: 3000, intervalMs: 500 };
 
-export interface TokenOptions {
+export interface TokenOptions extends RevocationOptions {
   readonly config: Pick<NodeConfig, 'clusterId'>;
-  readonly raft: Pick<RaftNode, 'status'>;
 }
 
 export function tokenHandlers(cluster: ClusterAccess, options: TokenOptions) {
@@ -85,14 +82,6 @@ function createToken(
     .then(resolve, reject)
     .finally(() => timer.cancel());
   return promise;
-}
-
-/** Resolves to true once a restore from the store would include all changes so far. A full store only prevents that. */
-export function saveBackup(cluster: ClusterAccess, { raft }: TokenOptions): Promise<boolean> {
-  return retryUntil({ clock: cluster.clock, ...BACKUP_RETRY }, async (remainingMs) => {
-    const { leader } = raft.status();
-    return leader !== null && (await cluster.tryNode(leader, 'saveBackup', {}, Math.max(1, remainingMs))) === true;
-  });
 }
 
 function tokenView({ name, role, createdAtMs, expiresAtMs }: Token, nowMs: number): TokenView {

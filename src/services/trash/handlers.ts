@@ -7,7 +7,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import { isTrashed, type Registry, type TrashedRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
-import { proposeKeeping } from '../volumes/keeping.ts';
+import { proposeKeeping, restoreHint } from '../volumes/keeping.ts';
 import { viewVolume } from '../volumes/lists.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { expiryOf, PURGED_AT_ONCE, purgeCommand } from './expiry.ts';
@@ -41,7 +41,7 @@ export function trashHandlers(cluster: ClusterAccess) {
       const restored = await proposeKeeping(cluster, request, ({ id, trashed }) => {
         const { name = trashed!.name } = body;
         if (!registry.isTaken(name)) return { type: 'restoreFromTrash', id, name };
-        const hint = `restore it under another name: archipelago trash restore id:${id} --as NAME`;
+        const hint = restoreHint(id);
         throw new ArchipelagoError('exists', `another volume or snapshot has the name '${name}'`, { hint });
       });
       return viewVolume(cluster, restored);

@@ -6,7 +6,7 @@
 import type { VolumeView } from '../../api/admin.ts';
 import type { Input, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../api/job.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { EXPORT_LABEL, incarnationOf, type VolumeRecord } from '../../registry/index.ts';
 import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
@@ -17,6 +17,8 @@ import { removeRecord } from './removing.ts';
 
 /** How long the job waits for the removal, which fails while the reader is attached or there is no quorum. */
 const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200 };
+/** The names that `volume export` chooses. */
+const GENERATED_NAME = /@export-[0-9a-f]{8}$/;
 
 export class ExportSnapshots {
   private readonly cluster: ClusterAccess;
@@ -38,7 +40,7 @@ export class ExportSnapshots {
       if (error instanceof ArchipelagoError && error.code === 'timeout') this.removeIfTaken(name);
       throw error;
     });
-    const job = startExport(volume, connection, (isCancelled) => this.remove(snapshot, isCancelled));
+    const job = startExport(volume, connection, (isCancelled) => this.cleanUp(snapshot, { isCancelled }));
     try {
       // Below level 5, the snapshot has no label yet.
       const value = await labelVolume(cluster, name, { [EXPORT_LABEL]: cluster.node });
@@ -57,7 +59,7 @@ export class ExportSnapshots {
       await cluster.barrier();
       const record = cluster.registry.byName(name);
       if (record?.kind === 'snapshot' && record.labels[EXPORT_LABEL] === cluster.node && !this.active.has(name))
-        await this.remove(record);
+        await this.cleanUp(record);
     });
   }
 
@@ -79,17 +81,19 @@ export class ExportSnapshots {
       // A recovery may have lost the rename or the protection of an earlier one.
       .filter(({ id }) => incarnationOf(id) === registry.incarnation)
       .filter(({ kind, name }) => kind === 'snapshot' && !this.active.has(name));
-    await Promise.all(leftovers.map((snapshot) => this.remove(snapshot)));
+    // A node of 0.4.0 renames a snapshot without removing its label.
+    const mayBeRenamed = (name: string) => !supports(registry.level, 'exportSnapshots') && !GENERATED_NAME.test(name);
+    await Promise.all(leftovers.map((snapshot) => this.cleanUp(snapshot, { isKept: mayBeRenamed(snapshot.name) })));
   }
 
   /** Keeps a snapshot that the operator has renamed or protected, and any other volume with its name. Never rejects. */
-  private async remove({ id, name }: VolumeRecord, isCancelled = false): Promise<void> {
+  private async cleanUp({ id, name }: VolumeRecord, { isCancelled = false, isKept = false } = {}): Promise<void> {
     const { cluster } = this;
     await retryCleanup(cluster, REMOVAL, async () => {
       await cluster.barrier();
       const record = cluster.registry.byId(id);
       if (record === null) return;
-      if (record.name !== name || record.protected) {
+      if (isKept || record.name !== name || record.protected) {
         // With the label, the next start would remove it.
         await labelVolume(cluster, `id:${id}`, { [EXPORT_LABEL]: null });
         return;

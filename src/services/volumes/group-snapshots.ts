@@ -10,6 +10,7 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
+import { refuseBackupName } from './keeping.ts';
 import { volumeView } from './views.ts';
 import { refuseAbandoned } from './volume-change.ts';
 
@@ -28,6 +29,7 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
   return {
     async snapshotGroup({ query, body }, { signal }) {
+      refuseBackupName(`${body.volumes[0]}@${body.suffix}`, 'choose another suffix');
       const snapshots = await cluster.followOwner(
         () => findSources(cluster, body.volumes, (volume) => `${volume}@${body.suffix}`),
         (sources) =>

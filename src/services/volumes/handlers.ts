@@ -17,6 +17,7 @@ import { diffVolume } from './diff.ts';
 import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { refuseInUse } from './in-use.ts';
+import { refuseBackupName } from './keeping.ts';
 import { viewVolume, viewVolumeInDetail } from './lists.ts';
 import { removeVolume } from './removing.ts';
 import { renameVolume } from './renaming.ts';
@@ -50,9 +51,10 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
     },
     removeVolume: (input, { signal }) => removeVolume(cluster, input, signal),
     snapshotVolume: ({ name: origin, query, body: { name } }, { signal }) =>
-      createIfMissing(cluster, { name, kind: 'snapshot', origin }, query, () =>
-        takeSnapshot(cluster, origin, name, signal),
-      ),
+      createIfMissing(cluster, { name, kind: 'snapshot', origin }, query, async () => {
+        refuseBackupName(name);
+        return takeSnapshot(cluster, origin, name, signal);
+      }),
     resizeVolume: async (input, { signal }) => viewVolume(cluster, await resizeVolume(cluster, input, signal)),
     revertVolume: async ({ name, body }, { signal }) =>
       volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),

@@ -1,6 +1,15 @@
 /** The changes with which an operator keeps a temporary snapshot: a rename, a protection, a restore from the trash. */
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type Command, EXPORT_LABEL, RECOVERED_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import {
+  type Command,
+  EXPORT_LABEL,
+  isBackupBase,
+  isBackupSnapshot,
+  RECOVERED_LABEL,
+  type Registry,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { type ChangeRequest, changeVolume, isStale } from './changing.ts';
 
 type KeepingType = 'rename' | 'protect' | 'restoreFromTrash';
@@ -17,9 +26,27 @@ export function proposeKeeping(
   return changeVolume(cluster, { ...request, retryOn: isStale }, async (change) => {
     const { id, kind, labels } = change.record;
     const command = commandFor(change.record);
+    if (kind === 'snapshot' && 'name' in command && !outlastsSession(cluster.registry, change.record))
+      refuseBackupName(command.name, command.type === 'restoreFromTrash' ? restoreHint(id) : undefined);
     const keys = TEMPORARY_LABELS.filter((key) => kind === 'snapshot' && key in labels);
     if (keys.length > 0)
       await change.propose({ type: 'label', id, labels: Object.fromEntries(keys.map((key) => [key, null])) });
     return change.propose<KeepingType>(command);
   });
+}
+
+export function restoreHint(id: VolumeRecord['id']): string {
+  return `restore it under another name: archipelago trash restore id:${id} --as NAME`;
+}
+
+/** Returns true if the snapshot of a backup stays after that backup has ended. */
+export function outlastsSession(registry: Registry, record: VolumeRecord): boolean {
+  if (record.protected) return true;
+  return isBackupBase(record) && record.originId !== null && registry.byId(record.originId) !== null;
+}
+
+export function refuseBackupName(name: string, hint = 'choose another name'): void {
+  if (!isBackupSnapshot({ kind: 'snapshot', name })) return;
+  const message = `the name '${name}' is reserved for backups, so the snapshot would be removed automatically`;
+  throw new ArchipelagoError('invalid-argument', message, { hint });
 }

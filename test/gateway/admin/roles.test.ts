@@ -58,6 +58,7 @@ const EXPECTED = {
   operator: [
     'POST /v1/exports',
     'POST /v1/gc',
+    'POST /v1/gc/unprotect',
     'POST /v1/imports',
     'POST /v1/imports/:name/finish',
     'POST /v1/jobs/:id/cancel',

@@ -110,6 +110,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     members: () => ['n1'],
     methods: () => ({
       stats: () => [],
+      saveBackup: () => true,
       storedBlocks: () => [],
       async remove({ id }) {
         await propose(raft, { type: 'remove', id, epoch: registry.byId(id)!.epoch });
@@ -119,6 +120,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   });
   const handlers = adminHandlers(access, {
     config: { objects: null, nbd: { socket: '/run/nbd.sock' } },
+    raft: { status: () => ({ leader: 'n1' }) },
     files,
     layOut: layouts.layOut.bind(layouts),
   } as unknown as AdminOptions);

@@ -3,7 +3,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
 import { decodeCommand } from '../../../src/registry/codec.ts';
-import { LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
+import { EXPORT_LABEL, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { trashHandlers } from '../../../src/services/trash/handlers.ts';
 import { ExportSnapshots } from '../../../src/services/volumes/export-snapshots.ts';
 import { Imports } from '../../../src/services/volumes/imports.ts';
@@ -35,9 +35,11 @@ async function respond<Result>(name: string, execute: () => Result): Promise<Res
   return result;
 }
 
-beforeEach(() => {
+beforeEach(() => setUp(LATEST_LEVEL));
+
+function setUp(lastLevel: number): void {
   [harness, clock, hasQuorum, lost] = [ownedDisk(), new TestClock(), true, null];
-  for (let level = 2; level <= LATEST_LEVEL; level++) harness.do({ type: 'raiseLevel', level });
+  for (let level = 2; level <= lastLevel; level++) harness.do({ type: 'raiseLevel', level });
   const { registry } = harness;
   const raft = {
     propose: (bytes: Uint8Array) => respond(decodeCommand(bytes).type, () => registry.apply(bytes, 1000, 1).result),
@@ -46,7 +48,7 @@ beforeEach(() => {
   const call = (_: string, method: string, request: Request) => respond(method, () => METHODS[method]?.(request) ?? []);
   const links = { call: call as never, memberNames: () => ['a'] };
   cluster = new ClusterAccess({ node: 'a', clock, raft, registry, links, livenessEpoch: () => harness.lifeOf('a') });
-});
+}
 
 async function passMinutes(minutes: number): Promise<void> {
   await settle();
@@ -123,4 +125,19 @@ it('keeps an export snapshot that was restored from the trash across a restart',
   await trashHandlers(cluster).restoreFromTrash({ name: 'temporary', body: { name: 'kept' } }, {} as never);
   await new ExportSnapshots(cluster).removeLeftovers();
   expect(harness.registry.isTaken('kept')).toBe(true);
+});
+
+it.each([
+  [4, ['renamed']],
+  [5, []],
+])('at level %i, a start keeps the export snapshots that 0.4.0 may have renamed', async (level, kept) => {
+  setUp(level);
+  const names = ['disk@export-0123abcd', 'renamed'];
+  for (const name of names) {
+    const { id } = harness.snapshot(harness.registry.byName('disk')!.id, name);
+    harness.do({ type: 'label', id, labels: { [EXPORT_LABEL]: 'a' } });
+  }
+  await new ExportSnapshots(cluster).removeLeftovers();
+  expect(names.filter((name) => harness.registry.isTaken(name))).toEqual(kept);
+  for (const name of kept) expect(harness.registry.byName(name)!.labels).toEqual({});
 });

@@ -4,11 +4,12 @@ import { MAX_PARALLEL } from '../../../api/schedules.ts';
 import type { SiteBackup, SiteBackupRequest } from '../../../api/site-backups.ts';
 import { ArchipelagoError, plural } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
+import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { CommandContext } from '../leaf.ts';
 import type { TargetFlags } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 export async function backUpSite(
   call: CommandContext<TargetFlags & { to: string }>,

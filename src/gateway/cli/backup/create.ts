@@ -1,6 +1,7 @@
 /** `archipelago backup create`. */
 import { Option } from 'commander';
 import { ArchipelagoError } from '../../../base/index.ts';
+import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
@@ -9,7 +10,7 @@ import { progressOption } from '../transfer-commands.ts';
 import { checkedName } from '../volume-names.ts';
 import { backUpSite, parseParallel } from './create-site.ts';
 import { bandwidthOption, type TargetFlags, targetOptions } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 interface CreateFlags extends TargetFlags {
   to: string;

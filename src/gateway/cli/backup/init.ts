@@ -1,10 +1,11 @@
 /** `archipelago backup init` and `backup change-key`. */
 import { Option } from 'commander';
 import type { InitializedTarget } from '../../../api/backup-targets.ts';
+import { warn } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
 import { keyFileOption, type TargetFlags } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 export const initCommand = (): LeafCommand<TargetFlags> => ({
   usage: 'init <target>',

@@ -1,13 +1,13 @@
 /** `archipelago backup ls`. */
 
 import type { BackupView } from '../../../api/backup-views.ts';
-import { table } from '../../../terminal/output.ts';
+import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import type { LeafCommand } from '../leaf.ts';
 import { asOfOption, type FromOptions, targetOptions } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 export const listCommand = (): LeafCommand<FromOptions> => ({
   usage: 'ls [volume]',

@@ -3,11 +3,12 @@
 import type { BackupRemoval } from '../../../api/backup-views.ts';
 import { plural } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
+import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
 import { progressOption } from '../transfer-commands.ts';
 import { EXAMPLE_ID, type FromOptions, targetOptions } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 export const removeCommand = (): LeafCommand<FromOptions> => ({
   usage: 'rm <ids...>',

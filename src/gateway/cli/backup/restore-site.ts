@@ -3,12 +3,13 @@ import { Option } from 'commander';
 import { parseScope } from '../../../backup/site/scope.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
+import { warn } from '../../../terminal/output.ts';
 import { parseTime } from '../durations.ts';
 import { parseLabels } from '../labels.ts';
 import type { CommandContext } from '../leaf.ts';
 import { repeatable } from '../repeated-options.ts';
 import type { FromOptions } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 import { siteRestoreReport } from './site-report.ts';
 
 const OBJECT = 'object:';

@@ -2,6 +2,7 @@
 import { Option } from 'commander';
 import type { RestoredVolume } from '../../../api/restore-views.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
+import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
@@ -10,7 +11,7 @@ import { warnOfUnknownAccounts } from '../unknown-accounts.ts';
 import { checkedName } from '../volume-names.ts';
 import { asOfOption, bandwidthOption, EXAMPLE_ID, targetOptions } from './options.ts';
 import { isSiteRestore, runSiteRestore, type SiteRestoreOptions, siteRestoreOptions } from './restore-site.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 interface RestoreFlags extends SiteRestoreOptions {
   group?: string;

@@ -4,8 +4,7 @@ import { currentContext, isRemote } from '../../../api/locate.ts';
 import { relaxGarbageCollection } from '../../../backup/buffers.ts';
 import type { TargetContext } from '../../../backup/context.ts';
 import { trackProgress } from '../../../backup/progress.ts';
-import { printDiagnostic } from '../../../terminal/output.ts';
-import { visible } from '../../../terminal/text.ts';
+import { warn } from '../../../terminal/output.ts';
 import { withJobProgress } from '../jobs.ts';
 import type { CommandContext } from '../leaf.ts';
 import { interruptible, progressOf } from '../progress.ts';
@@ -50,8 +49,4 @@ export async function runOnTarget<Result>(
       local({ ...progress.context, target, clock, signal, onWarning }),
     ),
   ).finally(stop);
-}
-
-export function warn(warnings: readonly string[]): void {
-  for (const warning of warnings) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
 }

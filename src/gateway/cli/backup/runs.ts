@@ -1,10 +1,10 @@
 /** `archipelago backup runs`. */
 import type { RunView } from '../../../api/site-backups.ts';
-import { table } from '../../../terminal/output.ts';
+import { table, warn } from '../../../terminal/output.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import type { LeafCommand } from '../leaf.ts';
 import { asOfOption, type FromOptions, targetOptions } from './options.ts';
-import { runOnTarget, warn } from './runner.ts';
+import { runOnTarget } from './runner.ts';
 
 export const runsCommand = (): LeafCommand<FromOptions> => ({
   usage: 'runs',

@@ -1,7 +1,7 @@
 /** Short messages about the result of an action. */
 import { signal } from '@preact/signals';
 import { setTimer } from '../clock.ts';
-import { plainText } from '../format.ts';
+import { plainText, sentence } from '../format.ts';
 import { Icon } from './icon.tsx';
 import { describeError } from './states.tsx';
 import type { Tone } from './text.tsx';
@@ -21,6 +21,10 @@ export function toast(text: string, tone: Tone = 'good'): void {
 
 export function toastError(error: unknown): void {
   toast(describeError(error), 'danger');
+}
+
+export function toastWarnings(warnings: readonly string[] | undefined, tone: Tone): void {
+  for (const warning of warnings ?? []) toast(sentence(warning), tone);
 }
 
 export function clearToasts(): void {

@@ -15,6 +15,7 @@ import {
   Snippet,
   showDialog,
   toast,
+  toastWarnings,
 } from '../../ui.ts';
 
 type Changed = () => Promise<unknown>;
@@ -107,7 +108,9 @@ export function replaceKey({ account, user }: UserView, changed: Changed): void 
     action: 'Replace',
     danger: true,
     async run() {
-      showKey(await api('changeKey', { account, user, body: {} }));
+      const view = await api('changeKey', { account, user, body: {} });
+      showKey(view);
+      toastWarnings(view.warnings, 'danger');
       await changed();
     },
   });
@@ -122,8 +125,9 @@ export function removeUser({ account, user }: UserView, isLast: boolean, changed
     action: 'Remove',
     danger: true,
     async run() {
-      await api('removeUser', { account, user });
+      const { warnings } = await api('removeUser', { account, user });
       toast(`Removed ${name}.`);
+      toastWarnings(warnings, 'danger');
       await changed();
     },
   });
@@ -180,9 +184,10 @@ export function purgeAccount({ account, users, objects, bytes }: AccountView, ch
     typed: account,
     async run() {
       try {
-        for (let resume = false, done = false; !done; resume = true)
-          ({ done } = await api('purgeAccount', { account, body: { resume } }));
+        let step = await api('purgeAccount', { account, body: { resume: false } });
+        while (!step.done) step = await api('purgeAccount', { account, body: { resume: true } });
         toast(`Purged ${account}.`);
+        toastWarnings(step.warnings, 'danger');
       } finally {
         await changed();
       }

@@ -8,8 +8,17 @@ import {
   nounOf,
 } from '../../../../../api/schedule-text.ts';
 import { api } from '../../api.ts';
-import { formatList, plural, sentence } from '../../format.ts';
-import { Checkbox, confirmAction, Field, FormDialog, type FormValues, showDialog, toast } from '../../ui.ts';
+import { formatList, plural } from '../../format.ts';
+import {
+  Checkbox,
+  confirmAction,
+  Field,
+  FormDialog,
+  type FormValues,
+  showDialog,
+  toast,
+  toastWarnings,
+} from '../../ui.ts';
 import { showDetails } from './details.tsx';
 import { SettingFields } from './fields.tsx';
 import { changesOf, valuesOf } from './form.ts';
@@ -74,7 +83,7 @@ async function readKey(file: unknown): Promise<string | undefined> {
 }
 
 function showWarnings({ uncheckedNodes: nodes = [], warnings = [] }: Output<'updateSchedule'>): void {
-  for (const warning of warnings) toast(sentence(warning), 'warning');
+  toastWarnings(warnings, 'warning');
   if (nodes.length > 0) toast(`The target could not be checked on ${formatList(nodes)}.`, 'warning');
 }
 

@@ -1,7 +1,6 @@
 /** The grants that let NBD clients with a TLS certificate use a volume or snapshot. */
 import type { GrantChangeView, GrantView } from '../../../../../api/access.ts';
 import { api } from '../../api.ts';
-import { sentence } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import {
@@ -20,6 +19,7 @@ import {
   showDialog,
   Table,
   toast,
+  toastWarnings,
 } from '../../ui.ts';
 import { addressOf, type Target, volumeLink } from './target.ts';
 
@@ -110,5 +110,5 @@ function revokeAccess(volume: Target, client: string): void {
 
 function report(verb: string, { client, volume, warnings }: GrantChangeView): void {
   toast(`${verb} access to ${volume} for ${client}.`);
-  for (const warning of warnings) toast(sentence(warning), 'danger');
+  toastWarnings(warnings, 'danger');
 }

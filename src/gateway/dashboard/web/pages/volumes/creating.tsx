@@ -2,10 +2,19 @@
 import type { CloneView, VolumeView } from '../../../../../api/admin.ts';
 import { api } from '../../api.ts';
 import { nowMs } from '../../clock.ts';
-import { formatBytes, formatDateTime, sentence } from '../../format.ts';
+import { formatBytes, formatDateTime } from '../../format.ts';
 import { navigate, path } from '../../router.ts';
 import { labelChanges } from '../../texts.ts';
-import { Checkbox, Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
+import {
+  Checkbox,
+  Field,
+  FormDialog,
+  type FormValues,
+  StrongName,
+  showDialog,
+  toast,
+  toastWarnings,
+} from '../../ui.ts';
 import { AccountField, optionalSizeFrom, SizeField, sizeFrom } from './fields.tsx';
 import { ImageField } from './image-field.tsx';
 import { addressOf, type Target } from './target.ts';
@@ -22,7 +31,7 @@ async function openWhenCreated(creation: Promise<VolumeView | CloneView>): Promi
   const startPath = path.peek();
   const created = await creation;
   toast(`Created volume ${created.name}, ${formatBytes(created.size)}.`);
-  for (const warning of 'warnings' in created ? created.warnings : []) toast(sentence(warning), 'warning');
+  toastWarnings('warnings' in created ? created.warnings : [], 'warning');
   if (path.peek() === startPath) navigate(`/volumes/${created.id}`);
 }
 

@@ -1,0 +1,27 @@
+/** A recovery must not silently undo the removal of a user, or the replacement of a key or secret. */
+import { describe, expect, it } from 'vitest';
+import { wait } from '../../chaos/sim/model/operations/maintenance.ts';
+import { newestStoredState } from '../../chaos/sim/model/operations/stored-backups.ts';
+import { setUp } from './lost-node.ts';
+
+const ANNA = { account: 'demo', user: 'anna' };
+
+describe.each([
+  ['removeUser', ANNA],
+  ['changeKey', { ...ANNA, body: {} }],
+  ['purgeAccount', { account: 'demo', body: {} }],
+  ['rotateSecret', {}],
+  ['rotateS3Secret', {}],
+] as const)('%s', (operation, input) => {
+  it.each([false, true])('reaches the registry backup, or warns; the store refuses: %s', async (refuses) => {
+    const { run, api } = await setUp();
+    await api('addUser', { body: ANNA });
+    await wait(run, 2);
+    const before = await newestStoredState(run);
+    run.cluster.faults.refusesBackups = refuses;
+    const { warnings } = await api(operation, input as never);
+    run.cluster.faults.refusesBackups = true;
+    expect(warnings).toEqual(refuses ? [expect.stringContaining('would restore the access')] : undefined);
+    expect((await newestStoredState(run))!.index > before!.index).toBe(!refuses);
+  });
+});

@@ -1,0 +1,39 @@
+/** No command gives an operator's snapshot a name under which the sweeper would remove it. */
+import { expect, it } from 'vitest';
+import { wait } from '../../../chaos/sim/model/operations/maintenance.ts';
+import { BACKUP_BASE_LABEL, backupSnapshotName } from '../../../src/registry/index.ts';
+import { DATA, GEOMETRY, setUp } from '../../recovery/lost-node.ts';
+
+const name = backupSnapshotName('disk', 'a'.repeat(16));
+
+async function withDisk() {
+  const node = await setUp();
+  await node.api('createVolume', { body: { name: 'disk', size: GEOMETRY.sizeBytes } });
+  await node.write('disk');
+  return node;
+}
+
+it.each([
+  ['snapshotVolume', { name: 'disk', body: { name } }],
+  ['snapshotGroup', { body: { volumes: ['disk'], suffix: name.slice('disk@'.length) } }],
+  ['renameVolume', { name: 'monday', body: { name } }],
+] as const)('%s refuses the name of a backup snapshot', async (operation, input) => {
+  const { api } = await withDisk();
+  await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
+  await expect(api(operation, input as never)).rejects.toThrow('reserved for backups');
+});
+
+it('a base returns from the trash under its own name only while its volume exists', async () => {
+  const { run, api, propose, read, takeAsBackup } = await withDisk();
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  const { id } = await takeAsBackup(name);
+  await propose({ type: 'label', id, labels: { [`${BACKUP_BASE_LABEL}target`]: 'backup' } });
+  await api('removeVolume', { name });
+  await api('restoreFromTrash', { name });
+  await wait(run, 60);
+  for (const each of [name, 'disk']) await api('removeVolume', { name: each });
+  await expect(api('restoreFromTrash', { name })).rejects.toMatchObject({ hint: expect.stringContaining('--as') });
+  await api('restoreFromTrash', { name, body: { name: 'kept' } });
+  await wait(run, 60);
+  expect(await read('kept')).toEqual(DATA);
+});
