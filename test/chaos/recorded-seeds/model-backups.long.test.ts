@@ -23,4 +23,8 @@ it('fixed seeds agree with the model, and every kind of operation occurs', async
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 
+it('a removed base returns without its data if the newest registry backup has vanished', async () => {
+  expect((await sumCleanRuns(MODEL_BACKUPS, [69000237])).has('remove incomplete backup base')).toBe(true);
+});
+
 itCatchesBugsAtRecordedSeeds(MODEL_BACKUPS);

@@ -1,6 +1,7 @@
 /** `gc adopt`, and what an operator does with its result. */
 import { isDeepStrictEqual } from 'node:util';
 import { supports } from '../../../../src/base/index.ts';
+import { blocksOf } from '../../../../src/recovery/log-inspection.ts';
 import { doubtOf, isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { checkDisk, withDevice } from '../checks.ts';
 import { type RegistryState, registryOf } from '../cluster/registry-log.ts';
@@ -106,15 +107,20 @@ export async function finishRecovery(run: Run, { live }: Rollback): Promise<void
   run.damaged.clear();
 }
 
-/** Allowance: a recovery can bring back a removed backup snapshot without its data. It blocks GC until its removal. */
-export async function removeDoubtfulBases(run: Run, lostState: RegistryState): Promise<void> {
-  for (const record of [...run.registry.volumes()]) {
-    const { id, name } = record;
-    if (!isBackupSnapshot(record) || doubtOf(record) === null) continue;
+/**
+ * Allowance: a recovery can bring back a removed backup snapshot without its data. It blocks GC until its removal. The
+ * snapshot is doubtful, unless the newest registry backup has vanished from the store without a trace.
+ */
+export async function removeIncompleteBases(run: Run, lostState: RegistryState, lacksBackup: boolean): Promise<void> {
+  for (const record of [...run.registry.volumes()].filter(isBackupSnapshot)) {
+    const { id, name, root } = record;
+    const report = lacksBackup ? await blocksOf(run.cluster.faults.store, { id: null, root }) : null;
+    const problem = doubtOf(record) ?? report?.problem ?? null;
+    if (problem === null) continue;
     if (registryOf(lostState).byId(id) !== null)
-      run.violate('nothing-removed', `${name} (id ${id}) was never removed, but is doubtful: ${doubtOf(record)}`);
+      run.violate('nothing-removed', `${name} (id ${id}) was never removed, but is incomplete: ${problem}`);
     await endStoreFaults(run);
-    run.note('remove doubtful backup base', name);
+    run.note('remove incomplete backup base', name);
     await run.succeed(run.anyNode().admin.request('removeVolume', { name, query: { permanent: true } }));
   }
 }

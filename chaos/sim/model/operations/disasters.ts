@@ -4,7 +4,7 @@ import { recoverNode, restoreCluster } from '../cluster/recovery.ts';
 import type { RegistryState } from '../cluster/registry-log.ts';
 import { Rollback } from '../rollback.ts';
 import type { Operation, Run } from '../run.ts';
-import { adopt, finishRecovery, interruptAdoption, removeDoubtfulBases } from './adoption.ts';
+import { adopt, finishRecovery, interruptAdoption, removeIncompleteBases } from './adoption.ts';
 import { collect, wait } from './maintenance.ts';
 import { download, upload } from './objects.ts';
 import { damageStoredBackups, keepStoredBackups, newestStoredState } from './stored-backups.ts';
@@ -88,7 +88,7 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
 
   discardFilesAfter(run, newest);
   await finishRecovery(run, rollback);
-  await removeDoubtfulBases(run, lostState);
+  await removeIncompleteBases(run, lostState, isNewer(intact.state, newest));
   await run.succeed(cluster.start(cluster.newName()));
   run.joinedAt = run.position;
   await checkClosedAccounts(run);
