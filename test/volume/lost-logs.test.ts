@@ -148,6 +148,21 @@ const DAMAGES: Record<string, Parameters<Host['damage']>[0]> = {
   'the last segment is cut': ({ journal }) => truncateSync(journal, statSync(journal).size >> 1),
 };
 
+async function expectRefusalUntilRestored(host: Host, damage: string) {
+  await host.halt();
+  const undo = host.damage(DAMAGES[damage]!);
+  for (let start = 0; start < 2; start++) {
+    await host.boot();
+    await expect(host.collect()).rejects.toMatchObject({ code: 'corrupt' });
+    await expect(host.attach()).rejects.toMatchObject({ code: 'corrupt' });
+    await host.halt();
+  }
+  undo();
+  await host.boot();
+  await host.collect();
+  expect(await read(await host.attach(), 0)).toBe(1);
+}
+
 describe.each([
   [4, 'released', 'the log is missing'],
   [4, 'released', 'the header is missing'],
@@ -164,18 +179,7 @@ describe.each([
     await host.fill(0);
     if (level === 4) await expect.poll(() => host.record.logEnd?.segment).toBe(1);
     if (end === 'released') await host.volumes.release(host.id);
-    await host.halt();
-    const undo = host.damage(DAMAGES[damage]!);
-    for (let start = 0; start < 2; start++) {
-      await host.boot();
-      await expect(host.collect()).rejects.toMatchObject({ code: 'corrupt' });
-      await expect(host.attach()).rejects.toMatchObject({ code: 'corrupt' });
-      await host.halt();
-    }
-    undo();
-    await host.boot();
-    await host.collect();
-    expect(await read(await host.attach(), 0)).toBe(1);
+    await expectRefusalUntilRestored(host, damage);
   });
 });
 
@@ -197,16 +201,7 @@ describe('below level 4, after the only owner was killed', () => {
     const host = await Host.start(3);
     await host.fill(0);
     await prepare(host);
-    await host.halt();
-    const undo = host.damage(DAMAGES[damage]!);
-    await host.boot();
-    await expect(host.collect()).rejects.toMatchObject({ code: 'corrupt' });
-    await expect(host.attach()).rejects.toMatchObject({ code: 'corrupt' });
-    await host.halt();
-    undo();
-    await host.boot();
-    await host.collect();
-    expect(await read(await host.attach(), 0)).toBe(1);
+    await expectRefusalUntilRestored(host, damage);
   });
 
   it.each([
