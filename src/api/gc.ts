@@ -98,6 +98,10 @@ const adoptionView = (z: Zod) =>
     collects: z.boolean().describe('GC is enabled again'),
   });
 
+/** An upgrade is no remedy: it cannot be undone, and does not label the snapshots of an earlier adoption. */
+export const UNPROTECT_EACH_HINT =
+  'run `archipelago volume unprotect NAME` for each snapshot that `gc adopt` protected';
+
 export const gcOperations = {
   collect: {
     route: 'POST /v1/gc',
@@ -138,5 +142,6 @@ export const gcOperations = {
     summary: 'End the protection that an adoption gave to the snapshots of backups',
     role: 'operator',
     response: (z) => z.object({ unprotected: z.array(z.object({ id: z.string(), name: z.string() })) }),
+    olderNodeHint: UNPROTECT_EACH_HINT,
   },
 } as const satisfies Operations;

@@ -184,7 +184,31 @@ it('`gc unprotect` spares the snapshots that a node of 0.4.0 may have protected'
   await takeAsBackup(backupSnapshotName('disk', 'a'.repeat(16)));
   await lose();
   expect((await adopt()).warnings).toMatchObject([{ reason: expect.stringContaining('`volume unprotect`') }]);
-  await expect(api('unprotectRecovered')).rejects.toThrow('needs feature level 5');
+  await expect(api('unprotectRecovered')).rejects.toMatchObject({
+    message: expect.stringContaining('needs feature level 5'),
+    hint: expect.stringContaining('volume unprotect'),
+  });
   await raiseLevel(run, 5);
   expect(await api('unprotectRecovered')).toEqual({ unprotected: [] });
+});
+
+it('`gc unprotect` continues if a removal overtakes it', async () => {
+  const { run, api, record, takeAsBackup, lose, adopt } = await setUp();
+  const removed = backupSnapshotName('disk', 'a'.repeat(16));
+  const released = backupSnapshotName('disk', 'b'.repeat(16));
+  await api('createVolume', { body: { name: 'disk', size: 512 } });
+  for (const name of [removed, released]) await takeAsBackup(name);
+  await lose();
+  await adopt();
+  const { admin, services } = run.anyNode();
+  const propose = services.cluster.propose.bind(services.cluster);
+  services.cluster.propose = async (command) => {
+    if ('id' in command && command.id === record(removed).id) {
+      services.cluster.propose = propose;
+      await admin.request('unprotectVolume', { name: removed });
+      await admin.request('removeVolume', { name: removed });
+    }
+    return propose(command);
+  };
+  expect((await api('unprotectRecovered')).unprotected).toMatchObject([{ name: released }]);
 });

@@ -1,6 +1,7 @@
 /** Ends the protection that `gc adopt` gave to the snapshots of backups. */
 import type { Output } from '../../api/admin.ts';
-import { forEachBounded, requireFeature } from '../../base/index.ts';
+import { UNPROTECT_EACH_HINT } from '../../api/gc.ts';
+import { ArchipelagoError, FEATURES, forEachBounded, levelTooLow, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { isBackupSnapshot, RECOVERED_LABEL, type VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale } from '../volumes/changing.ts';
@@ -14,19 +15,26 @@ export async function unprotectRecovered(
   const { registry } = cluster;
   await cluster.barrier();
   // Without a basis, a command could undo a `volume protect` that has overtaken it.
-  requireFeature(registry.level, 'basis', '`gc unprotect`');
+  if (!supports(registry.level, 'basis')) {
+    const { code, message } = levelTooLow(registry.level, FEATURES.basis, '`gc unprotect`');
+    throw new ArchipelagoError(code, message, { hint: UNPROTECT_EACH_HINT });
+  }
   const snapshots = registry.byIds(registry.indexes.byTrait.ids('backup')).filter(isProtectedByAdoption);
   const unprotected: { id: string; name: string }[] = [];
   await forEachBounded(snapshots, PARALLEL, (listed) => {
     const { id } = listed;
     const volume = () => cluster.barrier().then(() => registry.byId(id) ?? listed);
-    return changeVolume(cluster, { volume, signal, retryOn: isStale }, async (change) => {
+    return changeVolume(cluster, { volume, signal, retryOn: wasOvertaken }, async (change) => {
       if (!isProtectedByAdoption(registry.byId(id))) return;
       const { name } = await change.propose({ type: 'protect', id, isProtected: false });
       unprotected.push({ id: String(id), name });
     });
   });
   return { unprotected };
+}
+
+function wasOvertaken(error: ArchipelagoError): boolean {
+  return isStale(error) || error.code === 'not-found';
 }
 
 function isProtectedByAdoption(record: VolumeRecord | null): boolean {

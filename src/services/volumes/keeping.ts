@@ -26,7 +26,7 @@ export function proposeKeeping(
   return changeVolume(cluster, { ...request, retryOn: isStale }, async (change) => {
     const { id, kind, labels } = change.record;
     const command = commandFor(change.record);
-    if (kind === 'snapshot' && 'name' in command && !outlastsSession(cluster.registry, change.record))
+    if (kind === 'snapshot' && 'name' in command && !mayHaveBackupName(cluster.registry, change.record))
       refuseBackupName(command.name, command.type === 'restoreFromTrash' ? restoreHint(id) : undefined);
     const keys = TEMPORARY_LABELS.filter((key) => kind === 'snapshot' && key in labels);
     if (keys.length > 0)
@@ -43,6 +43,12 @@ export function restoreHint(id: VolumeRecord['id']): string {
 export function outlastsSession(registry: Registry, record: VolumeRecord): boolean {
   if (record.protected) return true;
   return isBackupBase(record) && record.originId !== null && registry.byId(record.originId) !== null;
+}
+
+/** An operator's snapshot can be a base too, and only its name stops the next backup from removing it. */
+function mayHaveBackupName(registry: Registry, record: VolumeRecord): boolean {
+  const { name } = record.trashed ?? record;
+  return record.protected || (isBackupSnapshot({ kind: record.kind, name }) && outlastsSession(registry, record));
 }
 
 export function refuseBackupName(name: string, hint = 'choose another name'): void {

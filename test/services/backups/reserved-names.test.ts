@@ -37,3 +37,13 @@ it('a base returns from the trash under its own name only while its volume exist
   await wait(run, 60);
   expect(await read('kept')).toEqual(DATA);
 });
+
+it("an operator's snapshot that serves as a base cannot get a name under which the next backup removes it", async () => {
+  const { api, propose, record } = await withDisk();
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
+  await propose({ type: 'label', id: record('monday').id, labels: { [`${BACKUP_BASE_LABEL}target`]: 'backup' } });
+  await expect(api('renameVolume', { name: 'monday', body: { name } })).rejects.toThrow('reserved for backups');
+  await api('removeVolume', { name: 'monday' });
+  await expect(api('restoreFromTrash', { name: 'monday', body: { name } })).rejects.toThrow('reserved for backups');
+});
