@@ -26,6 +26,8 @@ const FIRST_LINK_PORT = 18_081;
 /** The drift allowance is a twentieth of a lease, and any two of these rates differ by less. */
 const RATES = [0.985, 1, 1.015];
 export const FAULTS_A_MINUTE = 9;
+/** The first fault needs acknowledged writes that it could lose. */
+const RESPONSES_BEFORE_FAULTS = 100;
 /** After the last fault, the NBD clients continue until they have had more responses than this. */
 const FEWEST_RESPONSES_A_MINUTE = 1000;
 
@@ -78,7 +80,10 @@ export async function torture({
   clients.catch(() => {
     areWell = false;
   });
+  const awaitResponses = (count: number) =>
+    eventually('the clients have had enough responses', () => registers.answers > count || !areWell || signal.aborted);
   try {
+    await awaitResponses(RESPONSES_BEFORE_FAULTS);
     while (areWell && faults.length < countFor(minutes, FAULTS_A_MINUTE) && !signal.aborted) {
       const before = await epochOf(cluster);
       const kind = await nemesis.strike();
@@ -87,8 +92,7 @@ export async function torture({
       const requests = await registers.judge((await epochOf(cluster)) !== before);
       note(`${kind}: ${requests} requests are linearizable`);
     }
-    const hasEnough = () => registers.answers > countFor(minutes, FEWEST_RESPONSES_A_MINUTE);
-    await eventually('the clients have had enough responses', () => hasEnough() || !areWell || signal.aborted);
+    await awaitResponses(countFor(minutes, FEWEST_RESPONSES_A_MINUTE));
     ended.abort();
     await clients;
     await cluster.killAll();
