@@ -1,5 +1,5 @@
 /** Operations on the accounts and users of the object store. */
-import { accountName, flag, timestamp } from './fields.ts';
+import { accountName, flag, revocationFields, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 export type UserView = Infer<typeof userView>;
@@ -78,10 +78,6 @@ const purgeView = (z: Zod) =>
 /** The registry validates user names. */
 const userParams = (z: Zod) => z.strictObject({ account: z.string(), user: z.string() });
 const userKey = (z: Zod) => z.string().min(1).max(1024).nullable().default(null).describe('default: a generated key');
-
-const revocationFields = (z: Zod) => ({
-  warnings: z.array(z.string()).optional().describe('present if a recovery could restore the access; since 0.5.0'),
-});
 
 const UPGRADE_HINT = 'upgrade all nodes, then run `archipelago cluster upgrade --finish`';
 

@@ -67,6 +67,10 @@ export const accountName = (z: Zod) =>
 
 export const nodeName = (z: Zod) => z.string().min(1);
 
+export const revocationFields = (z: Zod) => ({
+  warnings: z.array(z.string()).optional().describe('present if a recovery could restore the access; since 0.5.0'),
+});
+
 export const timestamp = (z: Zod) => z.string().describe('ISO 8601');
 
 /** A boolean in a body, false by default. */

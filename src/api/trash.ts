@@ -95,7 +95,10 @@ export const trashOperations = {
     summary: 'Protect a volume or snapshot against removal, revert and shrinking',
     role: 'operator',
     params: nameOnly,
-    response: volumeView,
+    response: (z) =>
+      volumeView(z).extend({
+        warnings: z.array(z.string()).optional().describe('present if site backups omit the snapshot; since 0.5.0'),
+      }),
   },
   unprotectVolume: {
     route: 'POST /v1/volumes/:name/unprotect',

@@ -8,6 +8,7 @@ import {
   labelValue,
   nodeName,
   queryFlag,
+  revocationFields,
   timestamp,
   volumeName,
   volumeSize,
@@ -266,7 +267,7 @@ export const volumeOperations = {
     role: 'operator',
     params: nameOnly,
     body: (z) => labelMap(z, labelValue(z).nullable()).describe('labels to set; null removes a label; others are kept'),
-    response: volumeView,
+    response: (z) => volumeView(z).extend(revocationFields(z)),
   },
   migrateVolume: {
     route: 'POST /v1/volumes/:name/migrate',

@@ -1,4 +1,4 @@
-/** A recovery must not silently undo the removal of a user, or the replacement of a key or secret. */
+/** A recovery must not silently undo a command that ends a tenant's access. */
 import { describe, expect, it } from 'vitest';
 import { wait } from '../../chaos/sim/model/operations/maintenance.ts';
 import { newestStoredState } from '../../chaos/sim/model/operations/stored-backups.ts';
@@ -10,12 +10,14 @@ describe.each([
   ['removeUser', ANNA],
   ['changeKey', { ...ANNA, body: {} }],
   ['purgeAccount', { account: 'demo', body: {} }],
+  ['labelVolume', { name: 'disk', body: { 'archipelago/account': null } }],
   ['rotateSecret', {}],
   ['rotateS3Secret', {}],
 ] as const)('%s', (operation, input) => {
   it.each([false, true])('reaches the registry backup, or warns; the store refuses: %s', async (refuses) => {
     const { run, api } = await setUp();
     await api('addUser', { body: ANNA });
+    await api('createVolume', { body: { name: 'disk', size: 512, labels: { 'archipelago/account': 'other' } } });
     await wait(run, 2);
     const before = await newestStoredState(run);
     run.cluster.faults.refusesBackups = refuses;

@@ -4,7 +4,7 @@ import type { TrashEntryView, TrashView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { isNoLimit } from '../../api/quantities.ts';
 import { MAX_TRASH_PAGE } from '../../api/trash.ts';
-import { sheet, table } from '../../terminal/output.ts';
+import { sheet, table, warn } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { formatRetention, formatTime } from '../../terminal/times.ts';
 import { parseDuration } from './durations.ts';
@@ -118,6 +118,7 @@ export function addProtectCommands(volume: Command, session: CliSession): void {
     examples: ['volume protect database'],
     async run({ args, api }) {
       const view = await api('protectVolume', { name: checkedName(args[0]!) });
+      warn(view.warnings);
       return { json: view, text: volumeLine('Protected', view) };
     },
   });

@@ -278,6 +278,7 @@ function addModifyCommands(volume: Command, session: CliSession): void {
     async run({ args, rest, api }) {
       const labels = Object.fromEntries(rest.map(labelChange));
       const view = await api('labelVolume', { name: checkedName(args[0]!), body: labels });
+      warn(view.warnings);
       return { json: view, text: volumeSheet(view) };
     },
   });

@@ -48,7 +48,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
   const imports = new Imports(cluster, options.config);
   const load = loadHandlers(cluster);
   return {
-    ...guardAccounts(cluster, { ...volumeHandlers(cluster, options.config), ...cloneHandlers(cluster, options) }),
+    ...guardAccounts(cluster, { ...volumeHandlers(cluster, options), ...cloneHandlers(cluster, options) }),
     ...lockHandlers(cluster),
     ...load,
     ...volumeListHandlers(cluster, load.clusterLoad),

@@ -5,7 +5,7 @@ import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
-import { isTrashed, type Registry, type TrashedRecord } from '../../registry/index.ts';
+import { isBackupSnapshot, isTrashed, type Registry, type TrashedRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
 import { proposeKeeping, restoreHint } from '../volumes/keeping.ts';
 import { viewVolume } from '../volumes/lists.ts';
@@ -14,13 +14,15 @@ import { expiryOf, PURGED_AT_ONCE, purgeCommand } from './expiry.ts';
 
 /** The number of entries that the error for an ambiguous name lists. */
 const MAX_CHOICES = 5;
+const NOT_IN_SITE = 'site backups omit a snapshot that a backup has taken; rename it to include it';
 
 export function trashHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
   const protect = async (volume: string, isProtected: boolean, signal: AbortSignal) => {
     const propose = isProtected ? proposeKeeping : proposeChange<'protect'>;
     const record = await propose(cluster, { volume, signal }, ({ id }) => ({ type: 'protect', id, isProtected }));
-    return viewVolume(cluster, record);
+    const view = await viewVolume(cluster, record);
+    return isProtected && isBackupSnapshot(record) ? { ...view, warnings: [NOT_IN_SITE] } : view;
   };
   return {
     async trashStatus() {

@@ -10,6 +10,7 @@ import { runTask } from '../../daemon/tasks.ts';
 import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import { confirmRevocation, type RevocationOptions } from '../tokens/revocations.ts';
 import { acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { disconnectClients, listClients } from './clients.ts';
@@ -27,8 +28,9 @@ import { refuseAbandoned, type VolumeChange } from './volume-change.ts';
 
 const DEFAULT_BLOCK_BYTES = 4 << 20;
 
-export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
+export function volumeHandlers(cluster: ClusterAccess, options: RevocationOptions & { readonly config: NodeConfig }) {
   const { registry } = cluster;
+  const { config } = options;
   return {
     volumeFamily: (input) => volumeFamily(cluster, input),
     createVolume({ query, body }) {
@@ -60,7 +62,10 @@ export function volumeHandlers(cluster: ClusterAccess, config: NodeConfig) {
       volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),
     renameVolume: async ({ name, body }, { signal }) =>
       viewVolume(cluster, await renameVolume(cluster, name, body.name, signal)),
-    labelVolume: ({ name, body }, { signal }) => labelVolume(cluster, name, body, signal),
+    async labelVolume({ name, body }, { signal }) {
+      const view = await labelVolume(cluster, name, body, signal);
+      return Object.hasOwn(body, ACCOUNT_LABEL) ? confirmRevocation(cluster, options, view) : view;
+    },
     migrateVolume: ({ name, body }, { signal }) =>
       changeVolume(cluster, { volume: name, signal }, (change) => migrateVolume(cluster, change, body.to)),
     checkVolume: ({ name }) => startJob('check', name, (job) => checkVolume(cluster, name, job)),

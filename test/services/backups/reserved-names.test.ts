@@ -47,3 +47,14 @@ it("an operator's snapshot that serves as a base cannot get a name under which t
   await api('removeVolume', { name: 'monday' });
   await expect(api('restoreFromTrash', { name: 'monday', body: { name } })).rejects.toThrow('reserved for backups');
 });
+
+it('the protection of a backup snapshot warns that site backups omit it until it is renamed', async () => {
+  const { api, takeAsBackup } = await withDisk();
+  const inSite = async () => (await api('describeSiteVolumes', { query: {} })).volumes.map((volume) => volume.name);
+  await takeAsBackup(name);
+  expect((await api('protectVolume', { name })).warnings).toEqual([expect.stringContaining('rename it')]);
+  expect(await inSite()).toEqual(['disk']);
+  await api('renameVolume', { name, body: { name: 'kept' } });
+  expect((await api('protectVolume', { name: 'kept' })).warnings).toBeUndefined();
+  expect(await inSite()).toEqual(['disk', 'kept']);
+});

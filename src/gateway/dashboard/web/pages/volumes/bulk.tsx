@@ -231,8 +231,8 @@ export function labelAll(targets: readonly Target[]): void {
   askThenRun(targets, 'Label', field, ({ labels = '' }) => {
     const body = parseLabels(labels);
     const apply = async (target: Target) => {
-      await api('labelVolume', { name: await addressOf(target), body });
-      return 'labels saved';
+      const { warnings = [] } = await api('labelVolume', { name: await addressOf(target), body });
+      return ['labels saved', ...warnings].join('; ');
     };
     return { apply };
   });

@@ -16,6 +16,7 @@ import {
   StrongName,
   showDialog,
   toast,
+  toastWarnings,
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField } from './fields.tsx';
@@ -91,8 +92,9 @@ export function editLabels(volume: Target & Pick<VolumeView, 'labels'>): void {
   const submit = async ({ labels = '' }: FormValues) => {
     const body = labelChanges(before, labels);
     if (Object.keys(body).length === 0) return;
-    const { name } = await api('labelVolume', { name: await addressOf(volume), body });
+    const { name, warnings } = await api('labelVolume', { name: await addressOf(volume), body });
     toast(`Saved the labels of ${name}.`);
+    toastWarnings(warnings, 'danger');
   };
   showDialog(
     <FormDialog title="Edit labels" action="Save" onSubmit={submit}>

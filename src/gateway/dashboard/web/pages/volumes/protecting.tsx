@@ -4,11 +4,13 @@ import type { ComponentChildren } from 'preact';
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { ApiError, api } from '../../api.ts';
 import { formatDuration } from '../../format.ts';
-import { toast } from '../../ui.ts';
+import { toast, toastWarnings } from '../../ui.ts';
 import { addressOf } from './target.ts';
 
 export async function toggleProtection(volume: VolumeView): Promise<void> {
-  await api(volume.protected ? 'unprotectVolume' : 'protectVolume', { name: await addressOf(volume) });
+  const name = await addressOf(volume);
+  if (volume.protected) await api('unprotectVolume', { name });
+  else toastWarnings((await api('protectVolume', { name })).warnings, 'warning');
   toast(`${volume.name} is ${volume.protected ? 'no longer' : 'now'} protected against removal, revert and shrinking.`);
 }
 
