@@ -11,6 +11,8 @@ import { type Fleet, type FleetContext, SNAPSHOTS, WITH_BACKUPS, WITH_SNAPSHOTS 
 
 /** With the next run half a day away, each run verifies about a seventh of its target. */
 const VERIFY_DAYS = 4;
+/** The leader removes the snapshots of a killed backup within two sweeps. */
+const SWEPT_MS = 30_000;
 
 /** One successful run, and the states of the busy disks meanwhile. */
 interface Capture {
@@ -102,18 +104,15 @@ export class Schedules {
 
   /** Checks the list of volumes, the retention of snapshots, and the bytes of the oldest and newest ones. */
   async auditSnapshots(): Promise<void> {
-    const { request, cluster, plan, day, violation } = this.month;
-    const views = await request('listVolumes', { query: { fields: 'name,kind' } });
-    const namesOf = (kind: string) => views.filter((view) => view.kind === kind).map(({ name }) => name);
+    const { request, cluster, day, violation } = this.month;
     const expected = [DATABASE, ...this.fleet.disks].map(({ name }) => name);
-    expectSame(this.month, 'volumes', countEach(namesOf('volume')), countEach(expected));
-    const [volumes, snapshots] = [this.volumeNames(), namesOf('snapshot')];
-    for (const [prefix, names] of Map.groupBy(snapshots, (name) => name.split('-')[0]!)) {
-      const [volume, kind] = prefix.split('@');
-      // The others are the base snapshots of the two targets.
-      const limit = kind === SNAPSHOTS ? plan.keptSnapshots : 2;
-      if (!volumes.has(volume!) || names.length > limit) violation('state', `surplus snapshots: ${names.join(', ')}`);
-    }
+    expectSame(this.month, 'volumes', countEach(await this.listNames('volume')), countEach(expected));
+    const deadlineMs = performance.now() + SWEPT_MS;
+    const surplus = await poll(
+      () => this.findSurplusSnapshots(),
+      (names) => names.length === 0 || performance.now() > deadlineMs,
+    );
+    if (surplus.length > 0) violation('state', `surplus snapshots among ${surplus.slice(0, 20).join(', ')}`);
     for (const { startedAt, states } of new Set([this.snapshots[0]!, this.snapshots.at(-1)!])) {
       for (const [place, [disk, candidates]] of [...states].entries()) {
         const snapshot = `${disk.name}@${SNAPSHOTS}-${startedAt.replace(/[-:]|\.\d+/g, '')}`;
@@ -126,6 +125,22 @@ export class Schedules {
     }
     // Scrubs verify only hashed snapshots.
     if (this.fleet.template !== null) await request('hashSnapshot', { name: this.fleet.template.snapshot });
+  }
+
+  private async findSurplusSnapshots(): Promise<string[]> {
+    const volumes = this.volumeNames();
+    const groups = Map.groupBy(await this.listNames('snapshot'), (name) => name.split('-')[0]!);
+    return [...groups].flatMap(([prefix, names]) => {
+      const [volume, kind] = prefix.split('@');
+      // The others are the base snapshots of the two targets.
+      const limit = kind === SNAPSHOTS ? this.month.plan.keptSnapshots : 2;
+      return volumes.has(volume!) && names.length <= limit ? [] : names;
+    });
+  }
+
+  private async listNames(kind: string): Promise<string[]> {
+    const views = await this.month.request('listVolumes', { query: { fields: 'name,kind' } });
+    return views.filter((view) => view.kind === kind).map(({ name }) => name);
   }
 
   private volumeNames(): Set<string> {
