@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { crc32, type Epoch, type Generation, type PageRef, type VolumeId } from '../../../src/base/index.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { type BlockEntry, MAX_SOURCES, plainEntry, refersTo, withUnits } from '../../../src/mapper/core/entry.ts';
-import { decodeHeader, encodeHeader } from '../../../src/mapper/core/header.ts';
+import { decodeHeader, encodeHeader, MAX_SEGMENT } from '../../../src/mapper/core/header.ts';
 import { FrameWriter, frameSeed, type JournalTail } from '../../../src/mapper/core/journal.ts';
 import { Leaf } from '../../../src/mapper/core/leaf.ts';
 import { spanOf } from '../../../src/mapper/core/levels.ts';
@@ -96,7 +96,8 @@ function seal(bytes: Buffer, lengthAt: number, seed = 0): Buffer {
 
 /** Writes the header of a checkpoint after a handover, and that after a takeover. */
 function checkNextHeaders(header: VolumeHeader): void {
-  const next = { ...header, segment: header.segment + 1 };
+  // The last valid number has no successor. No real log reaches it.
+  const next = { ...header, segment: header.segment === MAX_SEGMENT ? MAX_SEGMENT : header.segment + 1 };
   for (const each of [next, applyGenerations(next, { kind: 'takeover', generation: NEXT_GENERATION })])
     if (each.namingGeneration > 0)
       assert.deepEqual(decodeHeader(encodeHeader(VOLUME, EPOCH, each), VOLUME).header, each);

@@ -48,7 +48,7 @@ const CHECKSUM_BYTES = 4;
 const FLAG_ROOT = 1;
 const TWO_TO_32 = 0x1_0000_0000;
 /** An owner increments the segment number, which must stay a safe integer. */
-const MAX_SEGMENT = 2 ** 52;
+export const MAX_SEGMENT = 2 ** 52;
 
 export interface StoredHeader {
   readonly volume: VolumeId;

@@ -1,7 +1,7 @@
 /** The model scenario for backups at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { MODEL_BACKUPS } from '../../../chaos/sim/model/backups/scenario.ts';
-import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
   'incremental backup',
@@ -28,3 +28,5 @@ it('a removed base returns without its data if the newest registry backup has va
 });
 
 itCatchesBugsAtRecordedSeeds(MODEL_BACKUPS);
+// The sweeper and the operator remove the same base.
+itRunsClean(MODEL_BACKUPS, [859804841]);

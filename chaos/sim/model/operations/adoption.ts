@@ -121,6 +121,8 @@ export async function removeIncompleteBases(run: Run, lostState: RegistryState, 
       run.violate('nothing-removed', `${name} (id ${id}) was never removed, but is incomplete: ${problem}`);
     await endStoreFaults(run);
     run.note('remove incomplete backup base', name);
-    await run.succeed(run.anyNode().admin.request('removeVolume', { name, query: { permanent: true } }));
+    // The sweeper may be removing it, because its volume was just removed.
+    const query = { permanent: true, ifExists: true };
+    await run.succeed(run.anyNode().admin.request('removeVolume', { name, query }));
   }
 }
