@@ -4,12 +4,12 @@ import type { KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, pause, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import { gatewayUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
 import { beforeUserRemoval } from '../../recovery/lost-users.ts';
 import type { User } from '../../registry/index.ts';
-import { confirmRevocation, type RevocationOptions } from '../tokens/revocations.ts';
 import type { AccountRemoval } from './removal.ts';
 
 const SECRET_BYTES = 32;

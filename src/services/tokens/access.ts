@@ -3,9 +3,9 @@ import type { GrantView } from '../../api/access.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { NOT_BACKED_UP, type RevocationOptions, saveBackup } from '../../cluster/revocations.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
-import { NOT_BACKED_UP, type RevocationOptions, saveBackup } from './revocations.ts';
 
 const CONFIRM_TIMEOUT_MS = 3000;
 

@@ -4,10 +4,10 @@ import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { ArchipelagoError, requireFeature, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
+import { type RevocationOptions, saveBackup } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { generateToken } from '../../gateway/admin/token-format.ts';
 import type { Token } from '../../registry/index.ts';
-import { type RevocationOptions, saveBackup } from './revocations.ts';
 
 const CREATE_TIMEOUT_MS = 10_000;
 

@@ -1,7 +1,7 @@
 /** A disaster recovery undoes a revocation of access that the registry backup in the store lacks. */
-import { retryUntil, supports } from '../../base/index.ts';
-import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { RaftNode } from '../../raft/index.ts';
+import { retryUntil, supports } from '../base/index.ts';
+import type { RaftNode } from '../raft/index.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
 /** How long a revocation waits for the registry backup. */
 const BACKUP_RETRY = { timeoutMs: 3000, intervalMs: 500 };
