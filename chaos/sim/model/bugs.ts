@@ -147,7 +147,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-snapshot-objects',
     mistake: '`gc adopt` does not search the object index for copies of snapshots that no registry backup has',
-    seed: 11,
+    seed: 135,
     caughtBy: 'nothing-removed',
     plant: () => replace(planner, planner['referencesOfIndex'], async () => null),
   },
