@@ -77,7 +77,8 @@ requireTools(['qemu-io'])('temporary snapshots', () => {
     expect(report).toMatch(unconfirmed);
     expect(report).toMatch(/^\(1 more\) +snapshot +- +kept: taken by a backup, and protected until `gc unprotect`$/m);
 
-    await node.json('volume', 'protect', baseOf('after'));
+    const { warnings } = JSON.parse(await print('volume', 'protect', baseOf('after'), '--json', ...socket));
+    expect(warnings).toEqual([expect.stringContaining('site backups omit')]);
     await node.json('volume', 'rename', baseOf('renamed'), 'kept');
     await node.json('volume', 'rm', 'before', 'after', 'renamed', 'removed', '--permanent');
     await node.json('trash', 'retention', '1d');
