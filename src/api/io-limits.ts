@@ -1,6 +1,6 @@
 /** The I/O limits of a volume. */
 import type { Operations, Zod } from './operation.ts';
-import { nameOnly, volumeOperations } from './volumes.ts';
+import { nameOnly, volumeView } from './volumes.ts';
 
 /** The valid values besides 0. A lower bandwidth is most likely a number whose unit is missing. */
 export const LIMIT_RANGES = {
@@ -34,6 +34,6 @@ export const ioLimitOperations = {
         bandwidth: limit(z, 'bandwidth', 'the sum of reads and writes'),
         burstSeconds: limit(z, 'burstSeconds', 'how much unused allowance the volume may save'),
       }),
-    response: volumeOperations.labelVolume.response,
+    response: volumeView,
   },
 } as const satisfies Operations;

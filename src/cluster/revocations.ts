@@ -7,7 +7,8 @@ import type { ClusterAccess } from './cluster-access.ts';
 const BACKUP_RETRY = { timeoutMs: 3000, intervalMs: 500 };
 
 export const NOT_BACKED_UP =
-  'the registry backup in the store could not be updated; until it is, a disaster recovery would restore the access';
+  'the registry backup in the store could not be updated; until it is, a disaster recovery would restore the access. ' +
+  'Repair the store, or free space';
 
 export interface RevocationOptions {
   readonly raft: Pick<RaftNode, 'status'>;

@@ -2,6 +2,7 @@
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
+import { warn } from '../../terminal/output.ts';
 import { quoted } from '../../terminal/text.ts';
 import { repeatable } from './repeated-options.ts';
 
@@ -34,7 +35,9 @@ export async function ensureLabels<View extends VolumeView>(
   if (missing.length === 0) return view;
   const name = `id:${view.id}`;
   try {
-    return { ...view, labels: (await api('labelVolume', { name, body: Object.fromEntries(missing) })).labels };
+    const result = await api('labelVolume', { name, body: Object.fromEntries(missing) });
+    warn(result.warnings);
+    return { ...view, labels: result.labels, warnings: result.warnings };
   } catch (cause) {
     const { code, message } = ArchipelagoError.from(cause, 'internal error');
     throw new ArchipelagoError(code, `${view.kind} '${view.name}' exists, but setting its labels failed: ${message}`, {

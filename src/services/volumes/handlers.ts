@@ -64,6 +64,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       viewVolume(cluster, await renameVolume(cluster, name, body.name, signal)),
     async labelVolume({ name, body }, { signal }) {
       const view = await labelVolume(cluster, name, body, signal);
+      // Also if the account is unchanged: this may be the retry of a change that the backup lacks.
       return Object.hasOwn(body, ACCOUNT_LABEL) ? confirmRevocation(cluster, options, view) : view;
     },
     migrateVolume: ({ name, body }, { signal }) =>

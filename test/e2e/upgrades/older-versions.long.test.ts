@@ -38,8 +38,10 @@ daemonTest(
         message: expect.stringMatching(replaced === 'n3' ? /older version/ : /"n1" \(0\.1\.0\)/),
       });
       // Here the CLI is newer than the daemon.
-      if (replaced === 'n1')
+      if (replaced === 'n1') {
         await cluster.jsonVia('n1', 'volume', 'export', 'first', join(cluster.directory, 'first.raw'));
+        expect((await cluster.cli(['gc', 'unprotect'], { via: 'n1' })).error?.hint).toContain('volume unprotect NAME');
+      }
       cluster.launcher = released;
     });
 

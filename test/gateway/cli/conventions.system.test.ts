@@ -119,6 +119,12 @@ describe('--label', () => {
     expect((await run('volume snapshot a s --label x=1')).stderr).toMatch(/'s' exists.*\nhint: .*label id:\d+ x=1/);
   });
 
+  it('passes on the warning about a change of the account', async () => {
+    overrides = { labelVolume: () => ({ labels: {}, warnings: ['not backed up'] }) };
+    const { stdout, stderr } = await run('volume snapshot a s --label archipelago/account=demo --json');
+    expect([JSON.parse(stdout).warnings, stderr]).toEqual([['not backed up'], 'warning: not backed up\n']);
+  });
+
   it.each(['x', 'a:b=1', 'x=1 --label x=2'])('%s creates nothing', async (label) => {
     expect([(await run(`volume snapshot a s --label ${label}`)).status, remaining().length]).toEqual([2, 3]);
   });
