@@ -45,10 +45,10 @@ export function outlastsSession(registry: Registry, record: VolumeRecord): boole
   return isBackupBase(record) && record.originId !== null && registry.byId(record.originId) !== null;
 }
 
-/** An operator's snapshot can be a base too, and only its name stops the next backup from removing it. */
+/** Only the name distinguishes an operator's snapshot from those that backups remove and site backups omit. */
 function mayHaveBackupName(registry: Registry, record: VolumeRecord): boolean {
   const { name } = record.trashed ?? record;
-  return record.protected || (isBackupSnapshot({ kind: record.kind, name }) && outlastsSession(registry, record));
+  return isBackupSnapshot({ kind: record.kind, name }) && outlastsSession(registry, record);
 }
 
 export function refuseBackupName(name: string, hint = 'choose another name'): void {

@@ -48,6 +48,13 @@ it("an operator's snapshot that serves as a base cannot get a name under which t
   await expect(api('restoreFromTrash', { name: 'monday', body: { name } })).rejects.toThrow('reserved for backups');
 });
 
+it('a protected snapshot cannot get a name under which site backups omit it', async () => {
+  const { api } = await withDisk();
+  await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
+  await api('protectVolume', { name: 'monday' });
+  await expect(api('renameVolume', { name: 'monday', body: { name } })).rejects.toThrow('reserved for backups');
+});
+
 it('the protection of a backup snapshot warns that site backups omit it until it is renamed', async () => {
   const { api, takeAsBackup } = await withDisk();
   const inSite = async () => (await api('describeSiteVolumes', { query: {} })).volumes.map((volume) => volume.name);
