@@ -114,7 +114,8 @@ function addRemoveCommand(account: Command, session: CliSession): void {
       const users = await api('listUsers');
       return removeEach(call, async (name) => {
         const view = await api('removeUser', findUser(users, name, options.user, null));
-        warn(view.warnings);
+        // A later name may fail, and standard error must then have only the JSON error.
+        if (!call.asJson) warn(view.warnings);
         return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
       });
     },
@@ -171,7 +172,7 @@ async function purge(
   } finally {
     progress.stop();
   }
-  warn(warnings);
+  if (!asJson) warn(warnings);
   const counts = sheet([
     ['users removed', String(total.users)],
     ['objects deleted', `${total.objects} (${formatSize(total.bytes)})`],

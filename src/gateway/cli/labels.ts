@@ -26,7 +26,7 @@ export function parseLabels({ label, account }: { label?: string[]; account?: st
 }
 
 /** Sets the labels that a new volume or snapshot lacks, or one that --if-missing has found. */
-export async function ensureLabels<View extends VolumeView>(
+export async function ensureLabels<View extends VolumeView & { warnings?: string[] }>(
   api: AdminRequest,
   view: View,
   labels: Labels = {},
@@ -37,7 +37,8 @@ export async function ensureLabels<View extends VolumeView>(
   try {
     const result = await api('labelVolume', { name, body: Object.fromEntries(missing) });
     warn(result.warnings);
-    return { ...view, labels: result.labels, warnings: result.warnings };
+    const warnings = view.warnings?.concat(result.warnings ?? []) ?? result.warnings;
+    return { ...view, labels: result.labels, warnings };
   } catch (cause) {
     const { code, message } = ArchipelagoError.from(cause, 'internal error');
     throw new ArchipelagoError(code, `${view.kind} '${view.name}' exists, but setting its labels failed: ${message}`, {

@@ -99,6 +99,18 @@ describe('rm', () => {
     });
   });
 
+  it.each(['demo x', 'demo x --purge'])('a warning leaves the JSON error of `account rm %s` intact', async (names) => {
+    const removed = { done: true, warnings: ['not backed up'] };
+    overrides = {
+      listUsers: () => usersOfDemo('anna'),
+      removeUser: () => removed,
+      purgeAccount: ({ account }) => (account === 'demo' ? removed : outage()),
+    };
+    const { stdout, stderr } = await run(`account rm ${names} --json`);
+    expect(JSON.parse(stdout)).toMatchObject([{ warnings: removed.warnings }]);
+    expect(JSON.parse(stderr).error.message).toContain('1 of 2 names');
+  });
+
   it('removes no account or user that the names do not clearly select', async () => {
     const users = usersOfDemo('admin', 'anna');
     overrides = { listUsers: () => users, removeUser: () => users.pop(), purgeAccount: outage };
@@ -123,6 +135,18 @@ describe('--label', () => {
     overrides = { labelVolume: () => ({ labels: {}, warnings: ['not backed up'] }) };
     const { stdout, stderr } = await run('volume snapshot a s --label archipelago/account=demo --json');
     expect([JSON.parse(stdout).warnings, stderr]).toEqual([['not backed up'], 'warning: not backed up\n']);
+  });
+
+  it.each([
+    [[], undefined],
+    [['damaged'], undefined],
+    [['damaged'], ['not backed up']],
+  ])('keeps the warnings %j of a clone, and adds %j', async (own, added) => {
+    overrides = {
+      cloneSnapshot: () => ({ ...admin.volumes.get('a'), account: null, warnings: own }),
+      labelVolume: () => ({ labels: {}, warnings: added }),
+    };
+    expect((await json('volume clone s d --label x=1')).warnings).toEqual([...own, ...(added ?? [])]);
   });
 
   it.each(['x', 'a:b=1', 'x=1 --label x=2'])('%s creates nothing', async (label) => {
