@@ -6,6 +6,7 @@ import { Icon } from './icon.tsx';
 import { describeError } from './states.tsx';
 import type { Tone } from './text.tsx';
 
+/** The toasts that stay are counted separately, so that a success cannot displace an unread warning. */
 const MAX_TOASTS = 3;
 const TOAST_MS = 6000;
 
@@ -15,16 +16,24 @@ let lastId = 0;
 /** A toast with the tone `danger` stays until it is dismissed. */
 export function toast(text: string, tone: Tone = 'good'): void {
   const id = ++lastId;
-  toasts.value = [...toasts.value, { id, tone, text: plainText(text) }].slice(-MAX_TOASTS);
-  if (tone !== 'danger') setTimer(TOAST_MS, () => dismiss(id));
+  const stays = tone === 'danger';
+  const alike = toasts.value.filter((each) => (each.tone === 'danger') === stays);
+  if (alike.length === MAX_TOASTS) dismiss(alike[0]!.id);
+  toasts.value = [...toasts.value, { id, tone, text: plainText(text) }];
+  if (!stays) setTimer(TOAST_MS, () => dismiss(id));
 }
 
 export function toastError(error: unknown): void {
   toast(describeError(error), 'danger');
 }
 
-export function toastWarnings(warnings: readonly string[] | undefined, tone: Tone): void {
-  for (const warning of warnings ?? []) toast(sentence(warning), tone);
+/** Warnings stay until they are dismissed, together with `text`, which names their subject. */
+export function toastResult(text: string, warnings: readonly string[] = []): void {
+  toast([text, ...warnings.map(sentence)].join(' '), warnings.length > 0 ? 'danger' : 'good');
+}
+
+export function toastWarnings(warnings: readonly string[] | undefined): void {
+  for (const warning of warnings ?? []) toast(sentence(warning), 'warning');
 }
 
 export function clearToasts(): void {

@@ -212,7 +212,7 @@ function confirmRevoke(token: TokenView, action: string, reload: () => void): vo
     async run() {
       const { backedUp } = await api('removeToken', { name });
       if (backedUp) toast(`${expired ? 'Removed' : 'Revoked'} ${name}.`);
-      else toast(`Revoked ${name}, but the registry backup in the store may still contain it.`, 'warning');
+      else toast(`Revoked ${name}, but the registry backup in the store may still contain it.`, 'danger');
       reload();
     },
   });

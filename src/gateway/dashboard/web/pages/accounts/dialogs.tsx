@@ -15,7 +15,7 @@ import {
   Snippet,
   showDialog,
   toast,
-  toastWarnings,
+  toastResult,
 } from '../../ui.ts';
 
 type Changed = () => Promise<unknown>;
@@ -110,7 +110,7 @@ export function replaceKey({ account, user }: UserView, changed: Changed): void 
     async run() {
       const view = await api('changeKey', { account, user, body: {} });
       showKey(view);
-      toastWarnings(view.warnings, 'danger');
+      if (view.warnings) toastResult(`Replaced the key of ${fullName(view)}.`, view.warnings);
       await changed();
     },
   });
@@ -126,8 +126,7 @@ export function removeUser({ account, user }: UserView, isLast: boolean, changed
     danger: true,
     async run() {
       const { warnings } = await api('removeUser', { account, user });
-      toast(`Removed ${name}.`);
-      toastWarnings(warnings, 'danger');
+      toastResult(`Removed ${name}.`, warnings);
       await changed();
     },
   });
@@ -186,8 +185,7 @@ export function purgeAccount({ account, users, objects, bytes }: AccountView, ch
       try {
         let step = await api('purgeAccount', { account, body: { resume: false } });
         while (!step.done) step = await api('purgeAccount', { account, body: { resume: true } });
-        toast(`Purged ${account}.`);
-        toastWarnings(step.warnings, 'danger');
+        toastResult(`Purged ${account}.`, step.warnings);
       } finally {
         await changed();
       }

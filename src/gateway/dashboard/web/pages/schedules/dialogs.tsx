@@ -83,7 +83,7 @@ async function readKey(file: unknown): Promise<string | undefined> {
 }
 
 function showWarnings({ uncheckedNodes: nodes = [], warnings = [] }: Output<'updateSchedule'>): void {
-  toastWarnings(warnings, 'warning');
+  toastWarnings(warnings);
   if (nodes.length > 0) toast(`The target could not be checked on ${formatList(nodes)}.`, 'warning');
 }
 

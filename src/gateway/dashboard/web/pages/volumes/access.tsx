@@ -18,8 +18,7 @@ import {
   StrongName,
   showDialog,
   Table,
-  toast,
-  toastWarnings,
+  toastResult,
 } from '../../ui.ts';
 import { addressOf, type Target, volumeLink } from './target.ts';
 
@@ -109,6 +108,5 @@ function revokeAccess(volume: Target, client: string): void {
 }
 
 function report(verb: string, { client, volume, warnings }: GrantChangeView): void {
-  toast(`${verb} access to ${volume} for ${client}.`);
-  toastWarnings(warnings, 'danger');
+  toastResult(`${verb} access to ${volume} for ${client}.`, warnings);
 }

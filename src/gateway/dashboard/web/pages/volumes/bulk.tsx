@@ -39,6 +39,7 @@ const OUTCOMES = {
   waiting: ['neutral', 'Waiting'],
   stopped: ['warning', 'Not started'],
   skipped: ['neutral', 'Skipped'],
+  warned: ['warning', 'Done'],
   done: ['good', 'Done'],
 } as const;
 
@@ -52,12 +53,13 @@ interface BulkAction {
   title: string;
   /** Snapshots are skipped, with this reason. */
   notForSnapshots?: string;
-  /** Returns what it has done. */
-  apply(target: Target): Promise<string>;
+  /** Returns what it has done, and appends warnings for the operator to `warnings`. */
+  apply(target: Target, warnings: string[]): Promise<string>;
 }
 
 interface Run {
   results: Signal<readonly Result[]>;
+  warnings: Set<string>;
   isStopped: boolean;
   isShown: boolean;
 }
@@ -65,17 +67,22 @@ interface Run {
 const countOf = (results: readonly Result[], ...outcomes: Result['outcome'][]) =>
   results.filter(({ outcome }) => outcomes.includes(outcome)).length;
 
-function summaryOf(results: readonly Result[]): string {
+const namesOf = (results: readonly Result[], wanted: Result['outcome']) =>
+  results.flatMap(({ target, outcome }) => (outcome === wanted ? target.name : []));
+
+function summaryOf({ results: { value: results }, warnings }: Run): string {
   const others = (['failed', 'stopped', 'skipped'] as const)
     .filter((outcome) => countOf(results, outcome) > 0)
     .map((outcome) => `, ${countOf(results, outcome)} ${OUTCOMES[outcome][1].toLowerCase()}`);
-  return `${countOf(results, 'done')} of ${results.length} done${others.join('')}.`;
+  const counts = `${countOf(results, 'done', 'warned')} of ${results.length} done${others.join('')}.`;
+  if (warnings.size === 0) return counts;
+  return `${counts} ${sentence(`warning for ${formatList(namesOf(results, 'warned'))}: ${[...warnings].join('; ')}`)}`;
 }
 
 /** Shows the results as they arrive. The work continues if the dialog is closed. */
 async function runBulk(targets: readonly Target[], action: BulkAction): Promise<void> {
   const results = signal<readonly Result[]>(targets.map((target) => ({ target, outcome: 'waiting', detail: '' })));
-  const run: Run = { results, isStopped: false, isShown: true };
+  const run: Run = { results, warnings: new Set(), isStopped: false, isShown: true };
   const report = (target: Target, outcome: Result['outcome'], detail = '') => {
     results.value = results.value.map((result) => (result.target === target ? { target, outcome, detail } : result));
   };
@@ -83,8 +90,13 @@ async function runBulk(targets: readonly Target[], action: BulkAction): Promise<
     if (target.kind === 'snapshot' && action.notForSnapshots) return report(target, 'skipped', action.notForSnapshots);
     if (run.isStopped) return report(target, 'stopped');
     report(target, 'running');
-    await action.apply(target).then(
-      (detail) => report(target, 'done', sentence(detail)),
+    const warnings: string[] = [];
+    await action.apply(target, warnings).then(
+      (detail) => {
+        for (const warning of warnings) run.warnings.add(warning);
+        if (warnings.length === 0) report(target, 'done', sentence(detail));
+        else report(target, 'warned', sentence(`${detail}, with a warning`));
+      },
       (error) => report(target, 'failed', describeError(error)),
     );
   };
@@ -95,9 +107,9 @@ async function runBulk(targets: readonly Target[], action: BulkAction): Promise<
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
   if (run.isShown) return;
-  const failed = results.value.flatMap(({ target, outcome }) => (outcome === 'failed' ? target.name : []));
+  const failed = namesOf(results.value, 'failed');
   const names = failed.length > 0 ? ` Failed: ${formatList(failed)}.` : '';
-  toast(`${action.title}: ${summaryOf(results.value)}${names}`, failed.length > 0 ? 'danger' : 'good');
+  toast(`${action.title}: ${summaryOf(run)}${names}`, failed.length > 0 || run.warnings.size > 0 ? 'danger' : 'good');
 }
 
 const RESULT_COLUMNS: Column<Result>[] = [
@@ -137,7 +149,9 @@ function BulkResults({ title, run }: { title: string; run: Run }) {
         {left > 0 ? (
           <Meter label="Progress" progress value={results.length - left} max={results.length} />
         ) : (
-          <Notice tone={countOf(results, 'failed', 'stopped') > 0 ? 'warning' : 'good'}>{summaryOf(results)}</Notice>
+          <Notice tone={countOf(results, 'failed', 'stopped', 'warned') > 0 ? 'warning' : 'good'}>
+            {summaryOf(run)}
+          </Notice>
         )}
       </div>
       <Table
@@ -230,9 +244,10 @@ export function labelAll(targets: readonly Target[]): void {
   const field = <Field name="labels" label="Labels" rows={3} hint={hint} required />;
   askThenRun(targets, 'Label', field, ({ labels = '' }) => {
     const body = parseLabels(labels);
-    const apply = async (target: Target) => {
-      const { warnings = [] } = await api('labelVolume', { name: await addressOf(target), body });
-      return ['labels saved', ...warnings].join('; ');
+    const apply = async (target: Target, warnings: string[]) => {
+      const view = await api('labelVolume', { name: await addressOf(target), body });
+      warnings.push(...(view.warnings ?? []));
+      return 'labels saved';
     };
     return { apply };
   });

@@ -16,7 +16,7 @@ import {
   StrongName,
   showDialog,
   toast,
-  toastWarnings,
+  toastResult,
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField } from './fields.tsx';
@@ -93,8 +93,7 @@ export function editLabels(volume: Target & Pick<VolumeView, 'labels'>): void {
     const body = labelChanges(before, labels);
     if (Object.keys(body).length === 0) return;
     const { name, warnings } = await api('labelVolume', { name: await addressOf(volume), body });
-    toast(`Saved the labels of ${name}.`);
-    toastWarnings(warnings, 'danger');
+    toastResult(`Saved the labels of ${name}.`, warnings);
   };
   showDialog(
     <FormDialog title="Edit labels" action="Save" onSubmit={submit}>

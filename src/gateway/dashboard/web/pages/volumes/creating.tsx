@@ -31,7 +31,7 @@ async function openWhenCreated(creation: Promise<VolumeView | CloneView>): Promi
   const startPath = path.peek();
   const created = await creation;
   toast(`Created volume ${created.name}, ${formatBytes(created.size)}.`);
-  toastWarnings('warnings' in created ? created.warnings : [], 'warning');
+  toastWarnings('warnings' in created ? created.warnings : []);
   if (path.peek() === startPath) navigate(`/volumes/${created.id}`);
 }
 

@@ -4,14 +4,19 @@ import type { ComponentChildren } from 'preact';
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { ApiError, api } from '../../api.ts';
 import { formatDuration } from '../../format.ts';
-import { toast, toastWarnings } from '../../ui.ts';
+import { toast, toastResult } from '../../ui.ts';
 import { addressOf } from './target.ts';
 
 export async function toggleProtection(volume: VolumeView): Promise<void> {
   const name = await addressOf(volume);
-  if (volume.protected) await api('unprotectVolume', { name });
-  else toastWarnings((await api('protectVolume', { name })).warnings, 'warning');
-  toast(`${volume.name} is ${volume.protected ? 'no longer' : 'now'} protected against removal, revert and shrinking.`);
+  const state = 'protected against removal, revert and shrinking';
+  if (volume.protected) {
+    await api('unprotectVolume', { name });
+    toast(`${volume.name} is no longer ${state}.`);
+  } else {
+    const { warnings } = await api('protectVolume', { name });
+    toastResult(`${volume.name} is now ${state}.`, warnings);
+  }
 }
 
 export function refuseProtected({ kind, name, protected: isProtected }: VolumeView): void {
