@@ -477,6 +477,13 @@ def wanted_labels():
     return labels
 
 
+def relabel(action, path, changes):
+    changed = ask_value("POST", path + "/labels", changes)
+    for warning in changed.get("warnings", []):
+        print("archipelago: %s: warning: %s" % (action, warning), file=sys.stderr)
+    return changed
+
+
 def set_labels(path, current, wanted):
     if any(current.get(key) != value for key, value in wanted.items()):
         ask("POST", path + "/labels", wanted)
@@ -637,7 +644,7 @@ def reuse(name, size):
         changes.update(dict.fromkeys(replaced_keys(labels)))
         for number, start in enumerate(range(0, len(replaced), MAX_LABEL_BYTES)):
             changes["%s%02d" % (REPLACED_PREFIX, number)] = replaced[start : start + MAX_LABEL_BYTES]
-    ask("POST", volume("id:" + there["id"]) + "/labels", {**undone, **wanted, **changes})
+    relabel("create", volume("id:" + there["id"]), {**undone, **wanted, **changes})
 
 
 def replaced_keys(labels):
@@ -729,7 +736,7 @@ def labels_before_adoption(labels):
 
 
 def give_back(path, labels):
-    kept = ask_value("POST", path + "/labels", labels_before_adoption(labels))
+    kept = relabel("remove", path, labels_before_adoption(labels))
     print("archipelago: remove: volume '%s' was adopted with reuse_data=true, and is kept" % kept["name"], file=sys.stderr)
 
 

@@ -212,6 +212,24 @@ requireTools(['python3'])('the provider', () => {
     }
   });
 
+  it('passes on the warnings when an adoption and its end change the account', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      await admin.request('createVolume', { body: { name: 'data', size: 2 ** 20 } });
+      const { labelVolume } = admin.handlers;
+      vi.spyOn(admin.handlers, 'labelVolume').mockImplementation(async (...args) => ({
+        ...(await labelVolume(...args)),
+        warnings: ['not backed up'],
+      }));
+      const directory = installProvider(home, socketPath);
+      const disk = { VOL_CNAME: 'data', EXTP_REUSE_DATA: 'true', EXTP_ACCOUNT: 'demo' };
+      for (const action of ['create', 'remove'])
+        expect((await call(directory, action, disk)).stderr).toContain(`${action}: warning: not backed up`);
+    } finally {
+      await stop();
+    }
+  });
+
   it('reports why it cannot read a device record', async () => {
     const { admin, socketPath, stop } = await serve();
     try {
