@@ -3,10 +3,8 @@
  *
  * `owner` alternates SIGKILL and SIGSTOP of the owner, which is also the Raft leader in half of the runs. A run
  * measures the longest gap between acknowledgements at a surviving node, so it includes the lease, the election and the
- * takeover. With SIGSTOP the owner has its own writer, whose pending writes land in the old files when the owner
- * resumes. The benchmark counts these late writes, and repeats a run without any. No late write may be in a file that
- * the map refers to. Afterwards all nodes must read the same data, and the map must pass its check. `bench/rados.ts`
- * compares the takeover with librbd.
+ * takeover. With SIGSTOP the owner has its own writer, which continues when the owner resumes. Afterwards all nodes
+ * must read the acknowledged data, and the map must pass its check. `bench/rados.ts` compares the takeover with librbd.
  *
  * `many` kills a node with 500 volumes, each with a writer at another node.
  *

@@ -1,5 +1,7 @@
 /**
- * Counts the store operations of one failover, from the takeover until nothing is left to fence, in full volumes of
+ * The store operations of a failover, by the size of the volume.
+ *
+ * Counts the operations of one failover, from the takeover until nothing is left to fence, in full volumes of
  * 10^4 and 10^7 blocks that have had the same recent writes. Also counts the journal appends of steady random writes.
  * The maps are real and in the memory store; only the blocks near the writes have objects. Merging is off: its
  * rate-limited scan reads one page for 1,024 blocks whenever a volume is opened.
@@ -7,16 +9,18 @@
 import { Prng } from '../src/base/index.ts';
 import { REGION_BLOCKS } from '../src/volume/serving/hot-set.ts';
 import { HotVolume, range } from '../test/volume/serving/hot-set-support.ts';
+import type { BenchResult } from './main.ts';
+import { figure, note } from './support/figures.ts';
 
 const WRITTEN_REGIONS = 8;
 const STEADY_WRITES = 100_000;
 const STEADY_INTERVALS = 100;
 
-export async function run(): Promise<void> {
-  for (const blocks of [1e4, 1e7]) console.log(await measure(blocks));
+export async function run(): Promise<BenchResult[]> {
+  return [await measure(1e4), await measure(1e7)];
 }
 
-async function measure(blocks: number): Promise<string> {
+async function measure(blocks: number): Promise<BenchResult> {
   const volume = new HotVolume(blocks);
   await volume.open();
   const stride = Math.floor(blocks / WRITTEN_REGIONS / REGION_BLOCKS) * REGION_BLOCKS;
@@ -42,5 +46,6 @@ async function measure(blocks: number): Promise<string> {
   await volume.failOver();
   const total = [...volume.counts.values()].reduce((sum, count) => sum + count, 0);
   const kinds = Array.from(volume.counts, ([name, count]) => `${name} ${count}`).join(', ');
-  return `${blocks} blocks: failover ${total} operations (${kinds}); ${appends} appends in ${STEADY_WRITES} random writes`;
+  note(`${kinds}; ${appends} appends in ${STEADY_WRITES} random writes`);
+  return figure(`failover of ${blocks} blocks`, total, null, 'operations', null);
 }

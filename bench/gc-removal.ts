@@ -1,4 +1,6 @@
 /**
+ * The cost of collecting a removed volume, by the size of the store.
+ *
  * Counts the store operations with which GC collects one removed volume of 100 blocks, in stores whose other maps name
  * 10^4 and 10^7 blocks. The maps and the registry are real and in memory; the other block objects are not created.
  */

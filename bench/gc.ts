@@ -26,6 +26,7 @@ import { newPlace, openAt } from '../test/e2e/support/rados.ts';
 import type { BenchResult } from './main.ts';
 import { figure } from './support/figures.ts';
 import { interruptible, type Undoing } from './support/interruptible.ts';
+import { BLOCK_BYTES } from './support/nbd.ts';
 
 const LIVE = 1 as Generation;
 const DEAD = 2 as Generation;
@@ -118,15 +119,26 @@ async function fillRados({ atEnd, signal }: Undoing, objects: number): Promise<F
 
 async function measure({ store, peerPerSecond }: Filled, objects: number) {
   await mapObjects(store, objects / 2);
-  const record = {
+  const record: VolumeRecord = {
     id: VOLUME,
     name: 'volume',
     kind: 'volume',
     root: null,
     owner: null,
-    epoch: 1,
+    epoch: 1 as Epoch,
     openGenerations: [],
     reservation: null,
+    sizeBytes: objects * BLOCK_BYTES,
+    blockSizeBytes: BLOCK_BYTES,
+    originId: null,
+    clean: true,
+    revoked: false,
+    hold: null,
+    fenced: [],
+    zeroFromBytes: null,
+    importer: null,
+    labels: {},
+    createdAt: new Date().toISOString(),
   };
   const begun = { cycle: 1, nextGeneration: 3 as Generation, nextVolumeId: 3 as VolumeId };
   let peakBytes = 0;
@@ -146,7 +158,7 @@ async function measure({ store, peerPerSecond }: Filled, objects: number) {
     store: watched,
     bootId: 'boot',
     closed: new ClosedLogs(),
-    records: async () => [record as unknown as VolumeRecord],
+    records: async () => [record],
     takeOver: () => Promise.reject(new Error('it is not needed')),
     mayRemove: () => Promise.resolve(),
     clock: systemClock,

@@ -1,7 +1,9 @@
 /**
- * The accuracy of I/O limits. Two fio jobs use one volume through two nodes. The volume migrates twice during each run:
- * from the node of one job to that of the other, and then to the third node. Each figure is the sum of both jobs, and
- * is compared with the limit. A run without a limit shows that the limit, and not the machine, sets the rate.
+ * The accuracy of I/O limits.
+ *
+ * Two fio jobs use one volume through two nodes. The volume migrates twice during each run: from the node of one job to
+ * that of the other, and then to the third node. Each figure is the sum of both jobs, and is compared with the limit. A
+ * run without a limit shows that the limit, and not the machine, sets the rate.
  *
  * Arguments: `--seconds N` for each case (default 10), and `--tcp` to connect over TCP instead of Unix sockets.
  */

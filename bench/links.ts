@@ -1,7 +1,7 @@
 /**
  * Connections and TCP packets of an idle learner among 8 and among 16 daemons.
  *
- * `ours` is the figure with 16 daemons, and `peer` with 8. Arguments: `--seconds N` (default 10), `--nodes N`.
+ * `ours` is the figure with 16 daemons, and `peer` with 8. Arguments: `--seconds N` (default 10), `--nodes N` (above 8).
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -1,6 +1,8 @@
 /**
- * NBD over TLS on loopback, compared with nbdkit's file plugin with TLS. Both verify the client's certificate, and
- * serve from the page cache. The client is nbdcopy with one connection and 16 requests in flight.
+ * NBD over TLS on loopback, compared with nbdkit's file plugin with TLS.
+ *
+ * Both verify the client's certificate, and serve from the page cache. The client is nbdcopy with one connection and 16
+ * requests in flight.
  *
  * Arguments: `--size M` in MiB (default 512; 4 KiB requests cover a quarter of it), `--rounds N` (default 3).
  */

@@ -1,13 +1,14 @@
 /**
  * Links between nodes, compared with a plain node:net echo: small requests per second, and large ones' throughput.
  *
- * Each side has one event loop. Usage: `npx node bench/net.ts [seconds per case [part of a case's name]]`. The last
- * line is JSON.
+ * Each side has one event loop. Arguments: `[SECONDS [CASE]]`, the time of each case (default 3) and part of its name.
  */
 import { fork } from 'node:child_process';
 import { createConnection, createServer, type Socket } from 'node:net';
-import { type Clock, silentLog } from '../src/base/index.ts';
+import { silentLog } from '../src/base/index.ts';
+import { systemClock } from '../src/daemon/clock.ts';
 import { ephemeralIdentity, type Link, NetHost, type Peer } from '../src/net/index.ts';
+import type { BenchResult } from './main.ts';
 
 interface Case {
   name: string;
@@ -22,23 +23,13 @@ const CASES: Case[] = [
   { name: '4 KiB x 64', bytes: 4096, depth: 64, unit: 'ops/s' },
   { name: '1 MiB x 8', bytes: 1024 * 1024, depth: 8, unit: 'MB/s' },
 ];
-const SECONDS = Number(process.argv[2] ?? 3);
-
-const clock: Clock = {
-  nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  setTimer(delayMs, callback) {
-    const timer = setTimeout(callback, delayMs);
-    return { cancel: () => clearTimeout(timer) };
-  },
-};
 
 /**
  * Starts one request, and calls `done` once. The benchmark starts another for each completion, until its time is over.
  */
 type Start = (payload: Uint8Array, done: () => void) => void;
 
-function measure({ bytes, depth, unit }: Case, start: Start): Promise<number> {
+function measure({ bytes, depth, unit }: Case, seconds: number, start: Start): Promise<number> {
   const payload = new Uint8Array(bytes).fill(7);
   return new Promise((resolve) => {
     let finished = 0;
@@ -46,7 +37,7 @@ function measure({ bytes, depth, unit }: Case, start: Start): Promise<number> {
     const began = performance.now();
     const done = () => {
       finished += 1;
-      if (performance.now() - began < SECONDS * 1000) start(payload, done);
+      if (performance.now() - began < seconds * 1000) start(payload, done);
       else if (--running === 0) {
         const perSecond = finished / ((performance.now() - began) / 1000);
         resolve(unit === 'MB/s' ? (perSecond * bytes) / 1e6 : perSecond);
@@ -102,7 +93,7 @@ async function startHost(): Promise<NetHost> {
     listen: ['/ip4/127.0.0.1/tcp/0'],
     clusterId: 'bench',
     purpose: 'bench',
-    clock,
+    clock: systemClock,
     log: silentLog,
   });
 }
@@ -146,8 +137,9 @@ function overSocket(socket: Socket): Start {
   };
 }
 
-async function main(): Promise<void> {
-  const child = fork(import.meta.filename, ['serve']);
+export async function run([duration = '3', only = '']: readonly string[]): Promise<BenchResult[]> {
+  const seconds = Number(duration);
+  const child = fork(import.meta.filename);
   const { peer, port } = await new Promise<{ peer: Peer; port: number }>((resolve) => {
     child.once('message', (message) => resolve(message as { peer: Peer; port: number }));
   });
@@ -159,13 +151,13 @@ async function main(): Promise<void> {
   const socket = createConnection({ host: '127.0.0.1', port, noDelay: true });
   await new Promise((resolve) => socket.once('connect', resolve));
   const plain = overSocket(socket);
-  const results: { case: string; ours: number; peer: number; ratio: number; unit: string }[] = [];
-  for (const item of CASES.filter(({ name }) => name.includes(process.argv[3] ?? ''))) {
-    const peerResult = await measure(item, plain);
+  const results: BenchResult[] = [];
+  for (const item of CASES.filter(({ name }) => name.includes(only))) {
+    const peerResult = await measure(item, seconds, plain);
     const cpu = process.cpuUsage();
-    const ours = await measure(item, overLink(link));
+    const ours = await measure(item, seconds, overLink(link));
     const { user, system } = process.cpuUsage(cpu);
-    const operations = (ours * SECONDS) / (item.unit === 'MB/s' ? item.bytes / 1e6 : 1);
+    const operations = (ours * seconds) / (item.unit === 'MB/s' ? item.bytes / 1e6 : 1);
     const line =
       `ours ${ours.toFixed(0)} ${item.unit}, node:net ${peerResult.toFixed(0)}, ` +
       `${((user + system) / operations).toFixed(1)} us CPU each at the sender`;
@@ -181,7 +173,7 @@ async function main(): Promise<void> {
   socket.destroy();
   await host.stop();
   child.kill();
-  process.stdout.write(`${JSON.stringify({ name: 'net', results })}\n`);
+  return results;
 }
 
-await (process.argv[2] === 'serve' ? serve() : main());
+if (import.meta.main) await serve();

@@ -1,6 +1,5 @@
 /**
- * Raft commit throughput and latency of three members with fsync, compared with etcd: 128-byte values, 1 and 64
- * clients.
+ * Raft commits of three members with fsync, compared with etcd: 128-byte values, 1 and 64 clients.
  *
  * Our side is a small key-value service of three processes. Each is a `RaftNode` over the authenticated, encrypted
  * links of `src/net`, and syncs every batch of its LevelDB log. etcd has three members on the same disk, with default

@@ -106,7 +106,7 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
     // The VMs at a paused node wait for it.
     await served(machines, stoppedMs, signal === 'SIGSTOP' ? host : null);
     tell(`all are served after ${signal} of ${what}`, performance.now() - stoppedMs, 'ms', SERVED_WITHIN_MS);
-    tell('leases lost by others', lost() - 1, '', 0);
+    tell('leases lost by others', lost(host), '', 0);
     if (signal !== 'SIGSTOP') return;
     process.kill(pid, 'SIGCONT');
     host.isUp = true;
@@ -136,19 +136,17 @@ async function termOf(cluster: BenchCluster): Promise<number> {
   return (await cluster.admin(0).call<{ term: number }>('GET', '/v1/cluster')).term;
 }
 
-/** Returns a function that counts the leases that have expired since its last call. */
-function lossesOfLeases(cluster: BenchCluster): () => number {
-  const count = () =>
-    cluster.nodes.reduce(
-      (sum, { name }) =>
-        sum + readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('a lease has expired').length - 1,
-      0,
-    );
-  let known = count();
-  return () => {
+/** Returns a function that counts the leases that have expired since its last call, except those of one host. */
+function lossesOfLeases(cluster: BenchCluster): (except?: Host) => number {
+  const expiries = () =>
+    cluster.nodes
+      .flatMap(({ name }) => readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('\n'))
+      .filter((line) => line.includes('a lease has expired'));
+  let known = expiries();
+  return (except) => {
     const before = known;
-    known = count();
-    return known - before;
+    known = expiries();
+    return known.filter((line) => !before.includes(line) && JSON.parse(line).expired !== except?.name).length;
   };
 }
 

@@ -11,5 +11,5 @@ import type { BenchResult } from './main.ts';
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const release = await earlierVersion(PREVIOUS_LEVEL);
   await execute('sh', ['scripts/build-read-helper.sh', '--if-possible'], { directory: release });
-  return runDisks(['--only', 'file,forwarded,ceph', '--no-peers', '--against', release, ...args]);
+  return runDisks(['--only', 'file,forwarded,ceph', '--peers', 'none', '--against', release, ...args]);
 }

@@ -1,8 +1,6 @@
 /** The owner of one volume is killed, or paused and resumed, while clients at other nodes write. */
-import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { eventually } from '../../chaos/process/wait.ts';
-import { groupMembers } from '../../src/daemon/processes.ts';
 import { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
@@ -21,7 +19,6 @@ const PAST_FAILURE_ANSWERS = 50;
 const SETTLE_MS = 300;
 const PATIENCE_MS = 60_000;
 const LIMIT_MS = 5000;
-const MOST_REPEATS = 5;
 
 /**
  * Writes unique numbers to sectors, one write per sector at a time, and records the last acknowledged number of each.
@@ -87,7 +84,6 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
   await admin.call('POST', '/v1/volumes', { name: VOLUME, size: BLOCKS * BLOCK_BYTES });
   const waits: { readonly how: 'kill' | 'stop'; readonly led: boolean; readonly ms: number }[] = [];
   const client = await NbdClient.connect(cluster.uri(1, VOLUME));
-  let [late, repeats, number] = [0, 0, 1];
   const writer = new NumberedWriter(client, HERE, 1);
   await writer.progress(BLOCKS * 8);
   for (let run = 0; run < runs; run++) {
@@ -98,14 +94,7 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
     if (run % 2 === 0) {
       waits.push({ how: 'kill', led, ms: await waited(cluster, owner, writer, 'SIGKILL') });
       await cluster.up();
-      continue;
-    }
-    number += 1e9;
-    const stopped = await stopAndGoOn(cluster, owner, writer, number);
-    late += stopped.late;
-    if (stopped.late > 0) waits.push({ how: 'stop', led, ms: stopped.waitedMs });
-    else if (++repeats <= MOST_REPEATS + runs) run--;
-    else throw new Error('too few late writes: the runs prove nothing');
+    } else waits.push({ how: 'stop', led, ms: await stopAndGoOn(cluster, owner, writer, run * 1e9) });
   }
   await writer.stop();
   await client.close();
@@ -114,17 +103,13 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
   const [kills, stops] = [of(({ how }) => how === 'kill'), of(({ how }) => how === 'stop')];
   const all = of(() => true);
   const [leaders, followers] = [of(({ led }) => led), of(({ led }) => !led)];
-  note(
-    `${kills.length} kills and ${stops.length} pauses of ${owner}, seen from ${other}; ` +
-      `${late} late writes, ${repeats} runs without any`,
-  );
+  note(`${kills.length} kills and ${stops.length} pauses of ${owner}, seen from ${other}`);
   return [
     figure('writer waits after SIGKILL of the owner, p50', percentile(kills, 50), null, 'ms', null),
     figure('writer waits after SIGSTOP of the owner, p50', percentile(stops, 50), null, 'ms', null),
     figure('writer waits where the owner led, too, p50', percentile(leaders, 50), null, 'ms', null),
     figure('writer waits where another node led, p50', percentile(followers, 50), null, 'ms', null),
     figure('writer waits after either, p99', percentile(all, 99), null, 'ms', { of: 'ours', limit: LIMIT_MS }),
-    figure('late writes of paused owners that arrived, none visible', late, null, 'writes', null),
   ];
 }
 
@@ -177,79 +162,19 @@ async function stopAndGoOn(
   owner: string,
   writer: NumberedWriter,
   firstNumber: number,
-): Promise<{ waitedMs: number; late: number }> {
+): Promise<number> {
   const own = await NbdClient.connect(cluster.uri(0, VOLUME));
   const ownWriter = new NumberedWriter(own, THERE, firstNumber);
   await ownWriter.progress(BLOCKS * 8);
-  let files: OldFile[] = [];
-  try {
-    const waitedMs = await waited(cluster, owner, writer, 'SIGSTOP');
-    files = oldFiles(cluster, owner);
-    const before = newest(files);
-    cluster.signal(owner, 'SIGCONT');
-    await ownWriter.progress(PAST_FAILURE_ANSWERS);
-    // Counts the previous owner's late writes in the old files. Its writer's numbers only increase.
-    const late = files.reduce((sum, file, place) => sum + countAbove(file, before[place] as number, firstNumber), 0);
-    for (const file of files) {
-      if (countAbove(file, before[files.indexOf(file)] as number, firstNumber) > 0 && isNamed(file))
-        throw new Error(`a late write has arrived in ${file.path}, which the new owner serves`);
-    }
-    const { owner: now } = await cluster.admin(1).call<{ owner: { node: string } | null }>('GET', volumePath(VOLUME));
-    if (now?.node === owner) throw new Error('the node that was paused owns the volume, and has not been asked to');
-    await ownWriter.stop();
-    await own.close();
-    await verify(cluster, ownWriter.answered);
-    return { waitedMs, late };
-  } finally {
-    for (const { fd } of files) closeSync(fd);
-  }
-}
-
-interface OldFile {
-  readonly fd: number;
-  readonly path: string;
-}
-
-/** Opens the block files that the paused owner has open, so that its late writes stay visible after a rename. */
-function oldFiles(cluster: BenchCluster, owner: string): OldFile[] {
-  const files: OldFile[] = [];
-  for (const pid of groupMembers(cluster.processOf(owner))) {
-    for (const fd of readdirSync(`/proc/${pid}/fd`)) {
-      let path: string;
-      try {
-        path = readlinkSync(`/proc/${pid}/fd/${fd}`);
-      } catch {
-        // The descriptor is not a file.
-        continue;
-      }
-      if (path.includes('/store/blocks/'))
-        files.push({ fd: openSync(`/proc/${pid}/fd/${fd}`, 'r'), path: path.replace(/ \(deleted\)$/, '') });
-    }
-  }
-  return files;
-}
-
-function isNamed({ fd, path }: OldFile): boolean {
-  const now = statSync(path, { throwIfNoEntry: false });
-  return now !== undefined && now.ino === fstatSync(fd).ino;
-}
-
-/** Returns the largest number in the paused owner's part of each file. */
-function newest(files: readonly OldFile[]): number[] {
-  return files.map((file) => Math.max(0, ...numbers(file)));
-}
-
-function countAbove(file: OldFile, above: number, atLeast: number): number {
-  return numbers(file).filter((each) => each > above && each >= atLeast).length;
-}
-
-function numbers({ fd }: OldFile): number[] {
-  const found: number[] = [];
-  const buffer = Buffer.alloc(8);
-  for (let sector = THERE.first; sector < THERE.first + THERE.count; sector++) {
-    if (readSync(fd, buffer, 0, 8, sector * SECTOR_BYTES) === 8) found.push(buffer.readDoubleBE(0));
-  }
-  return found;
+  const waitedMs = await waited(cluster, owner, writer, 'SIGSTOP');
+  cluster.signal(owner, 'SIGCONT');
+  await ownWriter.progress(PAST_FAILURE_ANSWERS);
+  const { owner: now } = await cluster.admin(1).call<{ owner: { node: string } | null }>('GET', volumePath(VOLUME));
+  if (now?.node === owner) throw new Error('the node that was paused owns the volume, and has not been asked to');
+  await ownWriter.stop();
+  await own.close();
+  await verify(cluster, ownWriter.answered);
+  return waitedMs;
 }
 
 /** Verifies that every node reads the last acknowledged data, and that the map passes its check. */

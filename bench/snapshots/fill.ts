@@ -33,7 +33,8 @@ export async function fill(
       const lineage = { originId: origin.id, ancestorIds: [origin.originId!, ...(origin.ancestorIds ?? [])] };
       const createdAt = new Date(Date.parse(golden.createdAt) - ageHours * HOUR_MS + nextVolumeId).toISOString();
       const record = { ...golden, id: nextVolumeId++ as VolumeId, kind, name, labels, createdAt, ...lineage };
-      const stored = { record, acquired: null };
+      // These volumes have snapshots but no log, which an owner accepts only if the registry has forgotten the log.
+      const stored = { record: kind === 'volume' ? { ...record, logEnd: null } : record, acquired: null };
       entries.push({ key: keyOf('volume', stored), value: encodeEntry('volume', stored, level) });
       return record;
     };

@@ -1,0 +1,59 @@
+/** The benchmarks still run against the product. Their figures mean nothing at this scale. */
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { run } from '../../chaos/process/programs.ts';
+import { CEPH_TOOLS } from '../e2e/support/ceph.ts';
+import { requireTools } from '../support/tools.ts';
+import { ROOT } from '../tiers.ts';
+
+const MAIN = join(ROOT, 'bench/main.ts');
+const TIMEOUT_MS = 300_000;
+const RUNS = [
+  'backup --target directory --data 16 --size 32',
+  'backup-night --volumes 6 --data 8',
+  'cloud 12 12 1',
+  'copy-on-write',
+  'dashboard --only rows --volumes 100 --runs 1',
+  'disks --only file/flush --turns 1 --seconds 0.2',
+  'failover --runs 4 --volumes 5',
+  'fencing',
+  'file-disks --size 64 --clones 2',
+  'ganeti --runs 2',
+  'gc --objects 1000',
+  'gc-removal',
+  'handover --case moves --moves 4 --blocks 100',
+  'health',
+  'idle --seconds 1',
+  'images --data 16 --size 64 --rounds 1',
+  'limits --seconds 1',
+  'links --seconds 1 --nodes 9',
+  'maps --only bytes',
+  'members --members 9 --seconds 1',
+  'names --names 10000 --requests-only',
+  'nbd-tls --size 16 --rounds 1',
+  'net 0.1',
+  'objects --only disks --seconds 1 --turns 1',
+  'rados --only clone',
+  'raft --only ours --turns 1 --seconds 1',
+  'scale --machines 20 --disks 60 --seconds 1',
+  'site --records 1000',
+  'snapshots --snapshots 500',
+  'sync --files 20 --turns 1',
+  'versions --only file/flush --turns 1 --seconds 0.2',
+];
+const TOOLS = [...CEPH_TOOLS, 'chromium', 'fio', 'minio', 'nbdcopy', 'nbdkit', 'qemu-img', 'rclone', 'restic', 'root'];
+
+/** On SIGTERM a benchmark stops its daemons. */
+const bench = (...args: string[]) => run('timeout', ['4m', process.execPath, MAIN, ...args]);
+
+requireTools(TOOLS)('the benchmarks', () => {
+  it('each have a small run', async () => {
+    expect(RUNS.map((line) => line.split(' ')[0])).toEqual((await bench()).match(/^\S+/gm));
+  });
+
+  it.for(RUNS)('report figures: %s', { timeout: TIMEOUT_MS }, async (line) => {
+    const { results } = JSON.parse((await bench(...line.split(' '))).trim().split('\n').at(-1)!);
+    expect(results).not.toEqual([]);
+    for (const result of results) expect(result).toMatchObject({ ours: expect.any(Number) });
+  });
+});
