@@ -29,7 +29,7 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
     reserved = sim.registry.reserve(volume.id);
     const generation = reserved;
     await served.stopAdmitting();
-    const possible = volume.reference.possibleNow(sim.geometry.usedSectors());
+    const possibleValues = volume.reference.beginSnapshot(sim.geometry.usedSectors());
     const point = await map.createSnapshotPoint(generation).finally(() => {
       served.forgetBlocks();
       served.resumeAdmitting();
@@ -38,7 +38,7 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
     if (life !== sim.life) return;
     sim.snapshotsTaken++;
     const id = sim.registry.snapshot(volume.id, generation, point.root);
-    sim.snapshots.push({ id, root: point.root, values: null, possible });
+    sim.snapshots.push({ id, root: point.root, values: null, possible: possibleValues() });
     if (sim.snapshots.length > MAX_SNAPSHOTS) dropSnapshot(sim, sim.prng.below(MAX_SNAPSHOTS));
   } catch (error) {
     if (life === sim.life && reserved !== null) sim.registry.cancel(volume.id, reserved);

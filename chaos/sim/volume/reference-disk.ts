@@ -48,6 +48,7 @@ export class ReferenceDisk {
    * flush covers them.
    */
   private givenUpAt = 0;
+  private evictions = 0;
   private readonly sectors = new Map<number, Candidate[]>();
   /** Writes that are acknowledged but not flushed. */
   private unflushed: Candidate[] = [];
@@ -136,6 +137,7 @@ export class ReferenceDisk {
    */
   forgetPages(): void {
     this.forgottenAt = this.now();
+    this.evictions++;
     for (const list of this.sectors.values()) {
       if (list.every(({ durable }) => durable)) continue;
       for (const candidate of list) {
@@ -192,16 +194,27 @@ export class ReferenceDisk {
     if (powerFailed) this.unflushed = [];
   }
 
-  /** Returns the possible values of each sector. No I/O may be in flight. */
-  possibleNow(sectors: Iterable<number>): Map<number, number[]> {
+  /**
+   * Marks a snapshot point. No I/O may be in flight. Once the snapshot is durable, the returned function gives the
+   * possible values of each sector: until then, the page cache can evict a write whose loss was already reported.
+   */
+  beginSnapshot(sectors: Iterable<number>): () => Map<number, number[]> {
     const now = this.now();
-    const possible = new Map<number, number[]>();
-    for (const sector of sectors)
-      possible.set(
-        sector,
-        Array.from(this.visible(this.list(sector), now), ({ id }) => id),
-      );
-    return possible;
+    const { evictions } = this;
+    const [possible, afterEviction] = [new Map<number, number[]>(), new Map<number, number[]>()];
+    const idsOf = (list: readonly Candidate[]) => this.visible(list, now).map(({ id }) => id);
+    for (const sector of sectors) {
+      const list = this.list(sector);
+      possible.set(sector, idsOf(list));
+      if (!this.visible(list, now).some((candidate) => this.isGivenUp(candidate))) continue;
+      const evicted = list.map((candidate) => ({
+        ...candidate,
+        hiddenBy: candidate.start < this.givenUpAt ? NEVER : candidate.hiddenBy,
+        visibleBy: this.isGivenUp(candidate) ? NEVER : candidate.visibleBy,
+      }));
+      afterEviction.set(sector, idsOf(evicted));
+    }
+    return () => (this.evictions === evictions ? possible : new Map([...possible, ...afterEviction]));
   }
 
   /** Returns the model of a disk that durably holds `values`. */
@@ -213,6 +226,10 @@ export class ReferenceDisk {
         reference.sectors.set(sector, [{ id, start: -1, end: time, visibleBy: time, durable: true, hiddenBy: NEVER }]);
     }
     return reference;
+  }
+
+  private isGivenUp({ start, durable }: Candidate): boolean {
+    return !durable && start < this.givenUpAt;
   }
 
   private visible(list: readonly Candidate[], start: number): Candidate[] {
