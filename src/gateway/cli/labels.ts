@@ -6,7 +6,7 @@ import { warn } from '../../terminal/output.ts';
 import { quoted } from '../../terminal/text.ts';
 import { repeatable } from './repeated-options.ts';
 
-const ACCOUNT_LABEL = 'archipelago/account';
+export const ACCOUNT_LABEL = 'archipelago/account';
 
 export type Labels = Record<string, string>;
 

@@ -9,7 +9,7 @@ import { printDiagnostic, warn } from '../../terminal/output.ts';
 import { appearance, visible } from '../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../nbd/attaching.ts';
 import { withJobProgress } from './jobs.ts';
-import { ensureLabels, labelChange, labelOption, parseLabels } from './labels.ts';
+import { ACCOUNT_LABEL, ensureLabels, labelChange, labelOption, parseLabels } from './labels.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
 import { remoteUri, requireTcpUri } from './remote-uri.ts';
@@ -129,7 +129,12 @@ function addCreateCommands(volume: Command, session: CliSession): void {
               api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } }),
             );
       if (!asJson) warn(created.warnings);
-      return { json: await ensureLabels(api, created, labels), text: cloneLine(createdVerb(options), created) };
+      const account = labels?.[ACCOUNT_LABEL];
+      const clone = {
+        ...(await ensureLabels(api, created, labels)),
+        ...(account !== undefined && { account: account || null, accountInherited: false }),
+      };
+      return { json: clone, text: cloneLine(createdVerb(options), clone) };
     },
   });
 }

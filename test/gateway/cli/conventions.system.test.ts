@@ -149,6 +149,20 @@ describe('--label', () => {
     expect((await json('volume clone s d --label x=1')).warnings).toEqual([...own, ...(added ?? [])]);
   });
 
+  it.each([
+    ['archipelago/account=other', 'other', false],
+    ['archipelago/account=', null, false],
+    ['x=1', 'demo', true],
+  ])('%s on a clone reports the resulting account', async (label, account, accountInherited) => {
+    overrides = {
+      cloneSnapshot: () => ({ ...admin.volumes.get('a'), account: 'demo', accountInherited: true }),
+      labelVolume: () => ({ labels: {} }),
+    };
+    const command = `volume clone s d --label ${label}`;
+    expect(await json(command)).toMatchObject({ account, accountInherited });
+    expect(/account '(\w+)'/.exec((await run(command)).stdout)?.[1] ?? null).toBe(account);
+  });
+
   it.each(['x', 'a:b=1', 'x=1 --label x=2'])('%s creates nothing', async (label) => {
     expect([(await run(`volume snapshot a s --label ${label}`)).status, remaining().length]).toEqual([2, 3]);
   });
