@@ -48,6 +48,8 @@ export class ReferenceDisk {
    * flush covers them.
    */
   private givenUpAt = 0;
+  /** The start of the last successful flush or snapshot. It has copied what was left of earlier losses. */
+  private repairedAt = 0;
   private evictions = 0;
   private readonly sectors = new Map<number, Candidate[]>();
   /** Writes that are acknowledged but not flushed. */
@@ -117,6 +119,7 @@ export class ReferenceDisk {
   }
 
   endFlush(start: number): void {
+    this.repairedAt = Math.max(this.repairedAt, start);
     if (start > this.forgottenAt) this.forgottenAt = NEVER;
     const now = this.now();
     const rest: Candidate[] = [];
@@ -136,8 +139,12 @@ export class ReferenceDisk {
    * flush must report that.
    */
   forgetPages(): void {
-    this.forgottenAt = this.now();
     this.evictions++;
+    this.doubtUnflushed();
+  }
+
+  private doubtUnflushed(): void {
+    this.forgottenAt = this.now();
     for (const list of this.sectors.values()) {
       if (list.every(({ durable }) => durable)) continue;
       for (const candidate of list) {
@@ -153,7 +160,7 @@ export class ReferenceDisk {
   giveUp(): void {
     this.givenUpAt = this.now();
     this.unflushed = [];
-    this.forgetPages();
+    this.doubtUnflushed();
   }
 
   /** Records that the volume has reloaded its log, without the dropped data. */
@@ -214,7 +221,10 @@ export class ReferenceDisk {
       }));
       afterEviction.set(sector, idsOf(evicted));
     }
-    return () => (this.evictions === evictions ? possible : new Map([...possible, ...afterEviction]));
+    return () => {
+      this.repairedAt = Math.max(this.repairedAt, now);
+      return this.evictions === evictions ? possible : new Map([...possible, ...afterEviction]);
+    };
   }
 
   /** Returns the model of a disk that durably holds `values`. */
@@ -229,7 +239,7 @@ export class ReferenceDisk {
   }
 
   private isGivenUp({ start, durable }: Candidate): boolean {
-    return !durable && start < this.givenUpAt;
+    return !durable && start < this.givenUpAt && this.repairedAt < this.givenUpAt;
   }
 
   private visible(list: readonly Candidate[], start: number): Candidate[] {
