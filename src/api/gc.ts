@@ -95,6 +95,10 @@ const adoptionView = (z: Zod) =>
       .array(z.string())
       .exactOptional()
       .describe('admin API tokens that were revoked according to that backup; since 0.4.0'),
+    unprunedSchedules: z
+      .array(z.string())
+      .exactOptional()
+      .describe('schedules that prune nothing until an update sets their retention; absent if empty; since 0.5.0'),
     collects: z.boolean().describe('GC is enabled again'),
   });
 

@@ -73,8 +73,9 @@ export async function adopt(
   plan = async () => computePlan(options, await options.request('readCopies', {})),
 ): Promise<AdoptionView> {
   const { registry, propose } = options;
-  if (!registry.awaitsAdoption) return { ...NOTHING, collects: true };
-  const { ordered, additions, marks, losses, ...view } = await plan();
+  if (!registry.awaitsAdoption) return { ...NOTHING, ...listUnpruned(registry), collects: true };
+  const { ordered, additions, marks, losses, ...outcome } = await plan();
+  const view = { ...outcome, ...listUnpruned(registry) };
   if (dryRun) return { ...view, collects: false };
   if (!acceptsLoss && (view.copy === null || losses.length > 0))
     throw lossRefusal(view.copy !== null, view.problems, losses);
@@ -98,6 +99,12 @@ const NOTHING = {
   s3SecretChanged: false,
   revokedTokens: [],
 } satisfies Partial<AdoptionView>;
+
+/** The end of an adoption suspends the pruning of every schedule. */
+function listUnpruned({ schedules, awaitsAdoption }: Registry): Pick<AdoptionView, 'unprunedSchedules'> {
+  const unpruned = [...schedules.values()].filter(({ pruningSuspended }) => awaitsAdoption || pruningSuspended);
+  return unpruned.length === 0 ? {} : { unprunedSchedules: unpruned.map(({ name }) => name).sort() };
+}
 
 function backupsIn(
   parts: readonly RegistryBackupPart[],

@@ -114,6 +114,7 @@ function adoptionReport({
   secretRotated,
   s3SecretChanged,
   revokedTokens = [],
+  unprunedSchedules,
   collects,
 }: AdoptionView): string {
   const taken = (name: string, was: string) => (name === was ? 'adopted' : `adopted; formerly '${was}'`);
@@ -150,7 +151,18 @@ function adoptionReport({
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
     collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
     ...unconfirmedUserLines(unconfirmedUsers),
+    ...unprunedScheduleLines(unprunedSchedules),
   ].join('\n');
+}
+
+function unprunedScheduleLines(names: readonly string[] = []): string[] {
+  if (names.length === 0) return [];
+  return [
+    '',
+    'These schedules prune nothing, because the recovery may have missed a protection or a longer retention.',
+    'Protect the snapshots that you need, then run `schedule update NAME --keep N` for each:',
+    ...names.map((name) => `  ${name}`),
+  ];
 }
 
 /** Each backed-up volume causes a warning, and thousands of them would bury the other rows. */

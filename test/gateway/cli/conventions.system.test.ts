@@ -185,6 +185,13 @@ it('schedule info names the volumes that have all labels', async () => {
   expect((await run('schedule info hourly')).stdout).toMatch(/^volumes: +c$/m);
 });
 
+it('gc adopt names the schedules that prune nothing', async () => {
+  const view = await json('gc adopt');
+  expect((await run('gc adopt')).stdout).not.toContain('schedule');
+  overrides = { adopt: () => ({ ...view, unprunedSchedules: ['daily', 'hourly'] }) };
+  expect((await run('gc adopt')).stdout).toMatch(/`schedule update NAME --keep N` for each:\n {2}daily\n {2}hourly\n$/);
+});
+
 it('every command of a long list has a group in the help', () => {
   const program = makeProgram({} as never, {} as never, '');
   const commands = [...program.commands, ...program.commands.find((each) => each.name() === 'volume')!.commands];

@@ -162,6 +162,17 @@ it('takes snapshots after a recovery, but prunes none until its retention is set
   expect(snapshots()).toEqual([nameAt(3), nameAt(3, 'b')]);
 });
 
+it('is named by `gc adopt` until its retention is set again', async () => {
+  const { node, api } = await setUp();
+  const adopt = async (dryRun = false) =>
+    (await api('adopt', { body: { dryRun, acceptLoss: true } })).unprunedSchedules;
+  expect(await adopt()).toBeUndefined();
+  await node.propose({ type: 'recover', incarnation: 1 });
+  expect([await adopt(true), await adopt(), await adopt()]).toEqual([['s'], ['s'], ['s']]);
+  await api('updateSchedule', { name: 's', body: { keep: 1 } });
+  expect(await adopt()).toBeUndefined();
+});
+
 it('never prunes a snapshot that was restored from the trash', async () => {
   const { api, passTo, snapshots } = await setUp({ keep: 1 });
   await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
