@@ -26,7 +26,7 @@ export function proposeKeeping(
   return changeVolume(cluster, { ...request, retryOn: isStale }, async (change) => {
     const { id, kind, labels } = change.record;
     const command = commandFor(change.record);
-    if (kind === 'snapshot' && 'name' in command && !mayHaveBackupName(cluster.registry, change.record))
+    if (kind === 'snapshot' && 'name' in command && !mayKeepName(cluster.registry, change.record, command.name))
       refuseBackupName(command.name, command.type === 'restoreFromTrash' ? restoreHint(id) : undefined);
     const keys = TEMPORARY_LABELS.filter((key) => kind === 'snapshot' && key in labels);
     if (keys.length > 0)
@@ -45,10 +45,12 @@ export function outlastsSession(registry: Registry, record: VolumeRecord): boole
   return isBackupBase(record) && record.originId !== null && registry.byId(record.originId) !== null;
 }
 
-/** Only the name distinguishes an operator's snapshot from those that backups remove and site backups omit. */
-function mayHaveBackupName(registry: Registry, record: VolumeRecord): boolean {
-  const { name } = record.trashed ?? record;
-  return isBackupSnapshot({ kind: record.kind, name }) && outlastsSession(registry, record);
+/**
+ * Only the name distinguishes an operator's snapshot from those that backups remove and site backups omit. An operator
+ * who chooses a new name expects the snapshot to stay, so only its own name may be a reserved one.
+ */
+function mayKeepName(registry: Registry, record: VolumeRecord, name: string): boolean {
+  return name === (record.trashed ?? record).name && outlastsSession(registry, record);
 }
 
 export function refuseBackupName(name: string, hint = 'choose another name'): void {

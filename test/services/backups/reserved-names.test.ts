@@ -65,3 +65,14 @@ it('the protection of a backup snapshot warns that site backups omit it until it
   expect((await api('protectVolume', { name: 'kept' })).warnings).toBeUndefined();
   expect(await inSite()).toEqual(['disk', 'kept']);
 });
+
+it('a base cannot get another reserved name, under which the next backup would still remove it', async () => {
+  const { api, propose, takeAsBackup } = await withDisk();
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  const { id } = await takeAsBackup(name);
+  await propose({ type: 'label', id, labels: { [`${BACKUP_BASE_LABEL}target`]: 'backup' } });
+  const body = { name: `kept-${name}` };
+  await expect(api('renameVolume', { name, body })).rejects.toThrow('reserved for backups');
+  await api('removeVolume', { name });
+  await expect(api('restoreFromTrash', { name, body })).rejects.toThrow('reserved for backups');
+});
