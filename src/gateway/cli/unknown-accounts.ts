@@ -1,4 +1,4 @@
-/** The warning for a misspelled --account. It is no error, because the account may be created later. */
+/** The warning for a misspelled account. It is no error, because the account may be created later. */
 import { type FilterValues, valuesOf } from '../../api/filters.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
@@ -7,12 +7,11 @@ import type { CommandContext } from './leaf.ts';
 
 const LOOKUP_TIMEOUT_MS = 3_000;
 
-export async function warnOfUnknownAccounts({
-  options,
-  client,
-  asJson,
-}: CommandContext<{ account?: FilterValues }>): Promise<void> {
-  if (asJson || options.account === undefined) return;
+export async function warnOfUnknownAccounts(
+  { options, client, asJson }: CommandContext<{ account?: FilterValues }>,
+  accounts = options.account,
+): Promise<void> {
+  if (asJson || !accounts) return;
   const users = await client()
     .then((node) => node.request('listUsers', {}, { timeoutMs: LOOKUP_TIMEOUT_MS }))
     .catch((error: unknown) => {
@@ -20,7 +19,7 @@ export async function warnOfUnknownAccounts({
       if (error instanceof ArchipelagoError) return null;
       throw error;
     });
-  for (const account of valuesOf(options.account))
+  for (const account of valuesOf(accounts))
     if (users?.every((user) => user.account !== account))
       printDiagnostic(
         `warning: account '${visible(account)}' does not exist, or has no user; see \`archipelago account ls\``,

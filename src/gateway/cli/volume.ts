@@ -77,7 +77,7 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       };
       const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
       if (!asJson) await warnOfLookalike(created.name, await client());
-      await warnOfUnknownAccounts(call);
+      await warnOfUnknownAccounts(call, options.account ?? body.labels?.[ACCOUNT_LABEL]);
       return { json: await ensureLabels(api, created, body.labels), text: volumeLine(createdVerb(options), created) };
     },
   });
@@ -130,6 +130,8 @@ function addCreateCommands(volume: Command, session: CliSession): void {
             );
       if (!asJson) warn(created.warnings);
       const account = labels?.[ACCOUNT_LABEL];
+      // The node has already warned of an unknown --account.
+      if (options.account === undefined) await warnOfUnknownAccounts(call, account);
       const clone = {
         ...(await ensureLabels(api, created, labels)),
         ...(account !== undefined && { account: account || null, accountInherited: false }),

@@ -179,6 +179,23 @@ it('an unknown account gets a warning', async () => {
   expect((await run('volume create e --size 1G --account demoo')).stderr).toContain("account 'demoo' does not exist");
 });
 
+it.each(['create d --size 1G', 'clone s d'])(
+  'an unknown account in the label of `volume %s` does too',
+  async (words) => {
+    overrides = {
+      listUsers: () => usersOfDemo('admin'),
+      cloneSnapshot: () => ({ ...admin.volumes.get('a'), account: null, accountInherited: false }),
+      labelVolume: () => ({ labels: {} }),
+    };
+    const stderrFor = async (account: string) => {
+      admin.volumes.delete('d');
+      return (await run(`volume ${words} --label archipelago/account=${account}`)).stderr;
+    };
+    expect([await stderrFor('demo'), await stderrFor('')]).toEqual(['', '']);
+    expect(await stderrFor('demoo')).toContain("account 'demoo' does not exist");
+  },
+);
+
 it('schedule info names the volumes that have all labels', async () => {
   const times = { createdAt: '', nextRunAt: '', runningSince: null, lastRun: null };
   overrides = { scheduleInfo: () => ({ name: 'hourly', labels: { env: 'test', team: 'web' }, ...times }) };
