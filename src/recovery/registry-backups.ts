@@ -1,6 +1,8 @@
 /** Reads and removes registry backups in the store for the control process. */
+import { ArchipelagoError } from '../base/index.ts';
 import type { BackupParts } from '../blocker/index.ts';
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
+import { type BackupOrigin, decodeOrigin } from './registry-backup/format.ts';
 import { LAST_PART } from './registry-backup/sets.ts';
 
 export async function readCopies(copies: BackupParts): Promise<RegistryBackupPart[]> {
@@ -12,10 +14,41 @@ export async function readCopies(copies: BackupParts): Promise<RegistryBackupPar
   return parts;
 }
 
-/** Removes the full backup, part 0, first: the other parts are useless without it. */
+/**
+ * Removes the oldest set first, because a recovery after an interruption would take it for the current state. Within a
+ * set, the full backup goes first: the other parts are useless without it.
+ */
 export async function removeSets(copies: BackupParts, sets: readonly number[]): Promise<void> {
-  for (const set of sets) {
+  for (const set of sets.length > 1 ? await sortByAge(copies, sets) : sets) {
     if (!(await copies.removePart({ set, part: 0 }))) continue;
     for (let part = 1; part <= LAST_PART; part++) await copies.removePart({ set, part });
+  }
+}
+
+type Position = Pick<BackupOrigin, 'incarnation' | 'index'>;
+
+const comparePositions = (a: Position, b: Position) => a.incarnation - b.incarnation || a.index - b.index;
+
+async function sortByAge(copies: BackupParts, sets: readonly number[]): Promise<number[]> {
+  const found: (Position & { set: number })[] = [];
+  for (const set of sets) found.push({ ...(await readPosition(copies, set)), set });
+  return found.sort(comparePositions).map(({ set }) => set);
+}
+
+/** Returns the position of the newest part of a set. */
+async function readPosition(copies: BackupParts, set: number): Promise<Position> {
+  let newest: Position = { incarnation: 0, index: 0 };
+  try {
+    for (let part = 0; part <= LAST_PART; part++) {
+      const bytes = await copies.readPart({ set, part });
+      if (bytes === null) break;
+      const origin = decodeOrigin(bytes, 'a registry backup');
+      if (comparePositions(origin, newest) > 0) newest = origin;
+    }
+    return newest;
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError)) throw error;
+    // An unreadable set may be the newest, and shows a recovery that the others may be outdated. It must not stop GC.
+    return { incarnation: Number.MAX_SAFE_INTEGER, index: 0 };
   }
 }

@@ -16,7 +16,7 @@
  */
 import { constants } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, constants as zlibConstants } from 'node:zlib';
 import { z } from 'zod';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { StoredEntry } from '../../registry/index.ts';
@@ -26,6 +26,8 @@ const FULL = 'archipelago-registry';
 const CHANGES = 'archipelago-registry-changes';
 /** Limit on the decompressed size, far above that of any real registry. */
 const MAX_TEXT_BYTES = constants.MAX_STRING_LENGTH;
+/** This much of a compressed backup contains its header. */
+const HEAD_BYTES = 4096;
 
 const counter = z.int().min(0);
 const origin = {
@@ -39,6 +41,7 @@ const origin = {
   /** ISO 8601. */
   savedAt: z.string(),
 };
+const anyHead = z.object(origin);
 const fullHead = z.strictObject({ format: z.literal(FULL), version: z.literal(VERSION), ...origin });
 const changesHead = z.strictObject({
   format: z.literal(CHANGES),
@@ -112,6 +115,16 @@ export function decodeChanges(
   const { head, entries } = decode(bytes, changesHead, what);
   const { format: _format, version: _version, ...rest } = head;
   return { origin: rest, entries };
+}
+
+/** Reads only the header of a full backup or an incremental part, without the checksum. Throws `corrupt`. */
+export function decodeOrigin(bytes: Uint8Array, what: string): BackupOrigin {
+  try {
+    const text = gunzipSync(bytes.subarray(0, HEAD_BYTES), { finishFlush: zlibConstants.Z_SYNC_FLUSH });
+    return anyHead.parse(JSON.parse(text.toString('utf8', 0, text.indexOf('\n'))));
+  } catch (cause) {
+    throw corrupt(what, 'its header is invalid', cause);
+  }
 }
 
 function decode<Head extends z.ZodType>(

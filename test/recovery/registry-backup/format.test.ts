@@ -2,7 +2,7 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/index.ts';
-import { decodeBackup } from '../../../src/recovery/registry-backup/format.ts';
+import { decodeBackup, decodeOrigin } from '../../../src/recovery/registry-backup/format.ts';
 import { packBackup } from '../../../src/recovery/registry-backup/full-backup.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { hashOf, RegistryHarness } from '../../registry/harness.ts';
@@ -27,6 +27,14 @@ it('contains the whole registry except invitations', async () => {
   expect([...registry.volumes()]).toEqual([...harness.registry.volumes()]);
   expect(registry.nodes()).toEqual(harness.registry.nodes());
   expect(gunzipSync(bytes).toString()).not.toContain(hashOf('secret'));
+});
+
+it('has its origin in its first kilobytes', () => {
+  const prng = new Prng(1);
+  const filler = Array.from({ length: 10_000 }, () => prng.below(1e9)).join('\n');
+  const bytes = gzipSync(`${JSON.stringify(ORIGIN)}\n${filler}`);
+  expect(decodeOrigin(bytes.subarray(0, bytes.length / 2), 'it')).toEqual(ORIGIN);
+  expect(() => decodeOrigin(gzipSync(filler), 'it')).toThrow('its header is invalid');
 });
 
 it('is rejected if it is damaged, truncated or of a newer version', async () => {

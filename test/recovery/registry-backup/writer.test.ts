@@ -3,7 +3,7 @@
  * responses.
  */
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { ArchipelagoError, Prng, silentLog } from '../../../src/base/index.ts';
@@ -211,6 +211,47 @@ it('is deleted from a full store, so that it never refers to data that GC delete
   expect(await group.store.backups.listParts()).toEqual([]);
   await group.pass(2000);
   expect(await group.copy()).toMatchObject({ index: 6 });
+});
+
+it.for([
+  { earlier: ['n1', 'n2'], leader: 'n1' },
+  { earlier: ['n1', 'n2', 'n1'], leader: 'n2' },
+] as const)('never leaves only an older backup while it is deleted: %j', async ({ earlier, leader }) => {
+  const group = new Group();
+  for (const name of earlier) {
+    group.lead(name);
+    await group.pass(1000);
+    group.create(`v${group.term}`);
+    await group.pass(1000);
+    group.nodes.get(name)!.lead(false);
+  }
+  const newest = await group.copy();
+  const { backups } = group.store;
+  const removePart = backups.removePart.bind(backups);
+  const left = new Set<number | undefined>();
+  backups.removePart = async (name) => {
+    left.add((await group.copy())?.index);
+    return removePart(name);
+  };
+  // The new leader's own set is not the newest.
+  group.lead(leader);
+  const fates = [{ done: false, error: new ArchipelagoError('no-space', 'the store is full') }];
+  group.fate = () => fates.pop() ?? { done: true, error: null };
+  await group.nodes.get(leader)!.writer.settle();
+  expect([...left]).toEqual([newest!.index, undefined]);
+});
+
+it('deletes a damaged backup last, because it shows that the others may be outdated', async () => {
+  const group = new Group();
+  group.lead('n1');
+  await group.pass(1000);
+  const { backups } = group.store;
+  const [intact] = await backups.listParts();
+  await backups.writePart({ set: 1, part: 0 }, Buffer.from('damaged'));
+  const removePart = vi.spyOn(backups, 'removePart');
+  await removeSets(backups, [1, intact!.set]);
+  expect([...new Set(removePart.mock.calls.map(([{ set }]) => set))]).toEqual([intact!.set, 1]);
+  expect(await backups.listParts()).toEqual([]);
 });
 
 it('removes the backups of earlier incarnations only once its own includes the adoption', async () => {
