@@ -60,7 +60,6 @@ export async function setUp(level = 5) {
     while (backup !== 'stale' && (await newestStoredState(run)) !== null) await damageStoredBackups(run);
     await recoverNode(cluster, node, state);
     await run.succeed(cluster.start(node));
-    await run.succeed(run.anyNode().services.exports.removeLeftovers());
     if (backup === 'late') await putBack();
   };
   const adopt = async (acceptLoss = false) => {

@@ -1,7 +1,13 @@
 /** Compares the cluster with the model. */
 import { isDeepStrictEqual } from 'node:util';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { DOUBT_LABEL, isBackupSnapshot, type Registry, type VolumeRecord } from '../../../src/registry/index.ts';
+import {
+  DOUBT_LABEL,
+  EXPORT_LABEL,
+  isBackupSnapshot,
+  type Registry,
+  type VolumeRecord,
+} from '../../../src/registry/index.ts';
 import { type Device, IO_READ } from '../../../src/volume/index.ts';
 import { submit } from '../ownership/io.ts';
 import { CELL_BYTES, type Cells, offsetOf, valueIn, ZEROS } from './cells.ts';
@@ -116,8 +122,9 @@ export function labelsOf({ labels }: VolumeRecord): Disk['labels'] {
   return Object.fromEntries(Object.entries(labels).filter(isModeled));
 }
 
-/** The model lacks the snapshots of backups and the hidden volumes of restores. `checkLeftovers` covers them. */
-export const isInternal = (record: VolumeRecord) => isBackupSnapshot(record) || record.importer !== null;
+/** The model lacks temporary snapshots and the hidden volumes of restores. `checkLeftovers` covers them. */
+export const isInternal = (record: VolumeRecord) =>
+  isBackupSnapshot(record) || record.importer !== null || EXPORT_LABEL in record.labels;
 
 function checkUsers(run: Run): void {
   const [found, expected] = [usersOf(run.registry), run.model.users];

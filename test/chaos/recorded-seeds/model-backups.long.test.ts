@@ -30,3 +30,5 @@ it('a removed base returns without its data if the newest registry backup has va
 itCatchesBugsAtRecordedSeeds(MODEL_BACKUPS);
 // The sweeper and the operator remove the same base.
 itRunsClean(MODEL_BACKUPS, [859804841]);
+// A node restarts while a restore clones a temporary snapshot of an existing volume.
+itRunsClean(MODEL_BACKUPS, [735000903]);

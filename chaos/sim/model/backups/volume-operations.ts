@@ -6,9 +6,8 @@ import { readManifest } from '../../../../src/backup/manifest.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { removeWithParts } from '../../../../src/backup/site/retention.ts';
 import { verifyBackups } from '../../../../src/backup/verify.ts';
-import { isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { ZEROS } from '../cells.ts';
-import { checkDisk } from '../checks.ts';
+import { checkDisk, isInternal } from '../checks.ts';
 import { OPERATIONS } from '../operations/index.ts';
 import { collect } from '../operations/maintenance.ts';
 import { endStoreFaults } from '../operations/store-faults.ts';
@@ -150,7 +149,7 @@ export async function checkLeftovers(run: Run): Promise<void> {
   await run.cluster.time.pass(60_000);
   for (const record of run.registry.volumes()) {
     const isBase = Object.keys(record.labels).some((key) => key.includes('backup-base'));
-    if (record.importer !== null || (isBackupSnapshot(record) && !(isBase && run.registry.byId(record.originId!))))
+    if (isInternal(record) && !(isBase && run.registry.byId(record.originId!)))
       run.violate('available', `${record.name} (id ${record.id}) was left behind`);
   }
 }

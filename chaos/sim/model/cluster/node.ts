@@ -137,6 +137,7 @@ export class Node {
     this.services.drainMark.use(this.data.channel);
     await life.begin(this.data.channel, start);
     await this.renewLease();
+    void this.services.exports.removeLeftovers();
   }
 
   private async renewLease(): Promise<void> {
