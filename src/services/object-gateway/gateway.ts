@@ -11,7 +11,8 @@ import { ObjectChild, type ObjectChildOptions } from './child.ts';
 import { GatewaySocket } from './socket.ts';
 import { GatewayWatch } from './watch.ts';
 
-const START_WAIT_MS = 10_000;
+/** A start takes more than 10 s on a busy host. A reverse proxy may end the request, with its new key, after 60 s. */
+const START_WAIT_MS = 30_000;
 
 export class ObjectGateway {
   private readonly options: ObjectChildOptions;
