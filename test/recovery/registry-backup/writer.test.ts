@@ -3,6 +3,7 @@
  * responses.
  */
 
+import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
@@ -252,6 +253,22 @@ it('deletes a damaged backup last, because it shows that the others may be outda
   await removeSets(backups, [1, intact!.set]);
   expect([...new Set(removePart.mock.calls.map(([{ set }]) => set))]).toEqual([intact!.set, 1]);
   expect(await backups.listParts()).toEqual([]);
+});
+
+it('orders the deletions by incarnation, and then by the newest part of each backup', async () => {
+  const { backups } = openMemoryStore();
+  for (const { set, part, ...position } of [
+    { set: 1, part: 0, incarnation: 1, index: 5 },
+    { set: 1, part: 1, incarnation: 1, index: 20 },
+    { set: 2, part: 0, incarnation: 1, index: 10 },
+    { set: 3, part: 0, incarnation: 0, index: 99 },
+  ]) {
+    const head = JSON.stringify({ clusterId: CLUSTER, term: 1, savedAt: '', ...position });
+    await backups.writePart({ set, part }, gzipSync(`${head}\n`));
+  }
+  const removePart = vi.spyOn(backups, 'removePart');
+  await removeSets(backups, [1, 2, 3]);
+  expect([...new Set(removePart.mock.calls.map(([{ set }]) => set))]).toEqual([3, 2, 1]);
 });
 
 it('removes the backups of earlier incarnations only once its own includes the adoption', async () => {
