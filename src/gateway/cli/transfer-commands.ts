@@ -4,10 +4,11 @@ import { IMAGE_FORMATS, type ImageFormat } from '../../images/formats.ts';
 import { descriptorOf } from '../../images/locations.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
-import { labelOption, parseLabels } from './labels.ts';
+import { ACCOUNT_LABEL, labelOption, parseLabels } from './labels.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import type { ProgressForm } from './progress.ts';
 import { blockSizeOption, parseBlockSize, parseSize, sizeField } from './sizes.ts';
+import { warnOfUnknownAccounts } from './unknown-accounts.ts';
 import { allocatedText } from './views.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -64,7 +65,8 @@ function addImportCommand(volume: Command, session: CliSession): void {
       "volume import 'nbds://host/export?tls-certificates=/etc/pki/nbd' copy",
       'volume import rbd:vms/disk1@monday disk1',
     ],
-    async run({ args, options, client, clock, asJson }) {
+    async run(call) {
+      const { args, options, client, clock, asJson } = call;
       const request = {
         source: args[0]!,
         name: checkedName(args[1]!),
@@ -80,6 +82,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
         clock,
         progress: progressForm(options, asJson),
       });
+      await warnOfUnknownAccounts(call, request.labels?.[ACCOUNT_LABEL]);
       const allocated = created.allocatedBytes === null ? '' : `, ${allocatedText(created, formatSize)} allocated`;
       return { json: created, text: `Imported '${visible(created.name)}', ${formatSize(created.size)}${allocated}.` };
     },

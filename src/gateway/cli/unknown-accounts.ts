@@ -8,8 +8,8 @@ import type { CommandContext } from './leaf.ts';
 const LOOKUP_TIMEOUT_MS = 3_000;
 
 export async function warnOfUnknownAccounts(
-  { options, client, asJson }: CommandContext<{ account?: FilterValues }>,
-  accounts = options.account,
+  { client, asJson }: Pick<CommandContext<unknown>, 'client' | 'asJson'>,
+  accounts: FilterValues | undefined,
 ): Promise<void> {
   if (asJson || !accounts) return;
   const users = await client()

@@ -77,7 +77,7 @@ async function showUsage(call: CommandContext<UsageOptions>): Promise<Result> {
     maxAgeMs = ANY_AGE_MS;
     return views;
   });
-  await warnOfUnknownAccounts(call);
+  await warnOfUnknownAccounts(call, call.options.account);
   warn(store === null ? volumes : [...volumes, store], asJson);
   return { json: volumes, text: [usageTable(volumes), ...(store === null ? [] : [storeTable(store)])].join('\n\n') };
 }

@@ -60,7 +60,7 @@ export function addListCommand(volume: Command, session: CliSession): void {
         const isUnknown = error instanceof ArchipelagoError && error.message.includes('Unrecognized key');
         throw isUnknown && without !== undefined ? olderNode('update the node, or omit --without') : error;
       });
-      await warnOfUnknownAccounts(call);
+      await warnOfUnknownAccounts(call, call.options.account);
       const isPart = [...Object.values(filters), options.limit].some((value) => value !== undefined);
       return { json: volumes, text: volumeTable(volumes, isPart) };
     },

@@ -150,13 +150,15 @@ function addSnapshotCommand(volume: Command, session: CliSession): void {
       'No data is copied, and the volume stays online.',
     options: [labelOption(), new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
     examples: ['volume snapshot disk1 disk1@clean'],
-    async run({ args, options, api }) {
+    async run(call) {
+      const { args, options, api } = call;
       const labels = parseLabels(options);
       const created = await api('snapshotVolume', {
         name: checkedName(args[0]!, 'volume'),
         query: { ifMissing: options.ifMissing },
         body: { name: checkedName(args[1]!) },
       });
+      await warnOfUnknownAccounts(call, labels?.[ACCOUNT_LABEL]);
       return { json: await ensureLabels(api, created, labels), text: volumeLine(createdVerb(options), created) };
     },
   });
@@ -282,10 +284,12 @@ function addModifyCommands(volume: Command, session: CliSession): void {
     usage: 'label <volume> <labels...>',
     summary: 'Set labels with KEY=VALUE, or remove them with KEY-',
     examples: ['volume label disk1 owner=web tier=fast', 'volume label disk1 tier-'],
-    async run({ args, rest, api }) {
+    async run(call) {
+      const { args, rest, api } = call;
       const labels = Object.fromEntries(rest.map(labelChange));
       const view = await api('labelVolume', { name: checkedName(args[0]!), body: labels });
       warn(view.warnings);
+      await warnOfUnknownAccounts(call, labels[ACCOUNT_LABEL] ?? undefined);
       return { json: view, text: volumeSheet(view) };
     },
   });

@@ -138,6 +138,12 @@ suite('with --json', () => {
     expect(piped.stdout.slice(0, 64)).toBe(await checksum(cluster().uri('imported', 'n1')));
   });
 
+  it('import warns of an unknown account in a label, and succeeds', async () => {
+    const command = 'archipelago volume import - misspelled --size 1M --label archipelago/account=demoo';
+    const { status, stderr } = await pipeline(cluster(), `echo data | ${command} && archipelago volume rm misspelled`);
+    expect([status, stderr]).toEqual([0, expect.stringContaining("account 'demoo' does not exist")]);
+  });
+
   it('cluster status, from every node', async () => {
     for (const name of cluster().names) {
       const value = await cluster().status(name);

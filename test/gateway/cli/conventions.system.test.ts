@@ -179,17 +179,18 @@ it('an unknown account gets a warning', async () => {
   expect((await run('volume create e --size 1G --account demoo')).stderr).toContain("account 'demoo' does not exist");
 });
 
-it.each(['create d --size 1G', 'clone s d'])(
+it.each(['create d --size 1G --label', 'clone s d --label', 'snapshot a d --label', 'label a'])(
   'an unknown account in the label of `volume %s` does too',
   async (words) => {
     overrides = {
       listUsers: () => usersOfDemo('admin'),
       cloneSnapshot: () => ({ ...admin.volumes.get('a'), account: null, accountInherited: false }),
-      labelVolume: () => ({ labels: {} }),
+      snapshotVolume: () => admin.volumes.get('a'),
+      labelVolume: () => admin.volumes.get('a'),
     };
     const stderrFor = async (account: string) => {
       admin.volumes.delete('d');
-      return (await run(`volume ${words} --label archipelago/account=${account}`)).stderr;
+      return (await run(`volume ${words} archipelago/account=${account}`)).stderr;
     };
     expect([await stderrFor('demo'), await stderrFor('')]).toEqual(['', '']);
     expect(await stderrFor('demoo')).toContain("account 'demoo' does not exist");
