@@ -258,10 +258,11 @@ const STORE_METHODS = {
   writeLeader: method<LeaderRecord>(ESSENTIAL),
   /** Returns the cluster's incarnation. */
   incarnation: method<None, number>(ESSENTIAL),
-  /** These five access the parts of registry backups. `listCopies` returns the set of each part. */
+  /** These six access the parts of registry backups. `listCopies` returns the set of each part. */
   writeCopy: method<RegistryBackupPart>(ESSENTIAL),
   hasCopy: method<PartName, boolean>(ESSENTIAL),
   removeCopies: method<{ sets: readonly number[] }>(ESSENTIAL),
+  invalidateCopies: method<{ sets: readonly number[] }>(ESSENTIAL),
   readCopies: method<None, RegistryBackupPart[]>(ESSENTIAL),
   listCopies: method<None, number[]>(ESSENTIAL),
   /** Lists all volumes that have a non-empty log in the store, including those that the registry lacks. */

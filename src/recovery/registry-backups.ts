@@ -14,22 +14,30 @@ export async function readCopies(copies: BackupParts): Promise<RegistryBackupPar
   return parts;
 }
 
-/**
- * Removes the oldest set first, because a recovery after an interruption would take it for the current state. Within a
- * set, the full backup goes first: the other parts are useless without it.
- */
 export async function removeSets(copies: BackupParts, sets: readonly number[]): Promise<void> {
-  for (const set of sets.length > 1 ? await sortByAge(copies, sets) : sets) {
-    if (!(await copies.removePart({ set, part: 0 }))) continue;
-    for (let part = 1; part <= LAST_PART; part++) await copies.removePart({ set, part });
+  for (const set of await sortByAge(copies, sets)) {
+    // The full backup goes first: the other parts are useless without it. `invalidateSets` may have left only those.
+    const existed = [await copies.removePart({ set, part: 0 }), await copies.removePart({ set, part: 1 })];
+    if (!existed.includes(true)) continue;
+    for (let part = 2; part <= LAST_PART; part++) await copies.removePart({ set, part });
   }
+}
+
+/**
+ * Removes only the full backups, for sets that a new leader may be writing again. The incremental parts stay: they show
+ * a recovery that a backup newer than the remaining ones has been deleted.
+ */
+export async function invalidateSets(copies: BackupParts, sets: readonly number[]): Promise<void> {
+  for (const set of await sortByAge(copies, sets)) await copies.removePart({ set, part: 0 });
 }
 
 type Position = Pick<BackupOrigin, 'incarnation' | 'index'>;
 
 const comparePositions = (a: Position, b: Position) => a.incarnation - b.incarnation || a.index - b.index;
 
-async function sortByAge(copies: BackupParts, sets: readonly number[]): Promise<number[]> {
+/** The oldest set is removed first, because a recovery after an interruption would take it for the current state. */
+async function sortByAge(copies: BackupParts, sets: readonly number[]): Promise<readonly number[]> {
+  if (sets.length < 2) return sets;
   const found: (Position & { set: number })[] = [];
   for (const set of sets) found.push({ ...(await readPosition(copies, set)), set });
   return found.sort(comparePositions).map(({ set }) => set);

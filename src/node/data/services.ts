@@ -14,7 +14,7 @@ import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
 import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
-import { readCopies, removeSets } from '../../recovery/registry-backups.ts';
+import { invalidateSets, readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import {
@@ -150,6 +150,7 @@ export function serviceMethods(
     writeCopy: ({ set, part, bytes }) => data().store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64')),
     hasCopy: async (name) => (await data().store.backups.readPart(name)) !== null,
     removeCopies: ({ sets }) => removeSets(data().store.backups, sets),
+    invalidateCopies: ({ sets }) => invalidateSets(data().store.backups, sets),
     readCopies: () => readCopies(data().store.backups),
     listCopies: async () => (await data().store.backups.listParts()).map(({ set }) => set),
     listLogs: () => listLogs(data().store),

@@ -1,7 +1,7 @@
 /** Assembles the newest registry backup of each incarnation from the parts in the store. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
-import { type BackupOrigin, decodeBackup, decodeChanges } from './format.ts';
+import { type BackupOrigin, decodeBackup, decodeChanges, decodeOrigin } from './format.ts';
 import { LAST_PART } from './sets.ts';
 
 export interface StoredBackup {
@@ -36,7 +36,24 @@ export function findBackups(parts: readonly RegistryBackupPart[], clusterId: str
       problems.push(ArchipelagoError.from(error, 'a registry backup').message);
     }
   }
+  problems.push(...findDeleted(parts, newest));
   return { backups: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
+}
+
+/** Describes the sets that lack their full backup, and are newer than the backup that a recovery would use instead. */
+function findDeleted(parts: readonly RegistryBackupPart[], newest: ReadonlyMap<number, StoredBackup>): string[] {
+  const complete = new Set(parts.filter(({ part }) => part === 0).map(({ set }) => set));
+  const isNewer = ({ bytes }: RegistryBackupPart) => {
+    try {
+      const { incarnation, index } = decodeOrigin(Buffer.from(bytes, 'base64'), 'a registry backup');
+      return index > (newest.get(incarnation)?.origin.index ?? Infinity);
+    } catch {
+      // The age of a damaged part is unknown.
+      return newest.size > 0;
+    }
+  };
+  const deleted = new Set(parts.filter((part) => !complete.has(part.set) && isNewer(part)).map(({ set }) => set));
+  return [...deleted].map((set) => `a registry backup in the store (${set}) lacks its first part`);
 }
 
 /**

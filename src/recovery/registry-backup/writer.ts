@@ -42,6 +42,7 @@ export interface BackupStore {
   hasPart(name: PartName): Promise<boolean>;
   listSets(): Promise<readonly number[]>;
   removeSets(sets: readonly number[]): Promise<void>;
+  invalidateSets(sets: readonly number[]): Promise<void>;
 }
 
 export function backupStoreOf(request: Caller<DataMethods>): BackupStore {
@@ -50,6 +51,7 @@ export function backupStoreOf(request: Caller<DataMethods>): BackupStore {
     hasPart: (name) => request('hasCopy', name),
     listSets: () => request('listCopies', {}),
     removeSets: (sets) => request('removeCopies', { sets }),
+    invalidateSets: (sets) => request('invalidateCopies', { sets }),
   };
 }
 
@@ -137,11 +139,7 @@ export class RegistryBackupWriter implements LeaderWorker {
    */
   async settle(): Promise<void> {
     if (!supports(this.options.registry.level, 'registryBackup')) return;
-    await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
-    const wanted = this.changedIndex;
-    // A deposed leader may have deleted this backup to free space.
-    if (this.baseBackup !== null && !(await this.options.store.hasPart({ set: this.ownSet, part: 0 })))
-      this.requireFullBackup();
+    const wanted = await this.prepareSave();
     while (this.baseBackup === null || this.savedIndex < wanted) {
       if (!this.tenure?.isActive)
         throw new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`);
@@ -165,10 +163,19 @@ export class RegistryBackupWriter implements LeaderWorker {
    * does not write the backup.
    */
   async save(): Promise<boolean> {
-    await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
-    const wanted = this.changedIndex;
+    const wanted = await this.prepareSave();
     while (this.isActive && (this.baseBackup === null || this.savedIndex < wanted)) await this.write();
     return this.isActive;
+  }
+
+  /** Returns the index that the backup must reach to include everything committed before the call. */
+  private async prepareSave(): Promise<number> {
+    await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
+    const wanted = this.changedIndex;
+    // A deposed leader may have deleted this backup because the store was full.
+    if (this.baseBackup !== null && !(await this.options.store.hasPart({ set: this.ownSet, part: 0 })))
+      this.requireFullBackup();
+    return wanted;
   }
 
   /** Deletes the backups of earlier incarnations, once this one's backup includes the result of `gc adopt`. */
@@ -314,6 +321,6 @@ export class RegistryBackupWriter implements LeaderWorker {
     const { raft, store } = this.options;
     this.requireFullBackup();
     await raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
-    await store.removeSets([...new Set(await store.listSets())]);
+    await store.invalidateSets([...new Set(await store.listSets())]);
   }
 }

@@ -12,8 +12,9 @@ import { openMemoryStore, type PartName } from '../../../src/blocker/index.ts';
 import type { LeaderWorkers } from '../../../src/cluster/leader-workers.ts';
 import type { StateChange } from '../../../src/raft/index.ts';
 import { findBackups } from '../../../src/recovery/registry-backup/reader.ts';
+import { setOf } from '../../../src/recovery/registry-backup/sets.ts';
 import { RegistryBackupWriter } from '../../../src/recovery/registry-backup/writer.ts';
-import { readCopies, removeSets } from '../../../src/recovery/registry-backups.ts';
+import { invalidateSets, readCopies, removeSets } from '../../../src/recovery/registry-backups.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { creation, epoch, RegistryHarness } from '../../registry/harness.ts';
@@ -133,6 +134,7 @@ class Node {
       hasPart: async (part: PartName) => (await group.store.backups.readPart(part)) !== null,
       listSets: async () => (await group.store.backups.listParts()).map(({ set }) => set),
       removeSets: (sets: readonly number[]) => group.operate(() => removeSets(group.store.backups, sets)),
+      invalidateSets: (sets: readonly number[]) => group.operate(() => invalidateSets(group.store.backups, sets)),
     };
     const { clock } = group;
     this.writer = new RegistryBackupWriter({
@@ -209,7 +211,7 @@ it('is deleted from a full store, so that it never refers to data that GC delete
   const fates = [{ done: false, error: new ArchipelagoError('no-space', 'the store is full') }];
   group.fate = () => fates.pop() ?? { done: true, error: null };
   await writer.settle();
-  expect(await group.store.backups.listParts()).toEqual([]);
+  expect(findBackups(await readCopies(group.store.backups), CLUSTER)).toEqual({ backups: [], problems: [] });
   await group.pass(2000);
   expect(await group.copy()).toMatchObject({ index: 6 });
 });
@@ -231,8 +233,9 @@ it.for([
   const removePart = backups.removePart.bind(backups);
   const left = new Set<number | undefined>();
   backups.removePart = async (name) => {
+    const existed = await removePart(name);
     left.add((await group.copy())?.index);
-    return removePart(name);
+    return existed;
   };
   // The new leader's own set is not the newest.
   group.lead(leader);
@@ -240,6 +243,67 @@ it.for([
   group.fate = () => fates.pop() ?? { done: true, error: null };
   await group.nodes.get(leader)!.writer.settle();
   expect([...left]).toEqual([newest!.index, undefined]);
+});
+
+/** n1 is deposed while it deletes the backups from a full store. Its first deletion arrives late, and it then crashes. */
+async function deleteBackupOfNextLeader(): Promise<{ group: Group; older: number }> {
+  const group = new Group();
+  for (const name of ['n2', 'n1'] as const) {
+    group.lead(name);
+    group.create(`of-${name}`);
+    await group.pass(1000);
+  }
+  group.nodes.get('n2')!.lead(false);
+  const older = group.log.length;
+  const { backups } = group.store;
+  const removePart = backups.removePart.bind(backups);
+  vi.spyOn(backups, 'removePart').mockImplementation(async (name) => {
+    if (group.leader === 'n2') return name.set === setOf(0, 'n2') ? removePart(name) : Promise.reject('crashed');
+    group.nodes.get('n1')!.lead(false);
+    group.lead('n2');
+    await group.pass(1000);
+    group.create('newest');
+    await group.pass(1000);
+    return removePart(name);
+  });
+  group.create('refused');
+  const fates = [{ done: false, error: new ArchipelagoError('no-space', 'the store is full') }];
+  group.fate = () => fates.pop() ?? { done: true, error: null };
+  await expect(group.nodes.get('n1')!.writer.settle()).rejects.toBe('crashed');
+  return { group, older };
+}
+
+it("does not pass for current after a deposed leader has deleted the next leader's", async () => {
+  const { group, older } = await deleteBackupOfNextLeader();
+  expect(await group.copy()).toEqual({
+    index: older,
+    problems: [`a registry backup in the store (${setOf(0, 'n2')}) lacks its first part`],
+  });
+});
+
+it.each(['save', 'settle'] as const)('is written again by %s after a deposed leader has deleted it', async (method) => {
+  const { group } = await deleteBackupOfNextLeader();
+  await group.nodes.get('n2')!.writer[method]();
+  expect(await group.copy()).toEqual({ index: group.log.length, problems: [] });
+});
+
+it('ignores what is left of an older backup, unless that is damaged', async () => {
+  const group = new Group();
+  for (const name of NAMES) {
+    group.lead(name);
+    await group.pass(1000);
+    group.create(`of-${name}`);
+    await group.pass(1000);
+  }
+  const { backups } = group.store;
+  const set = setOf(0, 'n1');
+  await invalidateSets(backups, [set]);
+  expect(await backups.listParts()).toContainEqual({ set, part: 1 });
+  expect(await group.copy()).toEqual({ index: group.log.length, problems: [] });
+  await backups.writePart({ set, part: 2 }, Buffer.from('damaged'));
+  expect((await group.copy())?.problems).toHaveLength(1);
+  await removeSets(backups, [set]);
+  expect((await backups.listParts()).filter((part) => part.set === set)).toEqual([]);
 });
 
 it('deletes a damaged backup last, because it shows that the others may be outdated', async () => {
