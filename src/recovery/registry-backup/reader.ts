@@ -2,6 +2,7 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
 import { type BackupOrigin, decodeBackup, decodeChanges, decodeOrigin } from './format.ts';
+import { stateOfBackup } from './newest-state.ts';
 import { LAST_PART } from './sets.ts';
 
 export interface StoredBackup {
@@ -36,20 +37,26 @@ export function findBackups(parts: readonly RegistryBackupPart[], clusterId: str
       problems.push(ArchipelagoError.from(error, 'a registry backup').message);
     }
   }
-  problems.push(...findDeleted(parts, newest));
-  return { backups: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
+  const backups = [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation);
+  return { backups, problems: [...problems, ...findDeleted(parts, backups)] };
 }
 
 /** Describes the sets that lack their full backup, and are newer than the backup that a recovery would use instead. */
-function findDeleted(parts: readonly RegistryBackupPart[], newest: ReadonlyMap<number, StoredBackup>): string[] {
+function findDeleted(parts: readonly RegistryBackupPart[], backups: readonly StoredBackup[]): string[] {
   const complete = new Set(parts.filter(({ part }) => part === 0).map(({ set }) => set));
+  // A recovery uses no backup from before an adoption that has ended. GC may take long to remove those.
+  const findAdopted = () => backups.find((backup) => !stateOfBackup(backup).registry.awaitsAdoption);
+  let adoptedIncarnation: number | undefined;
   const isNewer = ({ bytes }: RegistryBackupPart) => {
     try {
       const { incarnation, index } = decodeOrigin(Buffer.from(bytes, 'base64'), 'a registry backup');
-      return index > (newest.get(incarnation)?.origin.index ?? Infinity);
+      const used = backups.find(({ origin }) => origin.incarnation <= incarnation)?.origin;
+      if (used === undefined || (used.incarnation === incarnation && used.index >= index)) return false;
+      adoptedIncarnation ??= findAdopted()?.origin.incarnation ?? 0;
+      return incarnation >= adoptedIncarnation;
     } catch {
       // The age of a damaged part is unknown.
-      return newest.size > 0;
+      return backups.length > 0;
     }
   };
   const deleted = new Set(parts.filter((part) => !complete.has(part.set) && isNewer(part)).map(({ set }) => set));

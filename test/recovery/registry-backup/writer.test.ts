@@ -306,6 +306,40 @@ it('ignores what is left of an older backup, unless that is damaged', async () =
   expect((await backups.listParts()).filter((part) => part.set === set)).toEqual([]);
 });
 
+/** Lets a node lead until its set has a full backup and an incremental part. */
+async function leadAndChange(group: Group, name: 'n1' | 'n2'): Promise<void> {
+  group.lead(name);
+  await group.pass(1000);
+  group.create(`v${group.term}`);
+  await group.pass(1000);
+  group.nodes.get(name)!.lead(false);
+}
+
+it('reports a deleted backup only until a later incarnation has ended its adoption', async () => {
+  const group = new Group();
+  for (const name of NAMES) await leadAndChange(group, name);
+  await invalidateSets(group.store.backups, [setOf(0, 'n2')]);
+  group.commit({ type: 'recover', incarnation: 1 });
+  await leadAndChange(group, 'n1');
+  expect((await group.copy())?.problems).toHaveLength(1);
+  group.commit({ type: 'endAdoption' });
+  await leadAndChange(group, 'n1');
+  expect(await group.copy()).toEqual({ index: group.log.length, problems: [] });
+});
+
+it('does not pass for current if the only backup of a later incarnation was deleted', async () => {
+  const group = new Group();
+  await leadAndChange(group, 'n1');
+  const older = group.log.length;
+  group.commit({ type: 'recover', incarnation: 1 });
+  await leadAndChange(group, 'n2');
+  await invalidateSets(group.store.backups, [setOf(1, 'n2')]);
+  expect(await group.copy()).toEqual({
+    index: older,
+    problems: [`a registry backup in the store (${setOf(1, 'n2')}) lacks its first part`],
+  });
+});
+
 it('deletes a damaged backup last, because it shows that the others may be outdated', async () => {
   const group = new Group();
   group.lead('n1');
