@@ -119,7 +119,7 @@ function backupsIn(
   // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
   const bases = new Set(baseSetsUpTo(registry.incarnation));
   const ofLeaders = earlierIn(parts.filter(({ set }) => !bases.has(set))).backups;
-  const origin = ofLeaders.length > 0 ? backups[0]?.origin : undefined;
+  const origin = ofLeaders[0]?.origin;
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();
   const withoutBase: Registry[] = [];

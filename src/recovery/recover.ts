@@ -94,7 +94,8 @@ async function recoverFrom(
   };
   const own = savedState(origin, [...log.registry.entries()]);
   const parts = await readCopies(store.backups);
-  const newest = newestState(own, findBackups(parts, clusterId).backups.map(stateOfBackup));
+  const { backups, problems } = findBackups(parts, clusterId);
+  const newest = newestState(own, backups.map(stateOfBackup));
   const others = othersOf(config, own.registry, newest.registry);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
   const members = Array.from(statusRecords, ([member, record]) => ({
@@ -110,6 +111,7 @@ async function recoverFrom(
     index,
     source,
     members,
+    ...(problems.length > 0 && { problems }),
     ...tokenReport(newest, revoked),
     ...grantReport(revokedGrants),
     ...userReport(users),

@@ -863,3 +863,12 @@ it('a log that is missing and then restored does not erase the other reasons of 
   expect(lost.marks()).toEqual({ restored: reason, missing: `${LOG_IS_MISSING}; ${reason}` });
   expect(expectedLog(lost.here.volume(missing))).toBe('anything');
 });
+
+it("reports the time of the leader's backup, also if the recovery started from a newer state", async () => {
+  const lost = new Lost();
+  const { savedAt, index } = await lost.copy();
+  lost.backUp();
+  await lost.storeBase(1, 0, index + 1);
+  lost.recover();
+  expect((await lost.adoptAsPlanned()).copy).toEqual({ savedAt, index });
+});

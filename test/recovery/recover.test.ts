@@ -120,6 +120,15 @@ it.each([
   expect(findBackups(await readCopies(store.backups), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
 });
 
+it('names a damaged backup in a dry run, by the number in the names of its parts', async () => {
+  const { config, store, withLog } = await stoppedNode();
+  await withLog((storage) => Survivor.plant(storage, 'a', [...history(false).late.entries()], { index: 50, term: 3 }));
+  const dryRun = () => recover(config, false, { clock, version: versionOf(LATEST_LEVEL) });
+  expect(await dryRun()).not.toHaveProperty('problems');
+  await store.backups.writePart({ set: 0xabc, part: 0 }, Buffer.from('damaged'));
+  expect((await dryRun()).problems).toEqual([expect.stringContaining('(0000000000000abc)')]);
+});
+
 it('revokes the tokens in its own log if the store has no backup, because it may have missed a revocation', async () => {
   const { config, withLog } = await stoppedNode();
   const harness = ownedDisk();

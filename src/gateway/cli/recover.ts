@@ -4,6 +4,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import { type RevokedGrant, revokedGrantLines } from './access.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
+import { unusedBackupLines } from './restore.ts';
 import { startCommand } from './start-command.ts';
 import { type RecoveredTokens, recoveredTokenLines } from './token.ts';
 import { type UnconfirmedUser, unconfirmedUserLines } from './unconfirmed-users.ts';
@@ -21,6 +22,8 @@ export interface Recovery {
    * null if the member left no node status record.
    */
   readonly members: readonly { readonly name: string; readonly missing: number | null }[];
+  /** Registry backups in the store that could not be used, and why. Absent if there are none. */
+  readonly problems?: readonly string[];
   /** Absent if the registry has no admin API tokens. */
   readonly tokens?: RecoveredTokens;
   readonly revokedGrants?: readonly RevokedGrant[];
@@ -50,9 +53,9 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
     local: true,
     async run({ options, asJson }) {
       const found = await recover(options.config, options.iAcceptLoss === true);
-      if (found.incarnation !== null)
-        return { json: found, text: `${missingChangesTable(found)}\n\n${nextSteps(found, options.config)}` };
-      if (!asJson) process.stderr.write(`${missingChangesTable(found)}\n\n`);
+      const report = [missingChangesTable(found), ...unusedBackupLines(found.problems)].join('\n');
+      if (found.incarnation !== null) return { json: found, text: `${report}\n\n${nextSteps(found, options.config)}` };
+      if (!asJson) process.stderr.write(`${report}\n\n`);
       throw new ArchipelagoError(
         'conflict',
         `nothing was changed: ${found.node} would become the only member, and ${missingChangesText(found)}`,

@@ -88,7 +88,7 @@ function report(
     ...(newerAt === null
       ? []
       : ['', `The store has a newer registry backup than the file, as of ${displayTime(newerAt)}: ${outcome}.`]),
-    ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
+    ...unusedBackupLines(problems),
     ...recoveredTokenLines(tokens),
     ...revokedGrantLines(revokedGrants),
     ...unconfirmedUserLines(unconfirmedUsers),
@@ -98,4 +98,11 @@ function report(
     '  archipelago gc adopt              adopt volumes created since the backup; GC is suspended until then',
     '  archipelago cluster invite        for each additional node',
   ].join('\n');
+}
+
+export function unusedBackupLines(problems: readonly string[] = []): string[] {
+  return problems.flatMap((problem) => [
+    '',
+    `Not used, and possibly newer than the restored state: ${visible(problem)}`,
+  ]);
 }

@@ -1,5 +1,5 @@
 /** Assembles the newest registry backup of each incarnation from the parts in the store. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, hex16 } from '../../base/index.ts';
 import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
 import { type BackupOrigin, decodeBackup, decodeChanges, decodeOrigin } from './format.ts';
 import { stateOfBackup } from './newest-state.ts';
@@ -18,6 +18,9 @@ export interface StoredBackups {
   /** Read errors. If there are any, a newer backup may be missing, and these may refer to data that GC has deleted. */
   readonly problems: readonly string[];
 }
+
+/** Both stores have the set in this form in the names of its parts. */
+const describeSet = (set: number) => `a registry backup in the store (${hex16(set)})`;
 
 export function findBackups(parts: readonly RegistryBackupPart[], clusterId: string): StoredBackups {
   const newest = new Map<number, StoredBackup>();
@@ -60,7 +63,7 @@ function findDeleted(parts: readonly RegistryBackupPart[], backups: readonly Sto
     }
   };
   const deleted = new Set(parts.filter((part) => !complete.has(part.set) && isNewer(part)).map(({ set }) => set));
-  return [...deleted].map((set) => `a registry backup in the store (${set}) lacks its first part`);
+  return [...deleted].map((set) => `${describeSet(set)} lacks its first part`);
 }
 
 /**
@@ -72,7 +75,7 @@ function assembleBackup(
   parts: readonly RegistryBackupPart[],
   problems: string[],
 ): StoredBackup {
-  const what = `a registry backup in the store (${full.set})`;
+  const what = describeSet(full.set);
   const backup = decodeBackup(Buffer.from(full.bytes, 'base64'), what);
   const entries = new Map(backup.entries.map(({ key, value }) => [key, value]));
   let { origin } = backup;

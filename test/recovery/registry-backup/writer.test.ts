@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
-import { ArchipelagoError, Prng, silentLog } from '../../../src/base/index.ts';
+import { ArchipelagoError, hex16, Prng, silentLog } from '../../../src/base/index.ts';
 import { openMemoryStore, type PartName } from '../../../src/blocker/index.ts';
 import type { LeaderWorkers } from '../../../src/cluster/leader-workers.ts';
 import type { StateChange } from '../../../src/raft/index.ts';
@@ -277,7 +277,7 @@ it("does not pass for current after a deposed leader has deleted the next leader
   const { group, older } = await deleteBackupOfNextLeader();
   expect(await group.copy()).toEqual({
     index: older,
-    problems: [`a registry backup in the store (${setOf(0, 'n2')}) lacks its first part`],
+    problems: [`a registry backup in the store (${hex16(setOf(0, 'n2'))}) lacks its first part`],
   });
 });
 
@@ -336,7 +336,7 @@ it('does not pass for current if the only backup of a later incarnation was dele
   await invalidateSets(group.store.backups, [setOf(1, 'n2')]);
   expect(await group.copy()).toEqual({
     index: older,
-    problems: [`a registry backup in the store (${setOf(1, 'n2')}) lacks its first part`],
+    problems: [`a registry backup in the store (${hex16(setOf(1, 'n2'))}) lacks its first part`],
   });
 });
 
