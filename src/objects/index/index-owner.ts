@@ -261,6 +261,9 @@ export class IndexOwner {
     // The log must be closed before it is opened again.
     await this.closed;
     const { context } = this;
+    // The sender may be ahead of this node. A refusal would make a drained sender acquire the index itself.
+    // Without a quorum the record stays unknown, which `acquire` reports.
+    if (this.record === null) await context.records?.().catch(() => undefined);
     if (this.declines && !evenIfDrained)
       throw new ArchipelagoError('unavailable', `node ${context.node} is drained`, { hint: 'try again' });
     const { acquired, lease } = await this.acquire();

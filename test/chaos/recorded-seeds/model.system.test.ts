@@ -79,6 +79,9 @@ it('an adoption applies the users of a newer backup after a recovery on a full s
 // At level 3, a recovery brings back a removed clone that was found by its log.
 itRunsClean(MODEL, [700_353_755]);
 
+// A drained node acquired the object index, because the other node had not applied its adoption yet.
+itRunsClean(MODEL, [35]);
+
 itCatchesBugsAtRecordedSeeds(MODEL);
 
 it('a failure is reported with the few steps that lead to it', async () => {
