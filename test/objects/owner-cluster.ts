@@ -39,8 +39,8 @@ export class OwnerCluster {
   }
 
   /** Starts a node. Its lease lasts for ever unless `leaseMs` is given. */
-  start(name: string, leaseMs = Number.POSITIVE_INFINITY): OwnerNode {
-    const node = new OwnerNode(this, name);
+  start(name: string, leaseMs = Number.POSITIVE_INFINITY, overrides: Partial<IndexContext> = {}): OwnerNode {
+    const node = new OwnerNode(this, name, overrides);
     node.renew(leaseMs);
     this.nodes.push(node);
     node.owner.update(this.record);
@@ -98,7 +98,7 @@ export class OwnerNode {
   private readonly lease: NodeLease;
   private uploads = 0;
 
-  constructor(cluster: OwnerCluster, name: string) {
+  constructor(cluster: OwnerCluster, name: string, overrides: Partial<IndexContext> = {}) {
     const { clock } = cluster;
     this.cluster = cluster;
     this.name = name;
@@ -116,6 +116,7 @@ export class OwnerNode {
       bootId: 'boot',
       clock,
       log: silentLog,
+      ...overrides,
     };
     this.owner = new IndexOwner(context);
     this.repairs = new IndexRepairs(context, this.owner);

@@ -262,8 +262,12 @@ export class IndexOwner {
     await this.closed;
     const { context } = this;
     // The sender may be ahead of this node. A refusal would make a drained sender acquire the index itself.
-    // Without a quorum the record stays unknown, which `acquire` reports.
-    if (this.record === null) await context.records?.().catch(() => undefined);
+    if (this.record === null) {
+      await context.records?.().catch((error: unknown) => {
+        // The record stays unknown, which `acquire` reports as a refusal that the sender may retry.
+        this.log.warn({ error: String(error) }, 'cannot read the record of the object index from the registry');
+      });
+    }
     if (this.declines && !evenIfDrained)
       throw new ArchipelagoError('unavailable', `node ${context.node} is drained`, { hint: 'try again' });
     const { acquired, lease } = await this.acquire();

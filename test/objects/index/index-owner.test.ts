@@ -1,6 +1,6 @@
 /** Ownership of the object index: acquisition, leases, fencing, durability, store failures and release. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Epoch, VolumeId } from '../../../src/base/index.ts';
+import { ArchipelagoError, type Epoch, type VolumeId } from '../../../src/base/index.ts';
 import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
 import { CONTAINER, LEASE_WAIT_MS, MAINTENANCE_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
@@ -439,6 +439,27 @@ describe('a failed sync outside a request', () => {
     await failCheckpoint();
     await cluster.run(MAINTENANCE_MS);
     expect(cluster.record).toMatchObject({ owner: null, clean: false });
+  });
+});
+
+describe('a node that has not applied the creation of the index', () => {
+  function startBehind(catchUp: () => Promise<void>): OwnerNode {
+    const records = () => catchUp().then(() => cluster.registry.records());
+    const node = cluster.start('behind', Number.POSITIVE_INFINITY, { records });
+    node.owner.update(null);
+    return node;
+  }
+
+  it('catches up with the registry, and acquires the index', async () => {
+    const node = startBehind(async () => node.owner.update(cluster.record));
+    await node.createContainer();
+    expect(cluster.record.owner).toEqual({ node: 'behind', epoch: 1 });
+  });
+
+  it('refuses the request as not carried out if the registry does not respond', async () => {
+    const node = startBehind(() => Promise.reject(new ArchipelagoError('timeout', 'no quorum')));
+    await expect(node.createContainer()).rejects.toMatchObject({ code: 'unavailable' });
+    expect(cluster.record.owner).toBeNull();
   });
 });
 
