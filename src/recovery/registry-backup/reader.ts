@@ -58,7 +58,7 @@ function findDeleted(parts: readonly RegistryBackupPart[], backups: readonly Sto
       adoptedIncarnation ??= findAdopted()?.origin.incarnation ?? 0;
       return incarnation >= adoptedIncarnation;
     } catch {
-      // The age of a damaged part is unknown.
+      // The age of a damaged part is unknown, and so is whether an undecodable registry has ended its adoption.
       return backups.length > 0;
     }
   };

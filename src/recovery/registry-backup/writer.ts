@@ -270,6 +270,9 @@ export class RegistryBackupWriter implements LeaderWorker {
     const { incarnation, index, term } = origin;
     const bytes = await packBackup(origin, registry.entries());
     await store.writePart({ set: this.ownSet, part: 0 }, bytes);
+    // An empty incremental part lets a recovery detect that a deposed leader has deleted the full backup.
+    const noChanges = changesText({ ...origin, base: index, part: 1 }, []);
+    await store.writePart({ set: this.ownSet, part: 1 }, gzipSync(noChanges));
     // A leader change or a buffer overflow has invalidated this backup meanwhile.
     if (this.changed !== changed) return;
     this.baseBackup = { term, base: index, part: 1 };

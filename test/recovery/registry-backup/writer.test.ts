@@ -246,7 +246,7 @@ it.for([
 });
 
 /** n1 is deposed while it deletes the backups from a full store. Its first deletion arrives late, and it then crashes. */
-async function deleteBackupOfNextLeader(): Promise<{ group: Group; older: number }> {
+async function deleteBackupOfNextLeader(changesLater = true): Promise<{ group: Group; older: number }> {
   const group = new Group();
   for (const name of ['n2', 'n1'] as const) {
     group.lead(name);
@@ -262,7 +262,7 @@ async function deleteBackupOfNextLeader(): Promise<{ group: Group; older: number
     group.nodes.get('n1')!.lead(false);
     group.lead('n2');
     await group.pass(1000);
-    group.create('newest');
+    if (changesLater) group.create('newest');
     await group.pass(1000);
     return removePart(name);
   });
@@ -273,8 +273,11 @@ async function deleteBackupOfNextLeader(): Promise<{ group: Group; older: number
   return { group, older };
 }
 
-it("does not pass for current after a deposed leader has deleted the next leader's", async () => {
-  const { group, older } = await deleteBackupOfNextLeader();
+it.for([
+  { deleted: 'with later changes', changesLater: true },
+  { deleted: 'without later changes', changesLater: false },
+])("does not pass for current after a deposed leader has deleted the next leader's, $deleted", async (when) => {
+  const { group, older } = await deleteBackupOfNextLeader(when.changesLater);
   expect(await group.copy()).toEqual({
     index: older,
     problems: [`a registry backup in the store (${hex16(setOf(0, 'n2'))}) lacks its first part`],

@@ -125,7 +125,7 @@ export const GROUP_BUGS: readonly ModelBug[] = [
   {
     name: 'group-pauses-one-by-one',
     mistake: 'an owner acknowledges the pause of a group, but pauses only for its own snapshot point',
-    seed: 8,
+    seed: 6,
     caughtBy: 'correct-or-error',
     plant: () =>
       replace(members, members.serve, async (original, request) => {
