@@ -5,10 +5,12 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { type Clock, silentLog } from '../../src/base/index.ts';
+import { Command } from 'commander';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { type ArchipelagoError, type Clock, silentLog } from '../../src/base/index.ts';
 import { parseConfig } from '../../src/daemon/config.ts';
 import { openStore } from '../../src/daemon/open-store.ts';
+import { addRecover } from '../../src/gateway/cli/recover.ts';
 import { LevelStorage, Survivor } from '../../src/raft/index.ts';
 import { recover } from '../../src/recovery/recover.ts';
 import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
@@ -127,6 +129,29 @@ it('names a damaged backup in a dry run, by the number in the names of its parts
   expect(await dryRun()).not.toHaveProperty('problems');
   await store.backups.writePart({ set: 0xabc, part: 0 }, Buffer.from('damaged'));
   expect((await dryRun()).problems).toEqual([expect.stringContaining('(0000000000000abc)')]);
+});
+
+it.each([
+  { run: 'a dry run', flags: [], stream: 'stderr', outcome: 'conflict' },
+  { run: 'a recovery', flags: ['--i-accept-loss'], stream: 'stdout', outcome: 'recovered' },
+] as const)('prints a line for a damaged backup in the report of $run', async ({ flags, stream, outcome }) => {
+  const { config, store, withLog } = await stoppedNode();
+  await withLog((storage) => Survivor.plant(storage, 'a', [...history(false).late.entries()], { index: 50, term: 3 }));
+  await store.backups.writePart({ set: 0xabc, part: 0 }, Buffer.from('damaged'));
+  const node = new Command();
+  addRecover(node, { clock, exitStatus: 0 }, (_, acceptsLoss) =>
+    recover(config, acceptsLoss, { clock, version: versionOf(LATEST_LEVEL) }),
+  );
+  const write = vi.spyOn(process[stream], 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const result = node.parseAsync(['recover', '--config', 'node.toml', ...flags], { from: 'user' }).then(
+    () => 'recovered',
+    (error: ArchipelagoError) => error.code,
+  );
+  expect(await result).toBe(outcome);
+  expect(write.mock.calls.map(([text]) => text).join('')).toMatch(
+    /^Not used, and possibly newer than the restored state: .* \(0000000000000abc\) is damaged/m,
+  );
 });
 
 it('revokes the tokens in its own log if the store has no backup, because it may have missed a revocation', async () => {
