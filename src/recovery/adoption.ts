@@ -23,7 +23,7 @@ import {
   type States,
   userChanges,
 } from './registry-backup/newer-changes.ts';
-import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
+import { isNewer, newestState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
 
@@ -115,10 +115,14 @@ function backupsIn(
     return { backups: backups.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
   };
   const { backups, problems } = earlierIn(parts);
-  const states = backups.map(stateOfBackup);
   // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
   const bases = new Set(baseSetsUpTo(registry.incarnation));
   const ofLeaders = earlierIn(parts.filter(({ set }) => !bases.has(set))).backups;
+  // A base may end with uncommitted entries, so its index can exceed that of a newer backup.
+  const states = backups.map((backup) => {
+    const ofLeader = ofLeaders.find(({ origin }) => origin.incarnation === backup.origin.incarnation);
+    return stateOfBackup(ofLeader && isNewer(ofLeader.origin, backup.origin) ? ofLeader : backup);
+  });
   const origin = ofLeaders[0]?.origin;
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();

@@ -1,5 +1,6 @@
 /** `gc adopt` with a real registry, real maps and an in-memory store, when backups are missing, stale or damaged. */
 
+import { gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../src/base/index.ts';
 import type { NodeStore } from '../../src/blocker/index.ts';
@@ -871,4 +872,35 @@ it("reports the time of the leader's backup, also if the recovery started from a
   await lost.storeBase(1, 0, index + 1);
   lost.recover();
   expect((await lost.adoptAsPlanned()).copy).toEqual({ savedAt, index });
+});
+
+it.each([
+  { term: 1, problems: [] },
+  { term: 2, problems: [expect.stringContaining('lacks its first part')] },
+])('compares a deleted backup of term $term with a longer log of term 1', async ({ term, problems }) => {
+  const lost = new Lost();
+  const origin = await lost.copy();
+  const index = origin.index + 1;
+  const changes = changesText({ ...origin, index, term, base: index, part: 1 }, []);
+  await lost.store.backups.writePart({ set: setOf(0, 'b'), part: 1 }, gzipSync(changes));
+  lost.backUp();
+  await lost.storeBase(1, 0, index + 1);
+  lost.recover();
+  expect((await lost.adoptAsPlanned()).problems).toEqual(problems);
+});
+
+it('applies a late backup of a later term, although the log of the recovered node was longer', async () => {
+  const lost = new Lost();
+  const { registry } = lost.harness;
+  const user = { account: 'demo', name: 'dismissed', role: 'owner', keyHash: 'k', changedAtMs: 0 } as const;
+  registry.do({ type: 'addUser', user, tokenSecret: 'f'.repeat(64) });
+  const origin = await lost.copy();
+  lost.backUp();
+  await lost.storeBase(1, 0, origin.index + 2);
+  lost.recover();
+  registry.do({ type: 'removeUser', account: user.account, name: user.name });
+  const late = await packBackup({ ...origin, index: origin.index + 1, term: 2 }, registry.registry.entries());
+  await lost.store.backups.writePart({ set: setOf(0, 'b'), part: 0 }, late);
+  await lost.adoptAsPlanned();
+  expect(lost.here.registry.users()).toEqual([]);
 });

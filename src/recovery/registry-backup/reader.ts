@@ -2,7 +2,7 @@
 import { ArchipelagoError, hex16 } from '../../base/index.ts';
 import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
 import { type BackupOrigin, decodeBackup, decodeChanges, decodeOrigin } from './format.ts';
-import { stateOfBackup } from './newest-state.ts';
+import { isNewer, stateOfBackup } from './newest-state.ts';
 import { LAST_PART } from './sets.ts';
 
 export interface StoredBackup {
@@ -50,11 +50,12 @@ function findDeleted(parts: readonly RegistryBackupPart[], backups: readonly Sto
   // A recovery uses no backup from before an adoption that has ended. GC may take long to remove those.
   const findAdopted = () => backups.find((backup) => !stateOfBackup(backup).registry.awaitsAdoption);
   let adoptedIncarnation: number | undefined;
-  const isNewer = ({ bytes }: RegistryBackupPart) => {
+  const isMissed = ({ bytes }: RegistryBackupPart) => {
     try {
-      const { incarnation, index } = decodeOrigin(Buffer.from(bytes, 'base64'), 'a registry backup');
+      const found = decodeOrigin(Buffer.from(bytes, 'base64'), 'a registry backup');
+      const { incarnation } = found;
       const used = backups.find(({ origin }) => origin.incarnation <= incarnation)?.origin;
-      if (used === undefined || (used.incarnation === incarnation && used.index >= index)) return false;
+      if (used === undefined || !isNewer(found, used)) return false;
       adoptedIncarnation ??= findAdopted()?.origin.incarnation ?? 0;
       return incarnation >= adoptedIncarnation;
     } catch {
@@ -62,7 +63,7 @@ function findDeleted(parts: readonly RegistryBackupPart[], backups: readonly Sto
       return backups.length > 0;
     }
   };
-  const deleted = new Set(parts.filter((part) => !complete.has(part.set) && isNewer(part)).map(({ set }) => set));
+  const deleted = new Set(parts.filter((part) => !complete.has(part.set) && isMissed(part)).map(({ set }) => set));
   return [...deleted].map((set) => `${describeSet(set)} lacks its first part`);
 }
 
