@@ -13,7 +13,7 @@ import { type Command, type CommandValues, DOUBT_LABEL, logOf, type Registry } f
 import type { Caller } from '../rpc/index.ts';
 import type { AdoptionStep, AdoptionSteps } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
-import { baseSetOf, baseSetsUpTo, removeBases } from './registry-backup/base.ts';
+import { baseSetOf, removeBases, withoutBases } from './registry-backup/base.ts';
 import { limitChanges } from './registry-backup/limit-changes.ts';
 import {
   labelChanges,
@@ -116,8 +116,7 @@ function backupsIn(
   };
   const { backups, problems } = earlierIn(parts);
   // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
-  const bases = new Set(baseSetsUpTo(registry.incarnation));
-  const ofLeaders = earlierIn(parts.filter(({ set }) => !bases.has(set))).backups;
+  const ofLeaders = earlierIn(withoutBases(parts, registry.incarnation)).backups;
   // A base may end with uncommitted entries, so its index can exceed that of a newer backup.
   const states = backups.map((backup) => {
     const ofLeader = ofLeaders.find(({ origin }) => origin.incarnation === backup.origin.incarnation);

@@ -17,9 +17,8 @@ import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
 import { unconfirmedUsers, userReport } from './recovered-users.ts';
-import { localBasesOf, storeBase } from './registry-backup/base.ts';
+import { findBackupsBefore, localBasesOf, storeBase } from './registry-backup/base.ts';
 import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
-import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
 
 export interface RecoveryEnvironment {
@@ -94,7 +93,7 @@ async function recoverFrom(
   };
   const own = savedState(origin, [...log.registry.entries()]);
   const parts = await readCopies(store.backups);
-  const { backups, problems } = findBackups(parts, clusterId);
+  const { backups, problems } = findBackupsBefore((await store.incarnation()) + 1, parts, clusterId);
   const newest = newestState(own, backups.map(stateOfBackup));
   const others = othersOf(config, own.registry, newest.registry);
   const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);

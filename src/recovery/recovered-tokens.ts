@@ -6,7 +6,7 @@
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { RecoveredTokens } from '../gateway/cli/token.ts';
 import type { Token } from '../registry/index.ts';
-import { baseSetOf } from './registry-backup/base.ts';
+import { withoutBases } from './registry-backup/base.ts';
 import { isNewer, type SavedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
 
@@ -30,11 +30,7 @@ export function newerStates(
   incarnation: number,
 ): SavedState[] | null {
   // A base is the starting point of a recovery, possibly an interrupted one, and may be a copy of this very state.
-  const bases = new Set(Array.from({ length: incarnation + 1 }, (_, before) => baseSetOf(before + 1)));
-  const { backups, problems } = findBackups(
-    parts.filter(({ set }) => !bases.has(set)),
-    state.origin.clusterId,
-  );
+  const { backups, problems } = findBackups(withoutBases(parts, incarnation + 1), state.origin.clusterId);
   if (backups.length === 0 || problems.length > 0) return null;
   return backups.filter(({ origin }) => isNewer(origin, state.origin)).map(stateOfBackup);
 }

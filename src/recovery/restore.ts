@@ -21,10 +21,9 @@ import type { RecoveryEnvironment } from './recover.ts';
 import { grantReport, unconfirmedGrants } from './recovered-grants.ts';
 import { tokenReport, unconfirmedTokens } from './recovered-tokens.ts';
 import { unconfirmedUsers, userReport } from './recovered-users.ts';
-import { localBasesOf, storeBase } from './registry-backup/base.ts';
+import { findBackupsBefore, localBasesOf, storeBase } from './registry-backup/base.ts';
 import { decodeBackup } from './registry-backup/format.ts';
 import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
-import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
 
 export interface RestoreEnvironment extends RecoveryEnvironment {
@@ -74,7 +73,7 @@ async function restoreFrom(
 ): Promise<Restoration> {
   const { name } = config;
   const parts = await readCopies(store.backups);
-  const { backups, problems } = findBackups(parts, config.clusterId);
+  const { backups, problems } = findBackupsBefore((await store.incarnation()) + 1, parts, config.clusterId);
   const stored = backups.map(stateOfBackup);
   const [newest = null] = stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;

@@ -5,14 +5,17 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { Command } from 'commander';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type ArchipelagoError, type Clock, silentLog } from '../../src/base/index.ts';
-import { parseConfig } from '../../src/daemon/config.ts';
+import { type NodeConfig, parseConfig } from '../../src/daemon/config.ts';
 import { openStore } from '../../src/daemon/open-store.ts';
 import { addRecover } from '../../src/gateway/cli/recover.ts';
 import { LevelStorage, Survivor } from '../../src/raft/index.ts';
 import { recover } from '../../src/recovery/recover.ts';
+import { baseSetOf } from '../../src/recovery/registry-backup/base.ts';
+import { changesText } from '../../src/recovery/registry-backup/format.ts';
 import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../src/recovery/registry-backup/reader.ts';
 import { setOf } from '../../src/recovery/registry-backup/sets.ts';
@@ -131,6 +134,20 @@ it('names a damaged backup in a dry run, by the number in the names of its parts
   expect((await dryRun()).problems).toEqual([expect.stringContaining('(0000000000000abc)')]);
 });
 
+async function runCommand(config: NodeConfig, flags: readonly string[], stream: 'stdout' | 'stderr') {
+  const node = new Command();
+  addRecover(node, { clock, exitStatus: 0 }, (_, acceptsLoss) =>
+    recover(config, acceptsLoss, { clock, version: versionOf(LATEST_LEVEL) }),
+  );
+  const write = vi.spyOn(process[stream], 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const result = await node.parseAsync(['recover', '--config', 'node.toml', ...flags], { from: 'user' }).then(
+    () => 'recovered',
+    (error: ArchipelagoError) => error.code,
+  );
+  return { result, report: write.mock.calls.map(([text]) => text).join('') };
+}
+
 it.each([
   { run: 'a dry run', flags: [], stream: 'stderr', outcome: 'conflict' },
   { run: 'a recovery', flags: ['--i-accept-loss'], stream: 'stdout', outcome: 'recovered' },
@@ -138,20 +155,27 @@ it.each([
   const { config, store, withLog } = await stoppedNode();
   await withLog((storage) => Survivor.plant(storage, 'a', [...history(false).late.entries()], { index: 50, term: 3 }));
   await store.backups.writePart({ set: 0xabc, part: 0 }, Buffer.from('damaged'));
-  const node = new Command();
-  addRecover(node, { clock, exitStatus: 0 }, (_, acceptsLoss) =>
-    recover(config, acceptsLoss, { clock, version: versionOf(LATEST_LEVEL) }),
-  );
-  const write = vi.spyOn(process[stream], 'write').mockReturnValue(true);
-  onTestFinished(() => write.mockRestore());
-  const result = node.parseAsync(['recover', '--config', 'node.toml', ...flags], { from: 'user' }).then(
-    () => 'recovered',
-    (error: ArchipelagoError) => error.code,
-  );
-  expect(await result).toBe(outcome);
-  expect(write.mock.calls.map(([text]) => text).join('')).toMatch(
-    /^Not used, and possibly newer than the restored state: .* \(0000000000000abc\) is damaged/m,
-  );
+  const { result, report } = await runCommand(config, flags, stream);
+  expect(result).toBe(outcome);
+  expect(report).toMatch(/^Not used, and possibly newer than the restored state: .* \(0000000000000abc\) is damaged/m);
+});
+
+it('names a deleted backup and the tokens that it costs, also after an interrupted attempt', async () => {
+  const { config, store, withLog } = await stoppedNode();
+  const harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'createToken', token: tokenNamed('anna') });
+  const entries = [...harness.registry.entries()];
+  await withLog((storage) => Survivor.plant(storage, 'a', entries, { index: 50, term: 3 }));
+  const older = { clusterId, incarnation: 0, savedAt: NOON, index: 40, term: 2 };
+  const newest = { ...older, index: 50, term: 3 };
+  const noChanges = gzipSync(changesText({ ...newest, base: 50, part: 1 }, []));
+  await store.backups.writePart({ set: setOf(0, 'b'), part: 0 }, await packBackup(older, entries));
+  await store.backups.writePart({ set: setOf(0, 'c'), part: 1 }, noChanges);
+  await store.backups.writePart({ set: baseSetOf(1), part: 0 }, await packBackup(newest, entries));
+  const { report } = await runCommand(config, [], 'stderr');
+  expect(report).toContain('lacks its first part');
+  expect(report).toContain('The recovery would revoke these tokens: anna.');
 });
 
 it('revokes the tokens in its own log if the store has no backup, because it may have missed a revocation', async () => {

@@ -55,7 +55,9 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
       const found = await recover(options.config, options.iAcceptLoss === true);
       const report = [missingChangesTable(found), ...unusedBackupLines(found.problems)].join('\n');
       if (found.incarnation !== null) return { json: found, text: `${report}\n\n${nextSteps(found, options.config)}` };
-      if (!asJson) process.stderr.write(`${report}\n\n`);
+      const revoked = found.tokens?.revoked ?? [];
+      const tokens = revoked.length === 0 ? '' : `The recovery would revoke these tokens: ${revoked.join(', ')}.\n\n`;
+      if (!asJson) process.stderr.write(`${report}\n\n${tokens}`);
       throw new ArchipelagoError(
         'conflict',
         `nothing was changed: ${found.node} would become the only member, and ${missingChangesText(found)}`,

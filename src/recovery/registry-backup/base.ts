@@ -5,12 +5,13 @@
  */
 import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { type BackupParts, localBackupParts } from '../../blocker/index.ts';
+import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
 import type { Registry } from '../../registry/index.ts';
 import { readCopies, removeSets } from '../registry-backups.ts';
 import type { RegistryBackup } from './format.ts';
 import { packBackup } from './full-backup.ts';
 import { savedState } from './newest-state.ts';
-import { findBackups } from './reader.ts';
+import { findBackups, type StoredBackups } from './reader.ts';
 import { setOf } from './sets.ts';
 
 /** Not a valid node name, so it cannot collide with one. */
@@ -20,8 +21,28 @@ export function baseSetOf(incarnation: number): number {
   return setOf(incarnation, WRITER);
 }
 
-export function baseSetsUpTo(incarnation: number): number[] {
+function baseSetsUpTo(incarnation: number): number[] {
   return Array.from({ length: incarnation }, (_, before) => baseSetOf(before + 1));
+}
+
+/** Returns the parts that leaders have written. `incarnation` is the last one that may have a base. */
+export function withoutBases(parts: readonly RegistryBackupPart[], incarnation: number): RegistryBackupPart[] {
+  const bases = new Set(baseSetsUpTo(incarnation));
+  return parts.filter(({ set }) => !bases.has(set));
+}
+
+/**
+ * Like `findBackups`, for the recovery that starts `incarnation`. The base of an interrupted attempt may be as new as a
+ * deleted backup, and must not hide it.
+ */
+export function findBackupsBefore(
+  incarnation: number,
+  parts: readonly RegistryBackupPart[],
+  clusterId: string,
+): StoredBackups {
+  const { backups, problems } = findBackups(parts, clusterId);
+  const ofLeaders = findBackups(withoutBases(parts, incarnation), clusterId);
+  return { backups, problems: [...new Set([...problems, ...ofLeaders.problems])] };
 }
 
 /** The bases for which the store had no space. */
