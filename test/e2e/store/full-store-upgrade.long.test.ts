@@ -3,13 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { prepareCluster } from '../../../chaos/process/cluster.ts';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { expectBytes } from '../../contract/store-support.ts';
 import { earlierVersion } from '../../support/released.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';
 import { requireTools } from '../../support/tools.ts';
+import { newCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { objectAccount } from '../support/object-account.ts';
 import { atTestEnd } from '../support/processes.ts';
@@ -22,7 +22,7 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mou
     daemonTest('fails commands with the amount to free, and works again with that amount', async () => {
       const disk = mountSmall('tmpfs', 64 * MIB, atTestEnd);
       const foreign = `${disk}/foreign`;
-      const cluster = await prepareCluster(atTestEnd);
+      const cluster = await newCluster();
       cluster.launcher = join(await earlierVersion(3), 'bin/archipelago.js');
       await cluster.up('--store-directory', `${disk}/store`);
       const account = await objectAccount(cluster);

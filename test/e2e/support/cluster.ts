@@ -27,14 +27,20 @@ export interface StartOptions {
   readonly launcher?: string;
 }
 
-/** Starts a cluster and waits until it is ready. It ends with the test. */
-export async function startCluster({ prepare, launcher, ...options }: StartOptions = {}): Promise<Cluster> {
+/** Returns a cluster that is not started yet. It ends with the test, and prints its logs if the test fails. */
+export async function newCluster(prepare?: PrepareDirectory): Promise<Cluster> {
   const cluster = await prepareCluster(atTestEnd, prepare);
-  if (launcher !== undefined) cluster.launcher = launcher;
   // Runs first, before the logs are removed.
   onTestFinished(({ task }) => {
     if (task.result?.state === 'fail') console.error(cluster.logTails());
   });
+  return cluster;
+}
+
+/** Starts a cluster and waits until it is ready. It ends with the test. */
+export async function startCluster({ prepare, launcher, ...options }: StartOptions = {}): Promise<Cluster> {
+  const cluster = await newCluster(prepare);
+  if (launcher !== undefined) cluster.launcher = launcher;
   await cluster.up(...(await upArguments(options)));
   return cluster;
 }
