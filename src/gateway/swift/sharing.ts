@@ -41,13 +41,14 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
     if (grantsNothing) return next(request, context);
     throw invalid('Only objects and folders can be shared. For a whole container, use X-Container-Read and -Write.');
   }
-  if (!(await core.isEffective(context.core, sharing))) return next(request, context);
+  if (!grantsNothing) await core.requireObjectFeature(context.core, 'sharing');
   if (method !== 'POST') {
     // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others.
     const isDefault = sharing.grants === undefined && grantsNothing && !core.isOwner(context);
     if (query.get('delimiter') && !grantsNothing) throw invalid('A copy of a folder cannot share it. Use POST.');
     return next(request, isDefault || query.get('delimiter') ? context : { ...context, sharing });
   }
+  if (!(await core.canChangeSharing(context))) return next(request, context);
   const target = { ...context, resource: { account, container, name } };
   core.enforceSharing(target, sharing);
   const hasMetadata = Object.keys(parseMetadata('object', headers)).length > 0 || setsExpiry(request);

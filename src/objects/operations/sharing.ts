@@ -56,10 +56,13 @@ export const newLinkToken = (): string => randomBytes(TOKEN_BYTES).toString('hex
 
 const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
 
-/** Returns false for a change that can be skipped: below feature level 4 there is nothing to remove. */
-export async function isEffective(core: ObjectCore, { grants, link }: SharingChange): Promise<boolean> {
-  if (grants?.length || link) await requireObjectFeature(core, 'sharing');
-  return core.data.supports('sharing');
+/**
+ * Returns false below feature level 4, where there is nothing to revoke. Throws if another node has applied that level
+ * earlier than this one, and has shared something in the container.
+ */
+export async function canChangeSharing(context: RequestContext): Promise<boolean> {
+  if (hasSharing(context)) await requireObjectFeature(context.core, 'sharing');
+  return context.core.data.supports('sharing');
 }
 
 /** Revoking the link also ends the public ACL, so that the object is private afterwards. */

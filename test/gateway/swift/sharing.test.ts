@@ -234,10 +234,25 @@ describe('a share', () => {
       await world.status('anna', 'POST demo', { 'x-account-group-team': 'other' }),
       await world.status('anna', `GET ${BOX}?shared`),
       await world.status('anna', `POST ${BOX}/a`, sharing('')),
+      await world.status('anna', `PUT ${BOX}/a`, sharing('')),
       await world.status('bob', 'GET demo'),
       (await world.fetch(`/v1/public/${'0'.repeat(40)}`)).status,
-    ]).toEqual([501, 501, 501, 501, 202, 403, 404]);
+    ]).toEqual([501, 501, 501, 501, 202, 201, 403, 404]);
+    expect(world.sharingKeys()).toEqual([]);
     for (const call of calls) expect(call).not.toHaveBeenCalled();
+  });
+
+  it.each([
+    [sharing('read=other'), sharing('')],
+    [{ 'x-object-public': 'true' }, { 'x-object-public': 'false' }],
+  ])('never ignores the revocation of %o on a node that has not yet applied level 4', async (grant, revocation) => {
+    let isAtLevel4 = true;
+    const world = await newSharers(['a'], { supports: async () => isAtLevel4 });
+    await world.status('anna', `POST ${BOX}/a`, grant);
+    isAtLevel4 = false;
+    expect(await world.status('anna', `POST ${BOX}/a`, revocation)).toBe(501);
+    expect(world.sharingKeys()).not.toEqual([]);
+    expect([await world.status('anna', `PUT ${BOX}/a`, revocation), world.sharingKeys()]).toEqual([201, []]);
   });
 
   it('makes an image count as readable by others, like a link', async () => {

@@ -275,6 +275,16 @@ it('stores nothing new at level 3, and keeps its objects as null versions afterw
   expect(await read('a')).toBe('old');
 });
 
+it('suspends versioning through a node that has not yet applied level 4', async () => {
+  let isAtLevel4 = true;
+  session = await newSession(ENABLED, { supports: async () => isAtLevel4 });
+  isAtLevel4 = false;
+  expect((await session.owner('POST', '/box', SUSPENDED)).status).toBe(204);
+  isAtLevel4 = true;
+  await session.put('a', 'one');
+  expect(await ids()).toEqual(['null']);
+});
+
 it('never issues a number again, after the container is created again or the counter is lost', async () => {
   const { owner, put, objects, table } = session;
   const first = await put('a', 'one');
