@@ -14,7 +14,7 @@ import { openStore } from '../../src/daemon/open-store.ts';
 import { loadOrCreateIdentity } from '../../src/net/index.ts';
 import { LevelStorage, Survivor } from '../../src/raft/index.ts';
 import { baseSetOf } from '../../src/recovery/registry-backup/base.ts';
-import type { BackupOrigin } from '../../src/recovery/registry-backup/format.ts';
+import { type BackupOrigin, changesText } from '../../src/recovery/registry-backup/format.ts';
 import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../src/recovery/registry-backup/reader.ts';
 import { setOf } from '../../src/recovery/registry-backup/sets.ts';
@@ -327,6 +327,15 @@ describe('without a backup file', () => {
     await expectRefusal(null, 'not-found', 'is damaged');
     await lost.copyToStore();
     expect(await run(null)).toMatchObject({ source: 'store', problems: [expect.stringContaining('is damaged')] });
+  });
+
+  it('a deleted backup is reported, also after an interrupted attempt', async () => {
+    await lost.copyToStore({ index: 40 });
+    const newest = { clusterId: CLUSTER_ID, incarnation: 0, index: 50, term: 3, savedAt: LATE };
+    const noChanges = gzipSync(changesText({ ...newest, base: 50, part: 1 }, []));
+    await store.backups.writePart({ set: setOf(0, 'n2'), part: 1 }, noChanges);
+    await store.backups.writePart({ set: baseSetOf(1), part: 0 }, await lost.pack(newest));
+    expect((await run(null)).problems).toEqual([expect.stringContaining('lacks its first part')]);
   });
 
   it('a store without a backup is refused', async () => {

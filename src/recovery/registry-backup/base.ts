@@ -10,7 +10,7 @@ import type { Registry } from '../../registry/index.ts';
 import { readCopies, removeSets } from '../registry-backups.ts';
 import type { RegistryBackup } from './format.ts';
 import { packBackup } from './full-backup.ts';
-import { savedState } from './newest-state.ts';
+import { isNewer, savedState } from './newest-state.ts';
 import { findBackups, type StoredBackups } from './reader.ts';
 import { setOf } from './sets.ts';
 
@@ -94,7 +94,7 @@ export async function storeBase(
       const ofSet = parts.filter((part) => part.set === set);
       const found = findBackups(ofSet, origin.clusterId).backups[0]?.origin;
       if (found !== undefined && found.incarnation < origin.incarnation) return hasAdopted;
-      return found?.incarnation === origin.incarnation && found.index < origin.index;
+      return found?.incarnation === origin.incarnation && found.index < origin.index && !isNewer(found, origin);
     };
     await removeSets(store, [...new Set(parts.map(({ set }) => set))].filter(isOlder));
   }

@@ -11,8 +11,8 @@ import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const originAt = (place: string) => {
-  const [incarnation, index] = place.split('/').map(Number) as [number, number];
-  return { clusterId: CLUSTER, incarnation, index, term: 1, savedAt: NOON };
+  const [incarnation, index, term = 1] = place.split('/').map(Number) as [number, number, number?];
+  return { clusterId: CLUSTER, incarnation, index, term, savedAt: NOON };
 };
 
 async function localBasesWith(places: Record<number, string>) {
@@ -34,6 +34,7 @@ it.each([
   ['no backup', [], false, ['1/50']],
   ['older backups and no free space', ['0/9', '1/30', '1/40', '2/45'], true, ['2/45']],
   ['that very backup and no free space', ['1/40', '1/50'], true, ['1/50']],
+  ['a backup of a later term and no free space', ['1/40', '1/45/2'], true, ['1/45/2']],
 ])('state 1/50 is recovered from a store with %s', async (_, before, isFull, after) => {
   const { backups: copies } = openMemoryStore();
   for (const place of before)
