@@ -1,8 +1,9 @@
 /** Ownership of the object index: acquisition, leases, fencing, durability, store failures and release. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ArchipelagoError, type Epoch, type VolumeId } from '../../../src/base/index.ts';
+import { ArchipelagoError, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
+import { memoryLog } from '../../support/memory-log.ts';
 import { CONTAINER, LEASE_WAIT_MS, MAINTENANCE_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';
 
@@ -443,9 +444,9 @@ describe('a failed sync outside a request', () => {
 });
 
 describe('a node that has not applied the creation of the index', () => {
-  function startBehind(catchUp: () => Promise<void>): OwnerNode {
+  function startBehind(catchUp: () => Promise<void>, log = silentLog): OwnerNode {
     const records = () => catchUp().then(() => cluster.registry.records());
-    const node = cluster.start('behind', Number.POSITIVE_INFINITY, { records });
+    const node = cluster.start('behind', Number.POSITIVE_INFINITY, { records, log });
     node.owner.update(null);
     return node;
   }
@@ -457,8 +458,10 @@ describe('a node that has not applied the creation of the index', () => {
   });
 
   it('refuses the request as not carried out if the registry does not respond', async () => {
-    const node = startBehind(() => Promise.reject(new ArchipelagoError('timeout', 'no quorum')));
+    const { log, lines } = memoryLog();
+    const node = startBehind(() => Promise.reject(new ArchipelagoError('timeout', 'no quorum')), log);
     await expect(node.createContainer()).rejects.toMatchObject({ code: 'unavailable' });
+    expect(JSON.stringify(lines)).toContain('no quorum');
     expect(cluster.record.owner).toBeNull();
   });
 });
