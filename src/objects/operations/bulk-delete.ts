@@ -23,7 +23,7 @@ async function deniedTargets(context: RequestContext, targets: readonly DeleteTa
   const { core, resource } = context;
   const { account } = resource;
   const [guarded, denied] = [new Set<string>(), new Set<DeleteTarget>()];
-  if (!(await core.data.supports('s3'))) return denied;
+  // The lookup is needed at every feature level: this node may lag behind the one that has set a policy.
   await forEachBounded(new Set(targets.map(({ container }) => container)), PARALLEL_LOOKUPS, async (container) => {
     if (hasPolicy(await core.index.look({ account, container, name: null }))) guarded.add(container);
   });

@@ -290,6 +290,19 @@ describe('a Deny', () => {
     expect(await swiftStatus(world, 'anna', 'DELETE bucket')).toBe(403);
   });
 
+  it.each([
+    ['POST ?bulk-delete', { body: 'bucket/folder/kept' }],
+    ['DELETE bucket/folder?delimiter=/', {}],
+  ])('stops %s on a node that has not yet applied level 4', async (line, more) => {
+    let isAtLevel4 = true;
+    const world = await s3World(undefined, { supports: async () => isAtLevel4 });
+    await store(world, 'folder/kept');
+    await setPolicy(world, deny('*', 'DeleteObject', 'bucket/folder/kept'));
+    isAtLevel4 = false;
+    await swift(world, 'anna', line, more);
+    expect((await swift(world, 'anna', 'GET bucket')).body.toString()).toBe('folder/kept\n');
+  });
+
   it('protects the segments of a large object in another container', async () => {
     const world = await worldWith('segment');
     await swift(world, 'anna', 'PUT large');
