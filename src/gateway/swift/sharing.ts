@@ -43,10 +43,12 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
   }
   if (!grantsNothing) await core.requireObjectFeature(context.core, 'sharing');
   if (method !== 'POST') {
-    // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others.
-    const isDefault = sharing.grants === undefined && grantsNothing && !core.isOwner(context);
     if (query.get('delimiter') && !grantsNothing) throw invalid('A copy of a folder cannot share it. Use POST.');
-    return next(request, isDefault || query.get('delimiter') ? context : { ...context, sharing });
+    // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others. Below feature
+    // level 4, released versions accept an empty `X-Object-Sharing` from every writer too.
+    const isSharingOptional =
+      grantsNothing && (sharing.grants === undefined || !(await context.core.data.supports('sharing')));
+    return next(request, query.get('delimiter') ? context : { ...context, sharing, isSharingOptional });
   }
   if (!(await core.canChangeSharing(context))) return next(request, context);
   const target = { ...context, resource: { account, container, name } };

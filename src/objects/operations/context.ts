@@ -67,6 +67,8 @@ export interface RequestContext<Target extends Resource = Resource> {
   readonly openedMs: number;
   /** The share and link that the request sets on the object that it creates. */
   readonly sharing?: SharingChange;
+  /** `sharing` is ignored instead of refused if the client does not own that object. */
+  readonly isSharingOptional?: boolean;
   /** The object that the request creates takes the tags of the one that it replaces, if the client may set tags. */
   readonly keepsTags?: true;
   /** Work that the admin API has started, such as a clone. */

@@ -10,7 +10,7 @@ import type { ConditionKey } from '../policy/conditions.ts';
 import type { BucketPermission } from '../policy/permissions.ts';
 import type { SharingChange } from '../sharing/calls.ts';
 import { EVERY_USER } from '../sharing/grants.ts';
-import { enforce, isAllowed, type RequestContext } from './context.ts';
+import { enforce, isAllowed, isOwner, type RequestContext } from './context.ts';
 
 /** Roles, container ACLs, shares and signed URLs grant the action. A bucket policy allows or denies the permission. */
 const RIGHTS = {
@@ -53,9 +53,13 @@ export function granting<Context extends RequestContext>(context: Context, acl: 
 
 export type GuardedMetadata = Partial<Pick<Metadata, 'deleteAt' | 'attributes'>>;
 
+/** `context` must be that of the written object. A COPY request is opened for its source. */
+export const sharingOfWrite = (context: RequestContext): SharingChange | undefined =>
+  context.isSharingOptional && !isOwner(context) ? undefined : context.sharing;
+
 /** Authorizes a write that leaves the object with this metadata, and with the share and link of the context. */
 export function enforceWrite(context: RequestContext, { deleteAt, attributes }: GuardedMetadata): void {
-  const { sharing } = context;
+  const sharing = sharingOfWrite(context);
   enforceEffect(context, 'write');
   if (sharing !== undefined) enforceSharing(context, sharing);
   if (sharing?.link) enforceEffect(granting(context, 'public-read'), 'write');

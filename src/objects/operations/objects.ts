@@ -20,7 +20,7 @@ import {
   whileAuthorized,
   withoutShares,
 } from './context.ts';
-import { allowsEffect, enforceEffect, enforceWrite, type GuardedMetadata } from './effects.ts';
+import { allowsEffect, enforceEffect, enforceWrite, type GuardedMetadata, sharingOfWrite } from './effects.ts';
 import { conditionsOnRecord, openLargeObject } from './large/open.ts';
 import { enforcePrefixReach } from './large/reach.ts';
 import { checkLock } from './locks.ts';
@@ -137,7 +137,8 @@ export function targetOf({ principal, resource: { account }, found }: RequestCon
 export function writerOf(
   context: RequestContext,
 ): Pick<Commit, 'writer' | 'needsShare' | 'sharing' | 'policyRevision' | 'keepsTags'> {
-  const { principal, sharing, found } = context;
+  const { principal, found } = context;
+  const sharing = sharingOfWrite(context);
   if (sharing !== undefined) enforce(context, 'administer');
   const policyRevision = found.container?.configurations?.policy;
   const keepsTags = context.keepsTags && allowsEffect(context, 'set-tags');

@@ -255,6 +255,38 @@ describe('a share', () => {
     expect([await world.status('anna', `PUT ${BOX}/a`, revocation), world.sharingKeys()]).toEqual([201, []]);
   });
 
+  it.each([sharing(''), { 'x-object-public': 'false' }])(
+    'does not fail the write of another user with %o below level 4',
+    async (revocation) => {
+      const world = await newSharers(['a'], { supports: async () => false });
+      await world.must(`POST ${BOX}`, { 'x-container-write': 'other:bob' });
+      await world.status('bob', 'PUT other/own');
+      await world.status('bob', 'PUT other/own/b');
+      const copy = { ...revocation, destination: 'box/b', 'destination-account': 'AUTH_demo' };
+      expect([
+        await world.status('bob', `PUT ${BOX}/a`, revocation),
+        await world.status('bob', 'COPY other/own/b', copy),
+      ]).toEqual([201, 201]);
+    },
+  );
+
+  it('revokes a link in a copy from another account, only if the client owns the target', async () => {
+    const world = await newSharers(['a']);
+    const link = await world.publish('a');
+    await world.must(`POST ${BOX}`, { 'x-container-write': 'other:bob' });
+    await world.status('bob', 'PUT other/own', { 'x-container-read': 'demo:anna' });
+    await world.status('bob', 'PUT other/own/b');
+    const headers = { 'x-object-public': 'false', destination: 'box/a', 'destination-account': 'AUTH_demo' };
+    const copyAs = async (user: User) => [
+      await world.status(user, 'COPY other/own/b', headers),
+      (await world.fetch(link)).status,
+    ];
+    expect([await copyAs('bob'), await copyAs('anna')]).toEqual([
+      [201, 200],
+      [201, 404],
+    ]);
+  });
+
   it('makes an image count as readable by others, like a link', async () => {
     const world = await newSharers(NAMES);
     const ask = ((name: 'look', request: never) => world.objects[name](request)) as Parameters<typeof isExposed>[0];
