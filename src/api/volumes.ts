@@ -360,6 +360,7 @@ export const volumeOperations = {
         reconnectSeconds: z.number().describe('a reconnect timeout that outlasts every self-healing failure'),
         id: z.string(),
         labels: z.record(z.string(), z.string()),
+        readOnly: z.boolean().exactOptional().describe('true for a snapshot; since 0.6.0'),
       }),
   },
   disconnectClients: {

@@ -337,8 +337,10 @@ function addServeCommands(volume: Command, session: CliSession): void {
       const response = await node.request('volumeUri', input);
       const view = { ...response, uri: localUriFor(options.format, response.uri, response.commonUri) };
       const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
-      // Older nodes do not report `reconnectSeconds`.
-      const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300);
+      // Older nodes do not report `readOnly` or `reconnectSeconds`.
+      const isSnapshot = async () => (await node.request('volumeInfo', { name: input.name })).kind === 'snapshot';
+      const readOnly = options.format !== 'uri' && (view.readOnly ?? (await isSnapshot()));
+      const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300, readOnly);
       return { json: { uri }, text: uri };
     },
   });

@@ -13,8 +13,11 @@ export function localUriFor(format: AttachFormat, uri: string, commonUri: string
   return format === 'libvirt' || format === 'ganeti' ? (commonUri ?? uri) : uri;
 }
 
-/** Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. */
-export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number): string {
+/**
+ * Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. QEMU
+ * refuses a read-only export unless the definition is `readOnly` too.
+ */
+export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number, readOnly = false): string {
   if (format === 'uri') return uri;
   const target = parseNbdUri(uri);
   const usesTls = target.tls !== undefined;
@@ -31,6 +34,7 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
       `    <reconnect delay='${reconnectSeconds}'/>`,
       '  </source>',
       "  <target dev='vda' bus='virtio'/>",
+      ...(readOnly ? ['  <readonly/>'] : []),
       '</disk>',
     ].join('\n');
   }
@@ -47,7 +51,7 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
   // QEMU requires unique node names of at most 31 plain characters.
   if (format === 'qemu') {
     const name = `volume-${crc32(Buffer.from(target.exportName)).toString(16).padStart(8, '0')}`;
-    return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node }));
+    return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node, ...(readOnly && { 'read-only': true }) }));
   }
   // Ganeti passes this as the value of `file=`, where commas must be doubled.
   return `json:${escapeJsonControls(JSON.stringify({ driver: 'raw', file: node }))}`.replaceAll(',', ',,');

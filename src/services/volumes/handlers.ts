@@ -83,7 +83,8 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       // Below level 3, a node may not accept an id as the export name.
       const exportName = supports(registry.level, 'volumeIds') ? name : record.name;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
-      const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds);
+      const readOnly = record.kind === 'snapshot';
+      const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds, readOnly);
       const commonUri = nbdAlias && unixNbdUri(nbdAlias, exportName);
       return {
         uri: format(localUriFor(query.format ?? 'uri', unixNbdUri(nbdSocket, exportName), commonUri)),
@@ -94,6 +95,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         reconnectSeconds,
         id: String(record.id),
         labels: { ...record.labels },
+        readOnly,
       };
     },
     disconnectClients: async ({ name, body }, { signal }) =>

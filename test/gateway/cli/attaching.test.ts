@@ -42,3 +42,8 @@ it('uses the host and port of a TCP URI', () => {
     'reconnect-delay': 7,
   });
 });
+
+it.each([true, false])('marks only a read-only export as such (%s)', (readOnly) => {
+  expect(attachText('libvirt', URI, 1, readOnly).includes('<readonly/>')).toBe(readOnly);
+  expect(attachText('qemu', URI, 1, readOnly).includes('"read-only":true')).toBe(readOnly);
+});

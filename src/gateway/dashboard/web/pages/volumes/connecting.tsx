@@ -30,10 +30,8 @@ async function snippetFor({ volume, name, use, node }: SnippetRequest, signal: A
   if (use === 'map') return `archipelago volume map ${shellWord(name)}${isSnapshot ? ' --read-only' : ''}`;
   if (use === 'export') return `archipelago volume export ${shellWord(name)} ${volume.kind}-${volume.id}.raw`;
   const { uri } = ofVolume(volume.id, await api('volumeUri', { name, query: { node, format: use } }, signal));
-  if (use === 'uri') return uri;
-  if (use === 'libvirt') return isSnapshot ? uri.replace(/<\/disk>$/, '  <readonly/>\n</disk>') : uri;
-  const options = { ...JSON.parse(uri), ...(isSnapshot && { 'read-only': true }) };
-  return `-blockdev ${shellWord(JSON.stringify(options))} -device virtio-blk-pci,drive=${options['node-name']}`;
+  if (use !== 'qemu') return uri;
+  return `-blockdev ${shellWord(uri)} -device virtio-blk-pci,drive=${JSON.parse(uri)['node-name']}`;
 }
 
 export function ConnectCard({ volume, owner }: { volume: Target; owner: string | undefined }) {
