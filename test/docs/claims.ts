@@ -4,7 +4,7 @@ import type { Block } from '../support/manual.ts';
 /** The path of a test file below test/, or the reason why no test can run the block. */
 type Claim = { readonly test: string } | { readonly notRun: string };
 
-export const GUIDES: Claim = { test: 'e2e/manual/guides.long.test.ts' };
+export const GUIDES: Claim = { test: 'e2e/manual/guides.system.test.ts' };
 const RECIPES: Claim = { test: 'e2e/manual/recipes.long.test.ts' };
 const KUBERNETES: Claim = { test: 'e2e/platforms/kubernetes-pods.long.test.ts' };
 const NPM_INSTALL: Claim = { notRun: 'the test hosts cannot reach a registry' };
@@ -19,7 +19,7 @@ const onHosts = (...sections: readonly string[]): Record<string, Claim> =>
 export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> = {
   'docs/getting-started/quick-start.md': {
     'Install the tools': { notRun: 'it installs what the tests themselves run on' },
-    '*': { test: 'e2e/manual/readme.long.test.ts' },
+    '*': { test: 'e2e/manual/readme.system.test.ts' },
   },
   'docs/getting-started/installing.md': {
     ...onHosts(

@@ -1,4 +1,4 @@
-/** The Ganeti provider with an unresponsive or missing node. `test/e2e/platforms/ganeti.long.test.ts` covers normal operation. */
+/** The Ganeti provider with an unresponsive or missing node. `test/e2e/platforms/ganeti.system.test.ts` covers normal operation. */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
