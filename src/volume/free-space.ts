@@ -122,9 +122,9 @@ export class FreeSpaceQueue {
   }
 
   private refuseWhere(isOver: (waiting: Waiting) => boolean): void {
-    const ended = this.waiting.filter(isOver);
-    if (ended.length === 0) return;
-    this.waiting = this.waiting.filter((waiting) => !ended.includes(waiting));
+    const ended = new Set(this.waiting.filter(isOver));
+    if (ended.size === 0) return;
+    this.waiting = this.waiting.filter((waiting) => !ended.has(waiting));
     for (const { io, error } of ended) {
       assert(io !== this.probe, 'the probe is not in the queue');
       io.spaceDeadlineMs = 0;

@@ -48,6 +48,8 @@ export class BlockTable {
   private readonly responses: Responses;
   /** Null for a snapshot: the registry has recorded it, so all its objects are immutable. */
   private readonly closed: ClosedObjects | null;
+  /** The blocks that may be added beyond the budget before the next eviction pass. */
+  private graceBlocks = 0;
 
   constructor(volume: BlockTableOwner, blockStore: BlockStore, budget: BlockBudget, responses: Responses) {
     this.volume = volume;
@@ -64,7 +66,7 @@ export class BlockTable {
 
   /** Adds a block. `generation` is its map entry, or `MISSING` if its page must be loaded first. */
   remember(index: number, generation: number): Block {
-    if (this.budget.isExhaustedFor(this.blocks.size)) this.forgetUnused();
+    if (this.budget.isExhaustedFor(this.blocks.size) && --this.graceBlocks < 0) this.forgetUnused();
     const block = new Block(index);
     this.blocks.set(index, block);
     this.budget.record(block.weight);
@@ -153,13 +155,17 @@ export class BlockTable {
 
   /** Second-chance eviction: blocks used since the last pass stay for one more. */
   private forgetUnused(): void {
+    let busyBlocks = 0;
     for (const block of this.blocks.values()) {
-      if (block.idle && !block.used) {
+      if (!block.idle) busyBlocks++;
+      else if (!block.used) {
         block.releaseObjects();
         this.forget(block);
       }
       block.used = false;
     }
+    // No pass evicts a busy block, so a pass for each new block would take quadratic time.
+    this.graceBlocks = Math.floor(busyBlocks / 4);
   }
 
   /** Drops all blocks, which must be idle. */

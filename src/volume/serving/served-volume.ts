@@ -30,6 +30,7 @@ import { Responses } from './responses.ts';
 import { SealedOwnerships } from './sealed-ownerships.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
+import { ZeroBacklog } from './zero-backlog.ts';
 import { isComplete, withoutWritten, withZeroed } from './zeroed-sub-blocks.ts';
 
 export interface ServedVolumeOptions extends CopyOptions {
@@ -71,6 +72,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
   private readonly freeSpaceQueue: FreeSpaceQueue | null;
   private readonly readAhead: ReadAhead | null;
+  private readonly backlog: ZeroBacklog;
   private readonly idleTasks: StoreTask[] = [];
   private readonly idleSplits: Split[] = [];
   private readonly responses: Responses;
@@ -81,6 +83,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.owned = options.owned;
     this.meter = options.meter ?? null;
     this.responses = new Responses(this.owned, this.meter, this.start.bind(this));
+    this.backlog = new ZeroBacklog(this, this.responses);
     const budget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
     this.blocks = new BlockTable(this, options.blockStore, budget, this.responses);
     this.readAhead = options.readAheadBudget ? new ReadAhead(this, this.responses, options.readAheadBudget) : null;
@@ -119,12 +122,17 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     if (io.kind === IO_FLUSH) {
       this.copyAhead.recordFlush();
       this.responses.respondWhenDurable(io);
-    } else if (io.kind === IO_READ && this.readAhead !== null) this.readAhead.read(io);
+    } else if (io.kind === IO_READ && this.readAhead !== null && !this.backlog.delays(io)) this.readAhead.read(io);
     else if (io.kind === IO_READ || !this.responses.holdChange(io)) this.start(io);
   }
 
   /** Starts an admitted I/O. */
   start(io: VolumeIo): void {
+    if (this.backlog.delays(io)) this.backlog.add(io);
+    else this.startNow(io);
+  }
+
+  startNow(io: VolumeIo): void {
     this.freeSpaceQueue?.supersede(io);
     const index = Math.floor(io.offset / this.blockSizeBytes);
     const start = io.offset - index * this.blockSizeBytes;

@@ -56,3 +56,11 @@ it('counts each source of a block towards the total', () => {
   aged.served.forgetBlocks();
   expect(snapshot(budget).touch(80).open).toBe(80);
 });
+
+it('does not scan all blocks for each new one while none can be evicted', () => {
+  const { served } = snapshot(new BlockBudget({ total: 100, fewestPerVolume: 10, mostPerVolume: 80 }));
+  let visits = 0;
+  const get = () => ++visits < 0;
+  for (let index = 0; index < 2000; index++) Object.defineProperty(served.blockOf(index), 'idle', { get });
+  expect(visits).toBeLessThan(10 * 2000);
+});
