@@ -24,7 +24,8 @@ export class GuestShell {
     }
   }
 
-  static async boot(atEnd: AtEnd, { kernel, initrd }: LinuxImage): Promise<GuestShell> {
+  /** `disks` are the QEMU arguments that attach disks. */
+  static async boot(atEnd: AtEnd, { kernel, initrd }: LinuxImage, disks: readonly string[] = []): Promise<GuestShell> {
     const child = spawn(
       'qemu-system-x86_64',
       [
@@ -43,6 +44,7 @@ export class GuestShell {
         ],
         ...['-kernel', kernel, '-initrd', initrd, '-append', 'console=ttyS0 quiet panic=-1 no_timer_check'],
         ...['-netdev', 'user,id=net', '-device', 'virtio-net-pci,netdev=net'],
+        ...disks,
       ],
       { stdio: ['pipe', 'pipe', 'pipe'] },
     );

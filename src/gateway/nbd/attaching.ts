@@ -15,7 +15,8 @@ export function localUriFor(format: AttachFormat, uri: string, commonUri: string
 
 /**
  * Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. QEMU
- * refuses a read-only export unless the definition is `readOnly` too.
+ * refuses a read-only export unless the definition is `readOnly` too, and drops the guest's trims unless it has
+ * `discard`. Ganeti adds that itself, from its parameter `disk_discard`.
  */
 export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number, readOnly = false): string {
   if (format === 'uri') return uri;
@@ -28,7 +29,7 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
       : `name='${xml(target.host)}' port='${target.port}'`;
     return [
       "<disk type='network' device='disk'>",
-      "  <driver name='qemu' type='raw'/>",
+      `  <driver name='qemu' type='raw'${readOnly ? '' : " discard='unmap'"}/>`,
       `  <source protocol='nbd' name='${xml(target.exportName)}'${usesTls ? " tls='yes'" : ''}>`,
       `    <host ${host}/>`,
       `    <reconnect delay='${reconnectSeconds}'/>`,
@@ -51,7 +52,7 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
   // QEMU requires unique node names of at most 31 plain characters.
   if (format === 'qemu') {
     const name = `volume-${crc32(Buffer.from(target.exportName)).toString(16).padStart(8, '0')}`;
-    return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node, ...(readOnly && { 'read-only': true }) }));
+    return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node, ...(readOnly ? { 'read-only': true } : { discard: 'unmap' }) }));
   }
   // Ganeti passes this as the value of `file=`, where commas must be doubled.
   return `json:${escapeJsonControls(JSON.stringify({ driver: 'raw', file: node }))}`.replaceAll(',', ',,');

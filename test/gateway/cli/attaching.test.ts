@@ -47,3 +47,8 @@ it.each([true, false])('marks only a read-only export as such (%s)', (readOnly) 
   expect(attachText('libvirt', URI, 1, readOnly).includes('<readonly/>')).toBe(readOnly);
   expect(attachText('qemu', URI, 1, readOnly).includes('"read-only":true')).toBe(readOnly);
 });
+
+it('passes the trims of a guest on', () => {
+  expect(attachText('libvirt', URI, 1)).toContain("<driver name='qemu' type='raw' discard='unmap'/>");
+  expect(JSON.parse(attachText('qemu', URI, 1))).toMatchObject({ discard: 'unmap' });
+});
