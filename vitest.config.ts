@@ -44,7 +44,8 @@ const NATIVE: Options = { execArgv: WORKER_FLAGS, experimental: { viteModuleRunn
 const ON_CEPH: Options = { ...NATIVE, env: { ARCHIPELAGO_TEST_STORE: 'rados' } };
 
 function project(name: string, group: Tier, include: string[], options: Options) {
-  return { extends: true, test: { name, include, ...options, ...GROUPS[group] } } as const;
+  const env = { ...options.env, ARCHIPELAGO_TEST_TIER: group };
+  return { extends: true, test: { name, include, ...options, env, ...GROUPS[group] } } as const;
 }
 
 function tier(name: Tier, files: string[], options: Options = {}) {

@@ -23,7 +23,7 @@ packages=(
   awscli python3-boto3 s3cmd restic # clients of S3
   procps iproute2 iptables        # ps, pgrep; ip, tc and iptables, for hosts that exist for one test
   chromium fonts-liberation       # the browser for the tests of the dashboard
-  curl openssl                    # used by the commands in docs/
+  curl jq openssl                 # used by the commands in docs/
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)
   librados-dev libradospp-dev g++ # what the store `rados` is built with
   systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers

@@ -1,9 +1,12 @@
 import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SEED } from './support/seed.ts';
+import { LONG_TOOLS } from './support/tools.ts';
 import { FAST, LONG, LONG_ON_CEPH, ROOT, SYSTEM, SYSTEM_ON_CEPH } from './tiers.ts';
+
+const read = (file: string) => readFileSync(join(ROOT, file), 'utf8');
 
 it('every test file is in a tier, and CI runs none twice', () => {
   const inCi = [...FAST, ...SYSTEM, ...SYSTEM_ON_CEPH];
@@ -12,8 +15,22 @@ it('every test file is in a tier, and CI runs none twice', () => {
 });
 
 it('no file of the fast tier needs root, a system tool or a download', () => {
-  const needsMore = (file: string) => /\b(requireTools|earlierVersion)\(/.test(readFileSync(join(ROOT, file), 'utf8'));
+  const needsMore = (file: string) => /\b(requireTools|earlierVersion)\(/.test(read(file));
   expect(FAST.filter(needsMore)).toEqual([]);
+});
+
+it('CI has a scenario for each feature folder of test/e2e, and for each platform', () => {
+  const inCi = [...SYSTEM, ...SYSTEM_ON_CEPH].filter((file) => /^ *(it|daemonTest)[.(]/m.test(read(file)));
+  const folders = new Set(globSync('test/e2e/*/*.test.ts', { cwd: ROOT }).map((file) => `${dirname(file)}/`));
+  folders.delete('test/e2e/soak/');
+  const named = ['manual/readme', 'manual/guides', 'platforms/ganeti', 'platforms/qemu', 'platforms/vlmc'];
+  const prefixes = [...folders, ...named.map((name) => `test/e2e/${name}`)];
+  expect(prefixes.filter((prefix) => !inCi.some((file) => file.startsWith(prefix)))).toEqual([]);
+});
+
+it('no file of the system tier names a tool that CI does not install', () => {
+  const longTool = new RegExp(`(requireTools\\(|TOOLS = )[^)\\]]*'(${LONG_TOOLS.join('|')})'`);
+  expect([...SYSTEM, ...SYSTEM_ON_CEPH].filter((file) => longTool.test(read(file)))).toEqual([]);
 });
 
 it('the shortcut for equal buffers accepts no others', () => {

@@ -40,10 +40,14 @@ export function splitIsolated(all: readonly string[]): { plain: string[]; isolat
 export const SYSTEM_ON_CEPH = files('e2e/rados/*.system');
 export const SYSTEM = without(files('**/*.system'), SYSTEM_ON_CEPH);
 
-const PROPERTY_TESTS = containing([...FAST, ...SYSTEM], /from 'fast-check'/);
+const HAS_PROPERTIES = /from 'fast-check'/;
+const HAS_LONG_TESTS = /\/long-only\.ts'/;
 
-/** Property tests run here a second time, with a fresh seed. */
-export const LONG = [...without(files('**/*.long'), files('e2e/rados/*')), ...PROPERTY_TESTS];
+/** Property tests run here a second time, with a fresh seed. So do the files with `longOnly` tests. */
+export const LONG = [
+  ...without(files('**/*.long'), files('e2e/rados/*')),
+  ...containing([...FAST, ...SYSTEM], HAS_PROPERTIES, HAS_LONG_TESTS),
+];
 
 export const LONG_ON_CEPH = files(
   'e2e/rados/*.long',
@@ -57,7 +61,7 @@ export const LONG_ON_CEPH = files(
   'e2e/sync/delta.*',
   'e2e/sync/sharing.*',
   'e2e/volumes/usage.*',
-);
+).concat(containing(SYSTEM_ON_CEPH, HAS_LONG_TESTS));
 
 /** What `npm run test:rados` adds to the two lists for Ceph. */
 export const OWNERSHIP_ON_CEPH = files(

@@ -12,7 +12,7 @@ const INSTALL_COMMAND = 'npm run setup:host';
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
 export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 /** Only the long tier needs these, so the command installs them with `--long`. */
-const LONG_TOOLS = [
+export const LONG_TOOLS = [
   'host-variants',
   'kubernetes-packages',
   'mcli',

@@ -3,6 +3,7 @@
  * must not corrupt data when it returns. `bench` measures the failover time.
  */
 import { expect } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { tryQemuIo } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
@@ -55,7 +56,7 @@ daemonTest('a killed owner is replaced, whether or not it led the cluster, and n
   await writer.stop();
 });
 
-daemonTest('an owner is replaced when its control process or its data process stalls', async () => {
+longOnly(daemonTest)('an owner is replaced when its control process or its data process stalls', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 2);
   for (const part of ['control', 'data'] as const) {
@@ -132,7 +133,7 @@ daemonTest('guests of a healthy owner continue while the majority is paused, and
   await pauseMajority(0);
 });
 
-daemonTest('I/O of a dead owner waits without a quorum, and continues when the quorum is restored', async () => {
+longOnly(daemonTest)('I/O of a dead owner waits without a quorum, and continues with one', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 6);
   await cluster.kill('n1', 'n3');

@@ -4,6 +4,7 @@
  */
 import { expect } from 'vitest';
 import { NbdClient } from '../../../src/nbd/client.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { sleep } from '../support/wait.ts';
@@ -46,7 +47,7 @@ daemonTest(
   },
 );
 
-daemonTest('a client disconnected during a node restart stays disconnected, and its write is dropped', async () => {
+longOnly(daemonTest)('a client disconnected during a restart stays so, and its write is dropped', async () => {
   const cluster = await startWithFront(3);
   await cluster.createVolume('disk', '1M');
   const [gone, stays] = [

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
 import { pipeline, qemuIo, temporaryDirectory } from '../support/clients.ts';
@@ -119,7 +120,7 @@ requireTools(['chromium', 'qemu-io', 'python3'])('the volume pages', () => {
     expect(await namesWith('disk')).toEqual(['disk@1']);
   });
 
-  daemonTest('names and labels stay text, and the snippets work whatever the name', async () => {
+  longOnly(daemonTest)('names and labels stay text, and the snippets work whatever the name', async () => {
     const odd = ['--help', '..', '__proto__', 'a\u202eb', 'a\uffffb'];
     const { id } = await create(MARKUP, { odd: MARKUP, constructor: 'x' });
     for (const name of odd) await create(name, { odd: MARKUP });
@@ -187,7 +188,7 @@ requireTools(['chromium', 'qemu-io', 'python3'])('the volume pages', () => {
     }
   });
 
-  daemonTest('bulk actions show a result for each volume, and touch only the rows that the user chose', async () => {
+  longOnly(daemonTest)('bulk actions show each result, and touch only the chosen rows', async () => {
     const names = ['bulk-a', 'bulk-b', 'bulk-busy', 'bulk-reborn'];
     for (const name of names) await create(name);
     await attach(cluster(), 'bulk-busy', 'n2');

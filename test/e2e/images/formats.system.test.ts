@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { bootSector } from '../../../chaos/process/qemu/guest.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { compare, nbdkit, pipeline, temporaryDirectory } from '../support/clients.ts';
 import { shareCluster, type VolumeInfo } from '../support/cluster.ts';
@@ -80,26 +81,29 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     copyFileSync(at('disk.qcow2'), at('cloud.img'));
   });
 
-  it.each([
-    'disk.qcow2',
-    'compressed.qcow2',
-    'disk.vmdk',
-    'stream.vmdk',
-    'disk.vhdx',
-    'disk.vdi',
-    'disk.VHD',
-    'fixed.vhd',
-    'fixed.vhd.gz',
-    'disk.raw.gz',
-    'disk.raw.xz',
-    'disk.qcow2.xz',
-    'disk.raw.zst',
-    'disk.raw.bz2',
-    'machine.ova',
-  ])('is imported when its extension matches its content: %s', async (name) => {
+  const expectImport = async (name: string) => {
     expect(await importing(name)).toMatchObject({ status: 0 });
     await expectTheDisk();
-  });
+  };
+
+  it.each(['disk.qcow2', 'disk.raw.xz', 'machine.ova'])('is imported: %s', expectImport);
+
+  longOnly(
+    it.each([
+      'compressed.qcow2',
+      'disk.vmdk',
+      'stream.vmdk',
+      'disk.vhdx',
+      'disk.vdi',
+      'disk.VHD',
+      'fixed.vhd',
+      'fixed.vhd.gz',
+      'disk.raw.gz',
+      'disk.qcow2.xz',
+      'disk.raw.zst',
+      'disk.raw.bz2',
+    ]),
+  )('is imported when its extension matches its content: %s', expectImport);
 
   it('is exported unchanged, in formats that qemu-img reads', async () => {
     await cluster().json('volume', 'import', at('disk.vmdk'), 'volume');
@@ -115,7 +119,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await expectTheDisk();
   });
 
-  it('needs --format when only its content suggests another format', async () => {
+  longOnly(it)('needs --format when only its content suggests another format', async () => {
     await expectRefusal(
       await importing('cloud.img'),
       2,
@@ -153,7 +157,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await cluster().json('volume', 'rm', 'volume');
   });
 
-  it('is refused when its content does not match its extension or --format', async () => {
+  longOnly(it)('is refused when its content does not match its extension or --format', async () => {
     copyFileSync(disk, at('raw.vmdk'));
     await expectRefusal(
       await importing('raw.vmdk'),
@@ -167,19 +171,21 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await expectRefusal(await importing('two.ova'), 2, /two.ova contains 2 disks: stream.vmdk, disk.vmdk/);
   });
 
-  it.each([
-    'disk.qcow2',
-    'disk.vmdk',
-    'stream.vmdk',
-    'disk.vdi',
-    'disk.vhdx',
-    'fixed.vhd',
-    'disk.raw.gz',
-    'disk.raw.xz',
-    'disk.raw.zst',
-    'disk.raw.bz2',
-    'machine.ova',
-  ])('is refused when it is truncated: %s', async (name) => {
+  longOnly(
+    it.each([
+      'disk.qcow2',
+      'disk.vmdk',
+      'stream.vmdk',
+      'disk.vdi',
+      'disk.vhdx',
+      'fixed.vhd',
+      'disk.raw.gz',
+      'disk.raw.xz',
+      'disk.raw.zst',
+      'disk.raw.bz2',
+      'machine.ova',
+    ]),
+  )('is refused when it is truncated: %s', async (name) => {
     const half = at(`half-${name}`);
     copyFileSync(at(name), half);
     truncateSync(half, Math.floor(statSync(half).size / 2));
@@ -190,7 +196,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     ]);
   });
 
-  it('is refused when less than one qcow2 cluster is missing', async () => {
+  longOnly(it)('is refused when less than one qcow2 cluster is missing', async () => {
     const whole = statSync(at('disk.qcow2')).size;
     copyFileSync(at('disk.qcow2'), at('almost.qcow2'));
     truncateSync(at('almost.qcow2'), whole - 512);
@@ -224,7 +230,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     }
   });
 
-  it('with an external data file needs --allow-backing', async () => {
+  longOnly(it)('with an external data file needs --allow-backing', async () => {
     writeFileSync(at('data.raw'), Buffer.alloc(MIB, 'x'));
     await run('qemu-img', [
       'create',
@@ -243,7 +249,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await cluster().json('volume', 'rm', 'volume');
   });
 
-  it('whose backing file is a URL causes no network connection', async () => {
+  longOnly(it)('whose backing file is a URL causes no network connection', async () => {
     let calls = 0;
     const server = createServer((socket) => {
       calls++;

@@ -4,6 +4,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { checkInstalledDashboard } from '../support/dashboard.ts';
@@ -50,26 +51,26 @@ function untestedPackages(installed: string): string[] {
 }
 
 suite('npm install --global', () => {
-  it.each([
-    ['the packed archive', "the system's Node"],
-    ['a git address', 'Node 24'],
-  ] as const)('of %s, on %s', async (origin, node) => {
-    const [prefix, directory] = [temporaryDirectory(), temporaryDirectory()];
-    const environment = { PATH: [join(prefix, 'bin'), ...NODES[node]].join(delimiter), ARCHIPELAGO_SOCKET: '' };
-    const user = (program: string, ...args: string[]) => run(program, args, { directory, environment });
-
-    await user('npm', 'install', '--global', '--prefix', prefix, '--prefer-offline', await ORIGINS[origin]());
-    const packages = join(prefix, 'lib/node_modules/archipelago/node_modules');
-    expect(existsSync(join(packages, 'libp2p'))).toBe(true);
-    expect(developmentPackages()).toContain('vitest');
-    expect(developmentPackages().filter((name) => existsSync(join(packages, name)))).toEqual([]);
-    expect(untestedPackages(packages)).toEqual([]);
-
-    const archipelago = (...args: string[]) => user('archipelago', ...args);
-    atTestEnd(() => archipelago('down'));
-    await archipelago('up', '--detach');
-    await writeHereReadThere(archipelago);
-    await checkInstalledDashboard(atTestEnd, ['archipelago'], { cwd: directory, env: environment });
-    expect(await user('vlmc', 'list')).toBe('disk\nfirst\n');
-  });
+  it("of the packed archive, on the system's Node", () => installAndUse('the packed archive', "the system's Node"));
+  longOnly(it)('of a git address, on Node 24', () => installAndUse('a git address', 'Node 24'));
 });
+
+async function installAndUse(origin: keyof typeof ORIGINS, node: keyof typeof NODES): Promise<void> {
+  const [prefix, directory] = [temporaryDirectory(), temporaryDirectory()];
+  const environment = { PATH: [join(prefix, 'bin'), ...NODES[node]].join(delimiter), ARCHIPELAGO_SOCKET: '' };
+  const user = (program: string, ...args: string[]) => run(program, args, { directory, environment });
+
+  await user('npm', 'install', '--global', '--prefix', prefix, '--prefer-offline', await ORIGINS[origin]());
+  const packages = join(prefix, 'lib/node_modules/archipelago/node_modules');
+  expect(existsSync(join(packages, 'libp2p'))).toBe(true);
+  expect(developmentPackages()).toContain('vitest');
+  expect(developmentPackages().filter((name) => existsSync(join(packages, name)))).toEqual([]);
+  expect(untestedPackages(packages)).toEqual([]);
+
+  const archipelago = (...args: string[]) => user('archipelago', ...args);
+  atTestEnd(() => archipelago('down'));
+  await archipelago('up', '--detach');
+  await writeHereReadThere(archipelago);
+  await checkInstalledDashboard(atTestEnd, ['archipelago'], { cwd: directory, env: environment });
+  expect(await user('vlmc', 'list')).toBe('disk\nfirst\n');
+}

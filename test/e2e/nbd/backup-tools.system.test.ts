@@ -5,6 +5,7 @@ import { expect } from 'vitest';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { attachText } from '../../../src/gateway/nbd/attaching.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { compare, nbdsh, qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -99,7 +100,7 @@ requireTools(['nbdsh', 'nbdcopy', 'nbdinfo', 'qemu-img', 'qemu-io', 'openssl'])(
     await expect(update('disk@2', 'disk', forwarded, replaceBase)).rejects.toThrow('Input/output error');
   });
 
-  daemonTest('QEMU connects over TLS, and is refused without a certificate or for another volume', async () => {
+  longOnly(daemonTest)('QEMU connects over TLS, but only with a certificate and a grant', async () => {
     const [, other] = [await create('web'), await create('other')];
     const config = join(cluster().directory, 'n1/node.toml');
     const { host } = loadConfig(config).objects!;

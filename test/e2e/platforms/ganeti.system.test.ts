@@ -8,6 +8,7 @@ import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { NbdClient } from '../../../src/nbd/client.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -108,7 +109,7 @@ suite("Ganeti's disks", () => {
   const fails = async (device: Device, command: string) =>
     /failed|error/i.test(await qemu(device, command).catch((error) => `error ${error}`));
 
-  it('get their I/O limits when they are created and opened', async () => {
+  longOnly(it)('get their I/O limits when they are created and opened', async () => {
     const disk = newDisk('limited', 8, { iops: '500', bandwidth: '20M', burst: '30s' });
     await host('n1').do('Create', disk);
     expect(await info('limited')).toMatchObject({ limits: { iops: 500, bandwidth: 20 * MIB, burstSeconds: 30 } });
@@ -177,7 +178,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', 'renamed'])).error?.code).toBe('not-found');
   });
 
-  it('have a grown device when `grow` returns, even if the device helper is slow', async () => {
+  longOnly(it)('have a grown device when `grow` returns, even if the device helper is slow', async () => {
     const disk = newDisk('slow', 16);
     const { device } = await host('n1').do('Create', disk);
     const record = readFileSync(join(folder('n1'), 'mapped', (await info('slow')).id), 'utf8');
@@ -195,7 +196,7 @@ suite("Ganeti's disks", () => {
     expect((await sectors) * 512).toBe(32 * MIB);
   });
 
-  it('are exported with their current data when an interrupted export has left its snapshot', async () => {
+  longOnly(it)('are exported with their current data when an interrupted export has left its snapshot', async () => {
     const disk = newDisk('exported', 16);
     const n1 = host('n1');
     const made = await n1.do('Create', disk);
@@ -217,7 +218,7 @@ suite("Ganeti's disks", () => {
     expect((await n1.try('Snapshot', disk)).error, 'a volume with that name is not replaced').toMatch(/is taken/);
   });
 
-  it("release an adopted volume with its data and labels, and never adopt a stopped instance's disk", async () => {
+  longOnly(it)("release an adopted volume intact, and never adopt a stopped instance's disk", async () => {
     const n1 = host('n1');
     await cluster().json('volume', 'create', 'precious', '--size', '16M');
     await cluster().json('volume', 'label', 'precious', 'archipelago/account=first', 'tier=gold');
@@ -247,7 +248,7 @@ suite("Ganeti's disks", () => {
     await run('qemu-io', ['-f', 'raw', '-c', 'read -P 7 0 1M', cluster().uri('precious', 'n1')]);
   });
 
-  it('can be removed after `gnt-instance migrate --cleanup` closes them without a detach', async () => {
+  longOnly(it)('can be removed after `gnt-instance migrate --cleanup` closes them without a detach', async () => {
     const disk = newDisk('cleaned-up', 16);
     await host('n1').do('Create', disk);
     await host('n2').do('Close', disk);
@@ -256,7 +257,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', 'cleaned-up'])).error?.code).toBe('not-found');
   });
 
-  it('can be removed despite a stale device on another host, but not while a client uses them', async () => {
+  longOnly(it)('can be removed despite a stale device on another host, but not while a client uses them', async () => {
     const disk = newDisk('forgotten', 16);
     const [n1, n2] = [host('n1'), host('n2')];
     await n1.do('Create', disk);
@@ -277,7 +278,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', 'forgotten'])).error?.code).toBe('not-found');
   });
 
-  it('are snapshotted before adoption on a node that cannot check whether Ganeti wipes disks', async () => {
+  longOnly(it)('are snapshotted before adoption on a node that cannot check whether Ganeti wipes disks', async () => {
     const settings = join(folder('n2'), 'providers/archipelago/settings');
     const original = readFileSync(settings, 'utf8');
     atTestEnd(async () => writeFileSync(settings, original));
@@ -303,7 +304,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', await snapshotOf(onCandidate)])).error?.code).toBe('not-found');
   });
 
-  it('stay with a guest that `gnt-instance migrate --cleanup` finds on the target', async () => {
+  longOnly(it)('stay with a guest that `gnt-instance migrate --cleanup` finds on the target', async () => {
     const disk = newDisk('arrived', 16);
     await host('n1').do('Create', disk);
     for (const node of ['n1', 'n2']) await host(node).do('Open', disk, false, false);
@@ -315,7 +316,7 @@ suite("Ganeti's disks", () => {
     await host('n2').do('Remove', disk);
   });
 
-  it('follow an instance that migrates, fails to migrate, and loses its host', async () => {
+  longOnly(it)('follow an instance that migrates, fails to migrate, and loses its host', async () => {
     const disk = newDisk(null, 32);
     const [n1, n2, n3] = [host('n1'), host('n2'), host('n3')];
     const at1 = await n1.do('Create', disk);

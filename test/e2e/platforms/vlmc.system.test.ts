@@ -2,6 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -60,7 +61,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('vlmc', () => {
     await fails('remove volume4', 'vlmc removal failed', /volume4/);
   });
 
-  it('opens and locks for the host that it runs on', async () => {
+  longOnly(it)('opens and locks for the host that it runs on', async () => {
     await prints('create opened -s 4', '');
     await prints('open opened', 'Volume opened\n');
     await prints('open opened', 'Volume opened\n');
@@ -78,7 +79,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('vlmc', () => {
     await prints('close opened', 'Volume closed\n', 'n2');
   });
 
-  it('maps volumes as devices', async () => {
+  longOnly(it)('maps volumes as devices', async () => {
     await prints('showmapped', 'No volumes mapped\n\n');
     await prints('create device1 -s 16', '');
     const { status, stdout, stderr } = await at('n1', 'map', 'device1');
@@ -99,7 +100,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('vlmc', () => {
     await fails('map device2', "device2: Cannot map volume 'device2'.", /device2/);
   });
 
-  it('rejects invalid arguments', async () => {
+  longOnly(it)('rejects invalid arguments', async () => {
     for (const [words, complaint] of [
       ['', 'vlmc: error: too few arguments'],
       ['create', 'vlmc create: error: too few arguments'],

@@ -6,6 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect } from 'vitest';
 import { done, epochOf, expectBytes, owner, pattern, readOf, volumeId } from '../../contract/store-support.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from '../support/ceph.ts';
 import { startCluster } from '../support/cluster.ts';
@@ -98,7 +99,7 @@ suite('a stopped owner', () => {
     expect(header).not.toBeNull();
   });
 
-  daemonTest('is replaced while an OSD is stalled, and no guest write is undone when both resume', async () => {
+  longOnly(daemonTest)('is replaced while an OSD is stalled, and no guest write is undone', async () => {
     const ceph = await sharedCeph();
     const cluster = await startCluster();
     await cluster.createVolume('disk', '64M');

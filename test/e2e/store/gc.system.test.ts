@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { allocatedBytes, filesBelow } from '../../../chaos/process/store-files.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { checksum, qemuIo } from '../support/clients.ts';
 import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts';
@@ -97,7 +98,7 @@ suite('garbage collection', () => {
   });
 });
 
-suite('a node that dies during garbage collection', () => {
+longOnly(suite)('a node that dies during garbage collection', () => {
   it('is replaced by another node, which frees the rest', async () => {
     const cluster = await startCluster();
     const before = stored(cluster);
