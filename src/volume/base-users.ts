@@ -135,10 +135,13 @@ function isFounder({ kind, originId }: VolumeRecord): boolean {
 
 /**
  * Returns true if the base may be a block of a stored object. The object index has no lookup by block, so such a base
- * always counts as shared. A founder has a root if it was cloned from an object, or reverted.
+ * always counts as shared. A founder has a root if it was cloned from an object, or reverted. Its GC scope shows
+ * what it has written itself.
  */
 function mayBelongToObject(source: MergeSource, index: number, ancestor: VolumeRecord): boolean {
-  return source.index !== index || (source.isOldest && isFounder(ancestor) && mayInherit(ancestor, source));
+  if (source.index !== index) return true;
+  if (ancestor.gcScope !== undefined && source.generation >= ancestor.gcScope.firstGeneration) return false;
+  return source.isOldest && isFounder(ancestor) && mayInherit(ancestor, source);
 }
 
 /** Returns true if the first map of the volume or snapshot is recent enough to refer to the source. */

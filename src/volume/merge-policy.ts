@@ -7,6 +7,8 @@ import { type MergeSource, withoutSources } from './serving/merge-candidates.ts'
 
 /** Merges leave a tenth of the store free, or this much if that is less. */
 const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
+/** The share of the headroom that stays free even of merges that free space, in case GC has stopped. */
+const GUEST_SHARE = 1 / 16;
 
 /** Returns null if merging is disabled. `checkpoint` writes a checkpoint of the volume's map. */
 export function createMergePolicy(
@@ -27,7 +29,13 @@ export function createMergePolicy(
     async hasSpaceFor(bytes) {
       const { usedBytes, availableBytes } = await blockStore.status();
       if (availableBytes === null) return true;
-      return availableBytes - bytes >= Math.min((usedBytes + availableBytes) / 10, MAX_HEADROOM_BYTES);
+      return availableBytes - bytes >= headroomOf(usedBytes + availableBytes);
+    },
+    async scarceSpace() {
+      const { kind, usedBytes, availableBytes } = await blockStore.status();
+      const freeBytes = availableBytes ?? 0;
+      const budgetBytes = (freeBytes - GUEST_SHARE * headroomOf(usedBytes + freeBytes)) / 2;
+      return { budgetBytes, countsHoles: kind === 'rados' };
     },
     async releaseBases(isUrgent) {
       // GC keeps every block object that the journal mentions.
@@ -35,4 +43,8 @@ export function createMergePolicy(
       if (isUrgent) await registry.propose<'requestCollection'>({ type: 'requestCollection' });
     },
   };
+}
+
+function headroomOf(totalBytes: number): number {
+  return Math.min(totalBytes / 10, MAX_HEADROOM_BYTES);
 }

@@ -127,6 +127,21 @@ class Host {
     }
   }
 
+  async revert(name: string, snapshot: string): Promise<void> {
+    await this.close(name);
+    const { id, epoch } = this.record(name);
+    this.harness.do({ type: 'revert', id, epoch, snapshotId: this.record(snapshot).id });
+  }
+
+  /** Leaves this much free in a store that has much other data. */
+  async limitSpace(freeBytes: number): Promise<void> {
+    const limitBytes = (await this.usedBytes()) + freeBytes;
+    vi.spyOn(this.store, 'status').mockImplementation(async () => {
+      const availableBytes = limitBytes - (await this.usedBytes());
+      return { kind: 'memory', location: '', usedBytes: 20 * BLOCK, availableBytes };
+    });
+  }
+
   async wait(minutes: number): Promise<void> {
     for (let step = 0; step < 6 * minutes; step++) {
       this.clock.advance(10_000);
@@ -356,9 +371,7 @@ test('removing the snapshots of a reverted volume frees what it had overwritten'
     await host.write('source', 6 * night * SUB, 2, 8 * SUB);
     await host.snapshot('source', `night-${night}`);
   }
-  await host.close('source');
-  const { id, epoch } = host.record('source');
-  host.harness.do({ type: 'revert', id, epoch, snapshotId: host.record('night-3').id });
+  await host.revert('source', 'night-3');
   await host.device('source');
   await host.wait(1);
   expect(await host.usedBytes()).toBe(BLOCKS * BLOCK + 32 * SUB);
@@ -366,6 +379,9 @@ test('removing the snapshots of a reverted volume frees what it had overwritten'
   await host.wait(1);
   await host.collect();
   expect(await host.usedBytes()).toBe(BLOCKS * BLOCK + 26 * SUB);
+  await host.remove('image');
+  await host.wait(1);
+  expect(await host.collect()).toBe(BLOCKS);
   expect(await host.changed('source')).toEqual([...Array(26).keys()]);
 });
 
@@ -408,6 +424,7 @@ test('a clone of an object never merges the blocks of the object', async () => {
   harness.do({ type: 'cloneFile', generation, root, name: 'vm', account: '', ...sizes, createdAt: NOON });
   await host.touch('vm', 3);
   await host.snapshot('vm', 'night');
+  await host.revert('vm', 'night');
   await host.touch('vm', 4);
   await host.remove('night');
   expect(await host.growth()).toBe(0);
@@ -425,6 +442,27 @@ test('GC can free the first bases while a long merge is still running', async ()
     .mockReturnValue(new Promise(() => undefined));
   await host.wait(1);
   expect(await host.collect()).toBe(blocks + 1);
+});
+
+test('while space is low, only merges that free space run, the best first, and leave some to the guests', async () => {
+  const host = await Host.withImage();
+  for (const [block, subBlocks] of [40, 48, 56, 48].entries())
+    await host.write('source', block * BLOCK, 2, subBlocks * SUB);
+  await host.limitSpace(32 * SUB);
+  const before = await host.usedBytes();
+  await host.wait(11);
+  expect(await host.usedBytes(), 'the snapshot keeps the bases').toBe(before);
+  await host.remove('image');
+  const commands = vi.spyOn(host.harness, 'apply');
+  await host.wait(1);
+  expect(await host.usedBytes()).toBe(before + 8 * SUB);
+  expect(commands).toHaveBeenCalledWith({ type: 'requestCollection' });
+  for (let round = 0; round < 2; round++) {
+    await host.collect();
+    await host.wait(2);
+  }
+  expect(await host.collect()).toBe(BLOCKS);
+  expect(await host.changed('source')).toEqual([...Array(40).keys()]);
 });
 
 test('a nearly full store is not filled further, is polled rarely, and is merged once it has space', async () => {

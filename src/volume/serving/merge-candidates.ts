@@ -4,10 +4,14 @@ import { type BlockEntry, countUnits, UNITS } from '../../mapper/index.ts';
 
 /** While snapshots keep a source, fewer overwritten units than this are not worth a copy. */
 const MIN_DEAD_UNITS = UNITS / 16;
+/** While space is low, a merge must free at least this share of what it copies. */
+const MIN_YIELD = 1 / 16;
 
 export interface MergeSource extends ObjectName {
-  /** The volume has overwritten some of its units. */
-  readonly hasDeadUnits: boolean;
+  /** The units that a merge copies. */
+  readonly units: number;
+  /** The units that the volume has overwritten. */
+  readonly deadUnits: number;
   /** Merging it copies no more than the volume has overwritten, so it pays even if the volume's snapshots use it. */
   readonly isMostlyDead: boolean;
   /** It is the last source of its entry. A volume has written all the others. */
@@ -29,7 +33,7 @@ export function toCandidate(index: number, entry: BlockEntry, isLive: boolean, u
     const deadUnits = peakUnits - units;
     // Two immutable halves would otherwise take turns in being merged after every snapshot.
     const isMostlyDead = deadUnits >= Math.max(MIN_DEAD_UNITS, isLive ? units : units + 1);
-    return { ...name, hasDeadUnits: deadUnits > 0, isMostlyDead, isOldest: position === entry.sources.length - 1 };
+    return { ...name, units, deadUnits, isMostlyDead, isOldest: position === entry.sources.length - 1 };
   });
   return { index, sources: sources.slice(isLive ? 1 : 0), isDivisible: usesExtents };
 }
@@ -45,7 +49,23 @@ export function withoutSources(
   return candidates.flatMap((candidate) => {
     const rest = candidate.sources.filter((source) => !mustStay(source, candidate.index));
     if (rest.length === candidate.sources.length) return candidate;
-    const sources = rest.filter(({ hasDeadUnits }) => hasDeadUnits);
+    const sources = rest.filter(({ deadUnits }) => deadUnits > 0);
     return candidate.isDivisible && sources.length > 0 ? { ...candidate, sources } : [];
   });
+}
+
+export function copiedUnits({ sources }: MergeCandidate): number {
+  return sources.reduce((sum, { units }) => sum + units, 0);
+}
+
+/** Returns the candidates that are worth scarce space, the best first. */
+export function rankByYield(candidates: readonly MergeCandidate[]): MergeCandidate[] {
+  const yieldOf = (candidate: MergeCandidate) =>
+    candidate.sources.reduce((sum, { deadUnits }) => sum + deadUnits, 0) / copiedUnits(candidate);
+  return candidates.filter((candidate) => yieldOf(candidate) >= MIN_YIELD).sort((a, b) => yieldOf(b) - yieldOf(a));
+}
+
+/** Makes the policy reject the sources that the volume's snapshots use: merging those frees nothing yet. */
+export function withoutMostlyDead(candidate: MergeCandidate): MergeCandidate {
+  return { ...candidate, sources: candidate.sources.map((source) => ({ ...source, isMostlyDead: false })) };
 }

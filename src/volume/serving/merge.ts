@@ -29,7 +29,7 @@ import type { Block } from './block.ts';
 import { readExtents } from './composed-reads.ts';
 import type { CopyRules } from './copy-rules.ts';
 import { checkDeadData, SAMPLED_UNITS } from './dead-data.ts';
-import { type MergeCandidate, toCandidate } from './merge-candidates.ts';
+import { copiedUnits, type MergeCandidate, rankByYield, toCandidate, withoutMostlyDead } from './merge-candidates.ts';
 import { createObject, writeSparse } from './own-object.ts';
 
 /** Units copied in one step, during which guest I/O to the block waits: 256 KiB of the default 4 MiB. */
@@ -62,6 +62,11 @@ export interface MergePolicy {
   forgetUser(log: VolumeId): boolean;
   /** Returns true if the store can spare these bytes until GC has freed the bases. */
   hasSpaceFor(bytes: number): Promise<boolean>;
+  /**
+   * Returns what one scan may still copy when `hasSpaceFor` is false, and whether holes may count, as in a pool quota.
+   * Without it, merges wait for free space.
+   */
+  scarceSpace?(): Promise<{ readonly budgetBytes: number; readonly countsHoles: boolean }>;
   /** Lets GC free the bases of the merged blocks: at once if `isUrgent`, and otherwise in its next cycle. */
   releaseBases(isUrgent: boolean): Promise<void>;
 }
@@ -105,8 +110,12 @@ export class Merger {
   /** The blocks that the next scan examines, unless they change before it. */
   private due = new Set<number>();
   private isWholeMapDue = false;
-  /** The current scan has met an error, or a store without free space. */
+  /** The current scan has met an error. */
   private hasFailed = false;
+  /** What the current scan may still copy, once it has found space to be low. */
+  private budgetBytes: number | null = null;
+  /** The pauses before the next scan. */
+  private pauses = 1;
   private running = false;
 
   constructor(volume: MergedVolume, policy: MergePolicy) {
@@ -128,6 +137,8 @@ export class Merger {
 
   examineWholeMap(): void {
     this.isWholeMapDue = true;
+    // An operator who removes a snapshot to free space must not wait for the backoff.
+    this.pauses = 1;
     this.start();
   }
 
@@ -142,11 +153,14 @@ export class Merger {
   }
 
   private async run(): Promise<void> {
-    for (let pauses = 1; this.hasWork && !this.volume.revoked; ) {
-      for (let pause = 0; pause < pauses && !this.volume.revoked; pause++) await this.policy.rateLimiter.pause();
+    while (this.hasWork && !this.volume.revoked) {
+      for (let pause = 0; pause < this.pauses && !this.volume.revoked; pause++) await this.policy.rateLimiter.pause();
+      const { mergedBlocks } = this;
       this.hasFailed = false;
+      this.budgetBytes = null;
       if (this.volume.admits) await this.scan();
-      pauses = this.hasFailed ? Math.min(2 * pauses, MAX_PAUSES) : 1;
+      const lacksSpace = this.budgetBytes !== null && this.mergedBlocks === mergedBlocks;
+      this.pauses = this.hasFailed || lacksSpace ? Math.min(2 * this.pauses, MAX_PAUSES) : 1;
     }
     this.running = false;
   }
@@ -184,7 +198,7 @@ export class Merger {
   private async releaseBases(isWholeMap: boolean): Promise<void> {
     const { mergedBlocks, releasedBlocks } = this;
     if (mergedBlocks === releasedBlocks || !this.volume.admits) return;
-    await this.policy.releaseBases(isWholeMap || mergedBlocks - releasedBlocks >= BATCH);
+    await this.policy.releaseBases(isWholeMap || this.budgetBytes !== null || mergedBlocks - releasedBlocks >= BATCH);
     this.releasedBlocks = mergedBlocks;
   }
 
@@ -227,22 +241,46 @@ export class Merger {
     const selected = await this.select(candidates);
     for (let at = 0; at < selected.length; at += BATCH) {
       const batch = selected.slice(at, at + BATCH);
-      if (!(await policy.hasSpaceFor(batch.length * volume.blockSizeBytes))) {
-        this.hasFailed = true;
-        return false;
-      }
-      const copies: Copy[] = [];
-      for (const candidate of batch) {
-        if (!mayContinue()) return false;
-        // An unreadable block must not hold up the other blocks.
-        const copy = await this.copy(candidate).catch((error: unknown) => this.fail(error));
-        if (copy === null) this.retry(candidate.index);
-        else copies.push(copy);
-      }
-      await this.record(copies);
-      // A large volume takes hours, and must not occupy twice its space meanwhile.
-      if (batch.length === BATCH && volume.admits) await policy.releaseBases(false);
+      if (!(await policy.hasSpaceFor(batch.length * volume.blockSizeBytes)))
+        return this.mergeWithinBudget(selected.slice(at), mayContinue);
+      if (!(await this.mergeBatch(batch, mayContinue))) return false;
     }
+    return true;
+  }
+
+  /** Space is low, so only those merges run after which GC frees more than they take. The others stay due. */
+  private async mergeWithinBudget(selected: readonly MergeCandidate[], mayContinue: () => boolean): Promise<boolean> {
+    const { volume, policy } = this;
+    this.budgetBytes ??= Number.POSITIVE_INFINITY;
+    if (policy.scarceSpace === undefined) return false;
+    for (const { index } of selected) this.retry(index);
+    const ranked = rankByYield(await policy.select(selected.map(withoutMostlyDead)));
+    for (let at = 0; at < ranked.length; at += BATCH) {
+      // Guests and other merges take space meanwhile.
+      const { budgetBytes, countsHoles } = await policy.scarceSpace();
+      this.budgetBytes = Math.min(this.budgetBytes, budgetBytes);
+      const batch: MergeCandidate[] = [];
+      for (const candidate of ranked.slice(at, at + BATCH)) {
+        this.budgetBytes -= (countsHoles ? UNITS : copiedUnits(candidate)) * volume.rules.unitBytes;
+        if (this.budgetBytes >= 0) batch.push(candidate);
+      }
+      if (!(await this.mergeBatch(batch, mayContinue)) || this.budgetBytes < 0) return false;
+    }
+    return true;
+  }
+
+  private async mergeBatch(batch: readonly MergeCandidate[], mayContinue: () => boolean): Promise<boolean> {
+    const copies: Copy[] = [];
+    for (const candidate of batch) {
+      if (!mayContinue()) return false;
+      // An unreadable block must not hold up the other blocks.
+      const copy = await this.copy(candidate).catch((error: unknown) => this.fail(error));
+      if (copy === null) this.retry(candidate.index);
+      else copies.push(copy);
+    }
+    await this.record(copies);
+    // A large volume takes hours, and must not occupy twice its space meanwhile.
+    if (batch.length === BATCH && this.volume.admits) await this.policy.releaseBases(false);
     return true;
   }
 
