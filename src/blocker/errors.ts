@@ -15,6 +15,11 @@ export function refuse(waiter: StoreWaiter, error: ArchipelagoError): false {
   return false;
 }
 
+/** Returns true if a read of other bytes of the same object may succeed, as next to a bad sector. */
+export function mayBeBadSector(error: unknown): boolean {
+  return error instanceof ArchipelagoError && error.code === 'io-error';
+}
+
 export function hex8(value: number): string {
   return value.toString(16).padStart(8, '0');
 }

@@ -1,4 +1,5 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
+export { mayBeBadSector } from './errors.ts';
 export { localBackupParts } from './file/backup-parts.ts';
 export { openFileStore } from './file/open.ts';
 export { openSmallReads } from './file/reads/native-reads.ts';

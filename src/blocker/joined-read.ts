@@ -1,5 +1,6 @@
 /** Reads nearby ranges of an object as one, where another request would cost more than the bytes between them. */
 import { assert, BufferPool } from '../base/index.ts';
+import { mayBeBadSector } from './errors.ts';
 import { measureRanges } from './ranges.ts';
 import type { ObjectRange, StoreWaiter } from './store.ts';
 
@@ -25,7 +26,9 @@ export function readJoined(
   const isDone = read(spans, {
     storeDone(error) {
       if (error === null) scatter();
-      waiter.storeDone(error);
+      if (!mayBeBadSector(error)) waiter.storeDone(error);
+      // The error may lie in a gap.
+      else if (read(ranges, waiter)) waiter.storeDone(null);
     },
   });
   if (isDone) scatter();

@@ -7,6 +7,7 @@
  */
 import { type ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import { CHUNK_BYTES, ChunkTable, SEVERAL_READERS } from './chunk-table.ts';
+import { mayBeBadSector } from './errors.ts';
 import { forEachRange, measureRanges } from './ranges.ts';
 import type { BlockObject, BlockStore, ObjectName, ObjectRange, StoreWaiter } from './store.ts';
 
@@ -119,7 +120,7 @@ class CachedObject implements BlockObject {
     const end = Math.ceil(this.runEnd / CHUNK_BYTES);
     const first = this.cache.table.read(this, Math.floor(offset / CHUNK_BYTES), end, this.reader, offset, into);
     if (first === end) return true;
-    const read = new PendingRead(offset, into, waiter);
+    const read = new PendingRead(this.stored, offset, into, waiter);
     const fetch = this.planFetch(first, end, read, this.readaheadChunks(read));
     // Like the store, complete the read only after its call has returned.
     if (fetch !== null && this.stored.read(fetch.offset, fetch.bytes, fetch))
@@ -135,7 +136,7 @@ class CachedObject implements BlockObject {
       const end = Math.ceil((offset + bytes.byteLength) / CHUNK_BYTES);
       const first = this.cache.table.read(this, Math.floor(offset / CHUNK_BYTES), end, this.reader, offset, bytes);
       if (first === end) return true;
-      const fetch = this.planFetch(first, end, new PendingRead(offset, bytes, each), 0);
+      const fetch = this.planFetch(first, end, new PendingRead(this.stored, offset, bytes, each), 0);
       if (fetch !== null) fetches.push(fetch);
       return false;
     });
@@ -239,12 +240,14 @@ class PendingRead {
   readonly offset: number;
   readonly into: Uint8Array;
   fetches = 0;
+  private readonly stored: BlockObject;
   private readonly waiter: StoreWaiter;
   /** The part of `into` that the store fills directly. */
   private direct: Uint8Array | null = null;
   private error: ArchipelagoError | null = null;
 
-  constructor(offset: number, into: Uint8Array, waiter: StoreWaiter) {
+  constructor(stored: BlockObject, offset: number, into: Uint8Array, waiter: StoreWaiter) {
+    this.stored = stored;
     this.offset = offset;
     this.into = into;
     this.waiter = waiter;
@@ -270,6 +273,10 @@ class PendingRead {
 
   fetchDone(error: ArchipelagoError | null): void {
     this.error ??= error;
-    if (--this.fetches === 0) this.waiter.storeDone(this.error);
+    if (--this.fetches > 0) return;
+    const { offset, into, waiter } = this;
+    if (this.direct === into || !mayBeBadSector(this.error)) waiter.storeDone(this.error);
+    // The error may lie in the readahead, or in the range of another read that shares the fetch.
+    else if (this.stored.read(offset, into, waiter)) waiter.storeDone(null);
   }
 }

@@ -268,6 +268,21 @@ describe('the cache of immutable objects', () => {
     expect(completions).toBe(1);
   });
 
+  it('fails only the reads of a bad sector, not those that read ahead or share their fetch', async () => {
+    const { cache, requests } = openCache(MIB, { atOnce: false });
+    const object = cache.object(generation, 1);
+    const bad = 20 * CHUNK;
+    const settle = async (...reads: Promise<void>[]) => {
+      for (const { offset, length, complete } of requests)
+        complete(offset <= bad && bad < offset + length ? new ArchipelagoError('io-error', 'injected') : undefined);
+      requests.length = 0;
+      return (await Promise.allSettled(reads)).map(({ status }) => status);
+    };
+    for (let at = 0; at < bad; at += CHUNK) expect(await settle(read(object, at, CHUNK))).toEqual(['fulfilled']);
+    const sharing = [read(object, bad, 2 * CHUNK), read(object, bad + CHUNK, CHUNK)];
+    expect(await settle(...sharing)).toEqual(['rejected', 'fulfilled']);
+  });
+
   it('reports a failure once to each waiter, and retries on the next read', async () => {
     const { cache, requests } = openCache(MIB, { atOnce: false });
     const object = cache.object(generation, 1);

@@ -3,7 +3,7 @@
  * which keeps those sources in the entry. A read that fails ends only after all of its operations have.
  */
 import { BufferPool, EMPTY, settleAll } from '../../base/index.ts';
-import { type BlockObject, type ObjectRange, storeCall } from '../../blocker/index.ts';
+import { type BlockObject, mayBeBadSector, type ObjectRange, storeCall } from '../../blocker/index.ts';
 import { type BlockEntry, type Extent, extentsOf } from '../../mapper/index.ts';
 
 /** Shared by all volumes. A new buffer for each request would cause frequent full garbage collections. */
@@ -44,10 +44,14 @@ export async function readComposed(
   const buffer = overlayBytes > 0 ? copyBuffers.take(overlayBytes) : EMPTY;
   const overlays: ObjectRange[] = [];
   let usedBytes = 0;
+  const inPlace = ({ source, start: offset, end }: Piece) => ({
+    source,
+    offset,
+    bytes: into.subarray(offset - start, end - start),
+  });
   const ranges = (span === null ? others : [span, ...others]).map((piece) => {
+    if (piece === span || !isInSpan(piece)) return inPlace(piece);
     const { source, start: offset, end } = piece;
-    if (piece === span || !isInSpan(piece))
-      return { source, offset, bytes: into.subarray(offset - start, end - start) };
     const overlay = { source, offset, bytes: buffer.subarray(usedBytes, usedBytes + end - offset) };
     usedBytes += end - offset;
     overlays.push(overlay);
@@ -56,6 +60,10 @@ export async function readComposed(
   try {
     await readSources(block, ranges);
     for (const { offset, bytes } of overlays) into.set(bytes, offset - start);
+  } catch (error) {
+    if (overlayBytes === 0 || !mayBeBadSector(error)) throw error;
+    // The error may lie in a gap, which the volume has overwritten.
+    await readSources(block, pieces.map(inPlace));
   } finally {
     copyBuffers.release(buffer);
   }

@@ -3,6 +3,7 @@
  * makes sources look mostly dead, although they have lost only holes. Merging those would copy their data each time.
  */
 import { isZero } from '../../base/index.ts';
+import { mayBeBadSector } from '../../blocker/index.ts';
 import { countUnits, sameObject, sourceAt, UNITS } from '../../mapper/index.ts';
 import { type ComposedBlock, readExtents } from './composed-reads.ts';
 import type { MergeCandidate, MergeSource } from './merge-candidates.ts';
@@ -31,7 +32,12 @@ async function hasDeadData(block: ComposedBlock, name: MergeSource, unitBytes: n
   const others = [...Array(UNITS).keys()].filter((unit) => sourceAt(entry, unit) !== source);
   const stride = Math.ceil(others.length / SAMPLED_UNITS);
   const extents = others.filter((_, place) => place % stride === 0).map((first) => ({ source, first, end: first + 1 }));
-  const samples = await readExtents(block, extents, unitBytes);
+  const samples = await readExtents(block, extents, unitBytes).catch((error: unknown) => {
+    if (mayBeBadSector(error)) return null;
+    throw error;
+  });
+  // A hole has no bad sector, and the merge does not read these units.
+  if (samples === null) return true;
   const deadUnits = samples.filter(({ bytes }) => !isZero(bytes)).length * stride;
   return 2 * deadUnits >= countUnits(entry)[source]!;
 }

@@ -52,8 +52,8 @@ function selectSources(
   isReadable: (source: number) => boolean,
 ): number[] | null {
   if (!rules.usesExtents(entry)) {
-    const sources = selectBitmapFold(entry);
-    return sources.every(isReadable) ? sources : null;
+    // Either source can stay as the only base.
+    return [selectBitmapFold(entry), [0], [1]].find((sources) => sources.every(isReadable)) ?? null;
   }
   const isSound = (source: number) => isReadable(source) && rules.mayCopyFrom(entry.sources[source]!);
   const units = countUnits(entry);

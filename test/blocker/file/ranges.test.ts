@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../src/blocker/file/layout.ts';
 import { systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import { done, expectBytes, generationOf, joined, owner, pattern, zeros } from '../../contract/store-support.ts';
+import { systemError } from '../../support/system-errors.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../support.ts';
 
 const KIB = 1024;
@@ -42,4 +43,20 @@ it('restores zeros over unreadable sectors', async () => {
   const content = joined(zeros(8 * KIB), pattern(2, 4 * KIB));
   await store.restoreBlock(object, content);
   expectBytes(readFileSync(path), content);
+});
+
+it('reads around a bad sector in a gap, and zeroes one without its content', async () => {
+  const content = pattern(1, 12 * KIB);
+  const { object, files, path } = await createShared(content);
+  files.read.mockImplementation((fd, into, at, length, position, callback) => {
+    if (position > 5 * KIB || position + length <= 5 * KIB) systemFiles.read(fd, into, at, length, position, callback);
+    else process.nextTick(callback, systemError('EIO'), 0);
+  });
+  const ranges = [0, 8 * KIB].map((offset) => ({ offset, bytes: zeros(4 * KIB) }));
+  await done((waiter) => object.readRanges(ranges, waiter));
+  for (const { offset, bytes } of ranges) expectBytes(bytes, content.subarray(offset, offset + 4 * KIB));
+  const damaged = ranges.with(1, { offset: 5 * KIB, bytes: zeros(KIB) });
+  await expect(done((waiter) => object.readRanges(damaged, waiter))).rejects.toMatchObject({ code: 'io-error' });
+  await done((waiter) => object.zero(4 * KIB, 4 * KIB, waiter));
+  expectBytes(readFileSync(path), content.fill(0, 4 * KIB, 8 * KIB));
 });

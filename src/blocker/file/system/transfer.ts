@@ -1,5 +1,5 @@
 /** Positional reads and writes on a file descriptor that loop over short transfers. */
-import { forEachBounded, isZero } from '../../../base/index.ts';
+import { forEachBounded, isSystemError, isZero } from '../../../base/index.ts';
 import type { ObjectRange } from '../../store.ts';
 import type { FileStatus, FileSystem } from './file-system.ts';
 import { PAGE_MASK } from './residency.ts';
@@ -140,6 +140,11 @@ export function zeroData(files: FileSystem, fd: number, position: number, end: n
     if (at === end) return done(null);
     const length = Math.min(piece.byteLength - (at & PAGE_MASK), end - at);
     files.read(fd, piece, 0, length, at, (error, count) => {
+      // The read only finds the holes. An unreadable piece counts as data, and the write may repair its sectors.
+      if (isSystemError(error, 'EIO')) {
+        piece.fill(1);
+        return overwrite(at, 0, length);
+      }
       if (error !== null) return done(error);
       // End of file.
       if (count === 0) return done(null);
