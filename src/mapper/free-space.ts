@@ -3,12 +3,17 @@ import { type Batch, type ContentChange, newBatch } from './open-log-types.ts';
 
 /** Returns true if the batch refers to new data, which a full store rejects. */
 export function needsFreeSpace({ changes }: Batch): boolean {
-  return changes.some(({ kind }) => kind === 'plain' || kind === 'partial');
+  return changes.some(addsData);
+}
+
+function addsData(change: Batch['changes'][number]): boolean {
+  return (change.kind === 'plain' || change.kind === 'partial') && change.isHole !== true;
 }
 
 /**
  * Splits a batch so that the changes that need no free space go first and do not fail with the rest. The order of
- * changes within a batch does not matter, except that naming records must come first.
+ * changes within a batch does not matter, except that naming records must come first. A change must not be
+ * marked `isHole` while an unmarked change of its block is in flight, because it would overtake that one.
  */
 export function splitByFreeSpace<Change extends ContentChange>(
   batch: Batch<Change>,
@@ -16,7 +21,7 @@ export function splitByFreeSpace<Change extends ContentChange>(
   const first = { ...newBatch<Change>(), syncMarker: batch.syncMarker };
   const rest = newBatch<Change>();
   batch.changes.forEach((change, place) => {
-    const part = change.kind === 'plain' || change.kind === 'partial' ? rest : first;
+    const part = addsData(change) ? rest : first;
     part.changes.push(change);
     part.waiters.push(batch.waiters[place] ?? null);
   });

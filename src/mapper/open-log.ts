@@ -231,6 +231,11 @@ export class OpenLog<Change extends ContentChange> {
     return this.journal.failure;
   }
 
+  /** Stops the volume until a takeover. */
+  fail(error: ArchipelagoError): void {
+    this.journal.fail(error);
+  }
+
   /** Records a change whose data is in the store. The waiter is never notified before this call returns. */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
     this.hasRecordedRegions ||= changesRegions(change);
@@ -243,6 +248,17 @@ export class OpenLog<Change extends ContentChange> {
     return new Promise((resolve, reject) => {
       this.record(change, { recorded: (error) => (error ? reject(error) : resolve()) });
     });
+  }
+
+  /** Like `recordChange`, for a change that needs no free space. */
+  async recordEvenWhenFull(change: Change | GenerationChange): Promise<void> {
+    try {
+      await this.recordChange(change);
+    } catch (error) {
+      if (!(error instanceof ArchipelagoError && error.code === 'no-space')) throw error;
+      // The frame may have had records that need free space. After that failure the journal appends them separately.
+      await this.recordChange(change);
+    }
   }
 
   /**

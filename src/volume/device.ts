@@ -37,6 +37,8 @@ export abstract class VolumeIo {
   data: Uint8Array = EMPTY;
   /** Force unit access: a write or zero is acknowledged only once it is durable. */
   fua = false;
+  /** For `IO_ZERO`: the client does not rely on zeros, so a full store may keep old data instead of failing. */
+  isDiscard = false;
 
   /** For a read: the front end checks `hole`, and does not need zeros in `data`. */
   takesHoles = false;

@@ -8,6 +8,7 @@ import { type MapChange, OpenMap, PageCache } from '../../src/mapper/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { ServedVolume } from '../../src/volume/serving/served-volume.ts';
+import { share } from './serving/copy-on-write-support.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 const SECTOR = 512;
@@ -80,6 +81,17 @@ class Guest {
     Object.assign(io, { kind, offset, length, data: new Uint8Array(length).fill(value) });
     this.served.submit(io);
     return io;
+  }
+
+  discard(offset: number, length: number): Io {
+    const io = Object.assign(new Io(), { kind: IO_ZERO, offset, length, isDiscard: true });
+    this.served.submit(io);
+    return io;
+  }
+
+  async snapshot(): Promise<void> {
+    const taken = share(this.served).then(() => true);
+    while (!(await Promise.race([taken, this.turn()])));
   }
 
   async ended(io: Io): Promise<string> {
@@ -263,4 +275,44 @@ test('successive owners on a full store each find all acknowledged writes', asyn
   expect(await Promise.all([0, 1, 2, 3, 7].map((block) => guest.map.pages.generationOf(block)))).toEqual([
     1, 1, 1, 0, 0,
   ]);
+});
+
+async function withSharedBlocks(): Promise<Guest> {
+  const guest = await Guest.start();
+  expect(await guest.ended(guest.write(0, 1, 8 * BLOCK_BYTES))).toBe('done');
+  await guest.snapshot();
+  return guest;
+}
+
+test.each([2, 7])(
+  'a discard of %i shared blocks drops the whole ones, and does not wait for its ends',
+  async (blocks) => {
+    const guest = await withSharedBlocks();
+    guest.disk.isFull = true;
+    expect(await guest.ended(guest.discard(SECTOR, blocks * BLOCK_BYTES))).toBe('done');
+    expect(guest.map.pages.blocks).toBe(9 - blocks);
+    expect([await guest.read(0), await guest.read(blocks * BLOCK_BYTES + SECTOR)]).toEqual([1, 1]);
+    for (const kind of [IO_ZERO, IO_WRITE] as const) {
+      const zeroing = guest.submit(kind, SECTOR, blocks * BLOCK_BYTES);
+      expect(await guest.ended(zeroing)).toBe('waits');
+      guest.pass(WAIT_MS);
+      expect(await guest.ended(zeroing)).toBe('no-space');
+    }
+  },
+);
+
+test('a discard drops its block although its record shares a frame with new data', async () => {
+  const guest = await withSharedBlocks();
+  guest.disk.isFull = true;
+  guest.map.record({ kind: 'plain', index: 7, generation: guest.map.naming }, null);
+  expect(await guest.ended(guest.discard(0, BLOCK_BYTES))).toBe('done');
+  expect(await guest.read(0)).toBe(0);
+});
+
+test('a full store records zeros in a partial block', async () => {
+  const guest = await withSharedBlocks();
+  expect(await guest.ended(guest.write(0, 2))).toBe('done');
+  guest.disk.isFull = true;
+  expect(await guest.ended(guest.submit(IO_ZERO, 8 * SECTOR, 8 * SECTOR))).toBe('done');
+  expect([await guest.read(0), await guest.read(8 * SECTOR), await guest.read(16 * SECTOR)]).toEqual([2, 0, 1]);
 });

@@ -78,7 +78,7 @@ function fuzzOwner(mutator: Mutator): Promise<void> {
   const names = wire.encodeObjectNames([{ generation, index: 3 }]);
   const ios = mutator.several(3, (place) => {
     const kind = mutator.pick([IO_READ, IO_WRITE, IO_FLUSH, IO_ZERO]);
-    const io = { ...range, kind, fua: false, sequence: place, behind: 0 };
+    const io = { ...range, kind, fua: false, sequence: place, behind: 0, isDiscard: place % 2 === 0 };
     return request(wire.IO, wire.ioCodec, io, kind === IO_WRITE ? DATA : EMPTY);
   });
   const other = mutator.pick([

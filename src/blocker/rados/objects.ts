@@ -7,7 +7,7 @@ import type { BlockObject, ObjectName, ObjectRange, StoreWaiter, WritableBlockOb
 import {
   BLOCK,
   CREATE_EXCLUSIVE,
-  CUT,
+  EVEN_WHEN_FULL,
   type Extents,
   GUARD,
   HINT,
@@ -94,7 +94,9 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
   }
 
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    return this.change(CREATE, offset, data.byteLength, data, waiter);
+    // Zeroing a part of a shared block creates an empty object, and must work in a full pool.
+    const steps = data.byteLength === 0 ? CREATE | EVEN_WHEN_FULL : CREATE;
+    return this.change(steps, offset, data.byteLength, data, waiter);
   }
 
   createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
@@ -207,19 +209,31 @@ export function immutableObject(
   return new RadosObject(client, null, generation, index, reader);
 }
 
-/** Replaces or creates the object in one atomic operation, which keeps its epoch. Zeros become holes. */
+/**
+ * Replaces or creates the object in one atomic operation, which keeps its epoch. Further operations turn its zeros into
+ * holes: in an erasure-coded pool of Ceph 20, a truncation and writes in one operation can corrupt the object.
+ */
 export async function restoreBlock(client: RadosClient, { generation, index }: ObjectName, bytes: Uint8Array) {
+  const run = async (steps: number, offset: number, length: number) => {
+    const result = await client.run((operation) => {
+      operation.kind = BLOCK;
+      operation.first = generation;
+      operation.second = index;
+      operation.steps = steps;
+      operation.offset = offset;
+      operation.length = length;
+      if (steps === WRITE_FULL) operation.bytes = bytes.subarray(0, length);
+    });
+    if (result < 0) throw radosError(result, `restoring object ${generation}/${index}`);
+  };
   const ranges = dataRanges(bytes);
-  const result = await client.run((operation) => {
-    operation.kind = BLOCK;
-    operation.first = generation;
-    operation.second = index;
-    // A truncation alone does not create a missing object.
-    operation.steps = ranges.length === 0 ? WRITE_FULL : CUT | WRITE;
-    operation.extents = extentsOf(ranges);
-    operation.length = measureRanges(ranges);
-  });
-  if (result < 0) throw radosError(result, `restoring object ${generation}/${index}`);
+  const last = ranges.at(-1) ?? { offset: 0, bytes: EMPTY };
+  await run(WRITE_FULL, 0, last.offset + last.bytes.byteLength);
+  let end = 0;
+  for (const range of ranges) {
+    if (range.offset > end) await run(ZERO, end, range.offset - end);
+    end = range.offset + range.bytes.byteLength;
+  }
 }
 
 /** Creates an immutable block object. It carries no epoch, because no owner modifies it. */

@@ -274,6 +274,8 @@ export class Transmission {
     request.offset = offset;
     request.length = length;
     request.fua = (flags & nbd.CMD_FLAG_FUA) !== 0;
+    // A host device sends TRIM for writes of zeroes too, because the loop driver punches a hole for both.
+    request.isDiscard = command === nbd.CMD_TRIM && this.noSpaceRetries === null;
     this.start(request, flags);
     return true;
   }

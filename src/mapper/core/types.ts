@@ -37,11 +37,11 @@ export type RegionChange =
   /** All blocks below `index` are fenced. */
   | { readonly kind: 'fencedBelow'; readonly index: number };
 
-/** One change of the map, as the journal records it. */
+/** One change of the map, as the journal records it. `isHole` is not stored, and marks a change that adds only zeros. */
 export type MapChange =
   | { readonly kind: 'absent'; readonly index: number }
-  | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation }
-  | { readonly kind: 'partial'; readonly index: number; readonly entry: BlockEntry }
+  | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation; readonly isHole?: true }
+  | { readonly kind: 'partial'; readonly index: number; readonly entry: BlockEntry; readonly isHole?: true }
   /** All entries from `index` on become absent. */
   | { readonly kind: 'truncate'; readonly index: number }
   /** A snapshot point or a clean takeover: `generation` becomes the only live generation, or joins the live ones. */

@@ -102,7 +102,16 @@ export class RemoteVolume {
   private readonly options: RemoteVolumeOptions;
   private readonly link: Link;
   private readonly sequences: SentSequences;
-  private readonly request = { session: 0, kind: 0, offset: 0, length: 0, fua: false, sequence: 0, behind: 0 };
+  private readonly request = {
+    session: 0,
+    kind: 0,
+    offset: 0,
+    length: 0,
+    fua: false,
+    sequence: 0,
+    behind: 0,
+    isDiscard: false,
+  };
   private readonly idle: RemoteIo[] = [];
   /** Every `RemoteIo` that this session has allocated. Those with an I/O are in flight or waiting to be returned. */
   private readonly every: RemoteIo[] = [];
@@ -243,6 +252,7 @@ export class RemoteVolume {
     request.offset = io.offset;
     request.length = io.length;
     request.fua = io.fua;
+    request.isDiscard = io.isDiscard;
     const remote = this.idle.pop() ?? this.newIo();
     remote.io = io;
     remote.receivedBytes = 0;

@@ -379,6 +379,7 @@ export class SessionServer implements Handler {
     io.offset = message.offset;
     io.length = message.length;
     io.fua = message.fua;
+    io.isDiscard = message.isDiscard && io.kind === IO_ZERO;
     const refusal =
       io.offset + io.length > served.sizeBytes
         ? new ArchipelagoError('invalid-argument', 'past the end of the volume')

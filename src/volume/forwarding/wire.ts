@@ -76,6 +76,8 @@ export interface IoMessage {
   sequence: number;
   /** The distance from `sequence` down to the oldest unacknowledged number. */
   behind: number;
+  /** Versions up to 0.5.0 neither send nor read this field, so their discards are writes of zeroes. */
+  isDiscard: boolean;
 }
 
 export interface ExtentsMessage {
@@ -186,6 +188,7 @@ export const ioCodec = codec<IoMessage>('Io', {
   fua: 'bool',
   sequence: 'uint64',
   behind: 'uint32',
+  isDiscard: 'bool',
 });
 const RANGE = { session: 'uint64', offset: 'uint64', length: 'uint64', maxExtents: 'uint32' } as const;
 export const extentsCodec = codec<ExtentsMessage>('Extents', RANGE);

@@ -37,6 +37,9 @@ export interface BlockTableOwner {
   readonly owned: { readonly map: OpenMap; readonly lease: ServingLease } | null;
   readonly fencer: BlockFencer | null;
   runQueue(block: Block): void;
+  coversBlock(block: Block, io: VolumeIo): boolean;
+  /** Executes a change that covers the locked block, without its objects. Resolves to the result. */
+  replace(block: Block, io: VolumeIo): Promise<ArchipelagoError | null>;
   complete(io: VolumeIo, error: ArchipelagoError | null): void;
 }
 
@@ -132,8 +135,21 @@ export class BlockTable {
     this.responses.inFlight++;
     storeCall((waiter) => writable.fence(waiter)).then(
       () => this.fenceEnded(block, null),
-      (error: unknown) => this.fenceEnded(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
+      (error: unknown) => this.fenceFailed(block, ArchipelagoError.from(error, `fencing block ${block.index}`)),
     );
+  }
+
+  /** The I/O that needs the object fails. A change of the whole block does not need it, and nor does any I/O after that. */
+  private async fenceFailed(block: Block, error: ArchipelagoError): Promise<void> {
+    const { volume } = this;
+    const { queue } = block;
+    let change = error.code === 'stale-epoch' ? null : queue.first;
+    while (change !== null && !volume.coversBlock(block, change)) change = change.next;
+    if (change === null) return this.fenceEnded(block, error);
+    for (let io = queue.shift(); io !== change; io = queue.shift()) volume.complete(io!, block.describe(error));
+    const failure = await volume.replace(block, change);
+    volume.complete(change, failure);
+    this.fenceEnded(block, failure === null ? null : error);
   }
 
   private fenceEnded(block: Block, error: ArchipelagoError | null): void {

@@ -7,7 +7,7 @@
  * A change therefore writes or zeroes every byte of the units that it adds, unless it has just created the object.
  */
 import { EMPTY, settleAll } from '../../base/index.ts';
-import { type ObjectRange, storeCall } from '../../blocker/index.ts';
+import { mayBeBadSector, type ObjectRange, storeCall } from '../../blocker/index.ts';
 import { type OpenMap, SUB_BLOCKS, type UnitRange } from '../../mapper/index.ts';
 import { IO_WRITE, type VolumeIo } from '../device.ts';
 import type { Block, BlockTask } from './block.ts';
@@ -84,7 +84,7 @@ export class CopyOnWrite implements BlockTask {
       const edges = needsBuffer ? this.readEdges() : null;
       await (needsFold ? settleAll([edges, this.readFold()]) : edges);
       await this.write(growing, data === null ? this.edges() : [this.withEdges(data)]);
-      await growing.record([this.units, ...this.fold.units]);
+      await growing.record([this.units, ...this.fold.units], data === null && !needsBuffer && !needsFold);
     } finally {
       growing.release();
       copyBuffers.release(this.buffer);
@@ -161,10 +161,15 @@ export class CopyOnWrite implements BlockTask {
     const { rules } = this.volume;
     this.buffer = copyBuffers.take(this.endBytes - startBytes);
     const edges = this.edges();
-    // One read for both edges costs less than two, unless much data lies between them.
-    if (edges.length === 2 && this.dataEnd - this.dataStart <= rules.granuleBytes(block.entry))
-      return readComposed(block, startBytes, this.buffer, rules.unitBytes);
     // The lock must outlast both reads, even if one fails.
-    return settleAll(edges.map(({ offset, bytes }) => readComposed(block, offset, bytes, rules.unitBytes)));
+    const readEach = () =>
+      settleAll(edges.map(({ offset, bytes }) => readComposed(block, offset, bytes, rules.unitBytes)));
+    // One read for both edges costs less than two, unless much data lies between them.
+    if (edges.length < 2 || this.dataEnd - this.dataStart > rules.granuleBytes(block.entry)) return readEach();
+    return readComposed(block, startBytes, this.buffer, rules.unitBytes).catch((error: unknown) => {
+      // The error may lie in the bytes that this change replaces.
+      if (mayBeBadSector(error)) return readEach();
+      throw error;
+    });
   }
 }

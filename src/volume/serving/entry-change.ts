@@ -58,7 +58,7 @@ function isCopyOnWrite(volume: ChangingVolume, block: Block, { start, length, da
 async function createOrDrop(volume: ChangingVolume, block: Block, { start, data }: BlockChange): Promise<void> {
   const { map, blockSizeBytes } = volume;
   if (block.object !== null) await dropBlock(map, block, blockSizeBytes);
-  else if (data !== null && !isZero(data)) await firstWrite(map, block, start, data, blockSizeBytes);
+  else if (data !== null && !isZero(data)) await writeNewObject(map, block, start, data, blockSizeBytes);
 }
 
 async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockObject): Promise<void> {
@@ -70,7 +70,8 @@ async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockOb
   }
 }
 
-async function firstWrite(
+/** Makes a new object with this data the block's only source. */
+export async function writeNewObject(
   map: OpenMap,
   block: Block,
   start: number,
@@ -91,6 +92,10 @@ async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Pr
     await storeCall((waiter) => writable.zero(0, blockSizeBytes, waiter));
     // The block's own object now reads as zeros, but a partial entry would still expose its bases.
   }
-  await map.recordChange({ kind: 'absent', index: block.index });
+  await dropEntry(map, block);
+}
+
+export async function dropEntry(map: OpenMap, block: Block): Promise<void> {
+  await map.recordEvenWhenFull({ kind: 'absent', index: block.index });
   block.releaseObjects();
 }

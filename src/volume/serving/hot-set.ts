@@ -138,17 +138,10 @@ export class HotSet {
     }
   }
 
-  private async append(number: number): Promise<void> {
+  private append(number: number): Promise<void> {
     const { map, responses } = this.options;
-    if (responses.revoked) throw ownershipEnded();
-    const change = { kind: 'hot', first: number * REGION_BLOCKS, end: (number + 1) * REGION_BLOCKS } as const;
-    try {
-      await map.recordChange(change);
-    } catch (error) {
-      if (!(error instanceof ArchipelagoError && error.code === 'no-space')) throw error;
-      // The frame may have had records that need free space. After that failure the journal appends them separately.
-      await map.recordChange(change);
-    }
+    if (responses.revoked) return Promise.reject(ownershipEnded());
+    return map.recordEvenWhenFull({ kind: 'hot', first: number * REGION_BLOCKS, end: (number + 1) * REGION_BLOCKS });
   }
 
   /**

@@ -26,6 +26,7 @@ import { BlockFencer, type FenceOptions } from './fencing.ts';
 import { HotSet } from './hot-set.ts';
 import { type MergePolicy, Merger } from './merge.ts';
 import type { BlockChange } from './own-object.ts';
+import { replaceBlock } from './replacement.ts';
 import { Responses } from './responses.ts';
 import { SealedOwnerships } from './sealed-ownerships.ts';
 import { Split, type SplitOwner } from './split.ts';
@@ -319,8 +320,34 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.trackZeroed(block, io, start);
     changeEntry(this, block, changeOf(io, start), joined).then(
       () => this.entryChanged(block, [io, ...joined], null),
-      (error: unknown) =>
-        this.entryChanged(block, [io, ...joined], ArchipelagoError.from(error, `block ${block.index}`)),
+      (cause: unknown) => {
+        const error = ArchipelagoError.from(cause, `block ${block.index}`);
+        if (this.replacesMissing(block, io, error)) block.queue.unshiftAll(joined);
+        else this.entryChanged(block, [io, ...joined], error);
+      },
+    );
+  }
+
+  /** Returns true if the I/O changes the whole block, and therefore needs none of its content. */
+  coversBlock({ index }: Block, io: VolumeIo): boolean {
+    return io.kind !== IO_READ && io.offset === index * this.blockSizeBytes && io.length >= this.endOfBlock(index);
+  }
+
+  /** Repeats a failed change without the block's objects, if one of them is missing. Returns true if it does. */
+  private replacesMissing(block: Block, io: VolumeIo, { code }: ArchipelagoError): boolean {
+    if (code !== 'not-found' || !block.quiet || !this.coversBlock(block, io)) return false;
+    block.exclusive = true;
+    void this.replace(block, io).then((error) => {
+      block.exclusive = false;
+      this.entryChanged(block, [io], error);
+    });
+    return true;
+  }
+
+  replace(block: Block, io: VolumeIo): Promise<ArchipelagoError | null> {
+    return replaceBlock(this, block, changeOf(io, 0).data).then(
+      () => null,
+      (error: unknown) => ArchipelagoError.from(error, `replacing block ${block.index}`),
     );
   }
 
@@ -353,6 +380,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     task.block = null;
     task.io = null;
     this.idleTasks.push(task);
+    if (error !== null && this.replacesMissing(block, io, error)) return;
     // It is unknown how much of the range was zeroed.
     if (error !== null && io.kind === IO_ZERO) block.zeroed = null;
     this.complete(io, error === null ? null : block.describe(error));
@@ -382,7 +410,9 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Completes a whole I/O, or reports the completion of a part to its split. */
   complete(io: VolumeIo, error: ArchipelagoError | null): void {
-    if ((error !== null || io.spaceDeadlineMs !== 0) && this.freeSpaceQueue?.holds(io, error)) {
+    // A discard is advisory. An error would end the guest's fstrim, or pause the guest, when space is needed most.
+    if (error?.code === 'no-space' && io.isDiscard && !this.map.failed) this.complete(io, null);
+    else if ((error !== null || io.spaceDeadlineMs !== 0) && this.freeSpaceQueue?.holds(io, error)) {
       if (!io.part) this.responses.ended();
     } else if (io.part) io.done(error);
     else this.responses.finish(io, error);

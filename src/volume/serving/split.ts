@@ -53,6 +53,7 @@ export class Split {
       const part = this.parts[used++] as Part;
       part.split = this;
       part.kind = io.kind;
+      part.isDiscard = io.isDiscard;
       part.offset = at;
       part.length = length;
       if (io.kind === IO_READ || io.kind === IO_WRITE)

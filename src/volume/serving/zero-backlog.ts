@@ -42,6 +42,7 @@ class ZeroPart extends VolumeIo {
     this.request = request;
     this.part = true;
     this.kind = IO_ZERO;
+    this.isDiscard = request.io.isDiscard;
     this.offset = request.offset;
     this.length = length;
     // The rest of a failed request still frees what it can, but does not wait for free space again.

@@ -111,3 +111,14 @@ it('a write that waits for free space does not block shutdown, and is not execut
   await closed;
   expect([volume.submitted, server.buffersInUse]).toEqual([1, 0]);
 });
+
+it.each(['v', 'device/v'])('only a TRIM that is not from a host device is a discard: %s', async (name) => {
+  const volume = new RamVolume(MIB);
+  const client = new RawClient((await serve({ v: volume }, { clock: new SteppedClock() })).path);
+  await client.attach(name);
+  for (const command of [nbd.CMD_TRIM, nbd.CMD_WRITE_ZEROES, nbd.CMD_TRIM, nbd.CMD_WRITE]) {
+    client.send(...(command === nbd.CMD_WRITE ? writes(1n) : [requestHeader({ command, length: 512, cookie: 1n })]));
+    await client.simpleReply();
+    expect(volume.lastIo?.isDiscard).toBe(command === nbd.CMD_TRIM && name === 'v');
+  }
+});

@@ -1,8 +1,8 @@
 /** A full volume after a snapshot, with its expected content and a trace of its store operations. */
 import { expect, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { type ArchipelagoError, type Log, silentLog } from '../../../src/base/index.ts';
-import { type BlockObject, openMemoryStore, type StoreWaiter } from '../../../src/blocker/index.ts';
+import { ArchipelagoError, type Log, silentLog } from '../../../src/base/index.ts';
+import { type BlockObject, type ObjectRange, openMemoryStore, type StoreWaiter } from '../../../src/blocker/index.ts';
 import { type BlockEntry, countUnits } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
@@ -18,6 +18,8 @@ export class SharedVolume {
   readonly damaged = new Set<number>();
   /** The next call of each of these methods fails. */
   readonly faults = new Map<string, ArchipelagoError>();
+  /** Every read of this byte fails. */
+  badByte: { generation: number; offset: number } | null = null;
   readonly warn = vi.fn();
   allowsExtents = true;
   served!: ServedVolume;
@@ -66,13 +68,23 @@ export class SharedVolume {
         const member: unknown = Reflect.get(handle, name);
         if (typeof member !== 'function') return member;
         return (...call: unknown[]) => {
-          const fault = name === 'release' ? undefined : this.begin(name);
+          const fault = name === 'release' ? undefined : (this.begin(name) ?? this.findBadByte(handle, name, call));
           if (fault === undefined) return member.apply(handle, call);
           queueMicrotask(() => (call.at(-1) as StoreWaiter).storeDone(fault));
           return false;
         };
       },
     });
+  }
+
+  private findBadByte({ generation }: BlockObject, operation: string, call: unknown[]): ArchipelagoError | undefined {
+    const { badByte } = this;
+    if (badByte?.generation !== generation || !operation.startsWith('read')) return undefined;
+    const ranges = (operation === 'read' ? [{ offset: call[0], bytes: call[1] }] : call[0]) as ObjectRange[];
+    const isBad = ranges.some(
+      ({ offset, bytes }) => offset <= badByte.offset && badByte.offset < offset + bytes.length,
+    );
+    return isBad ? new ArchipelagoError('io-error', 'bad sector') : undefined;
   }
 
   private begin(operation: string): ArchipelagoError | undefined {
