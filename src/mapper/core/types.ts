@@ -37,7 +37,7 @@ export type RegionChange =
   /** All blocks below `index` are fenced. */
   | { readonly kind: 'fencedBelow'; readonly index: number };
 
-/** One change of the map, as the journal records it. `isHole` is not stored, and marks a change that adds only zeros. */
+/** One change of the map, as the journal records it. `isHole` marks one that adds only zeros, and is not stored. */
 export type MapChange =
   | { readonly kind: 'absent'; readonly index: number }
   | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation; readonly isHole?: true }

@@ -139,7 +139,7 @@ export class BlockTable {
     );
   }
 
-  /** The I/O that needs the object fails. A change of the whole block does not need it, and nor does any I/O after that. */
+  /** Fails the queued I/O up to the first change of the whole block, from which on no I/O needs the object. */
   private async fenceFailed(block: Block, error: ArchipelagoError): Promise<void> {
     const { volume } = this;
     const { queue } = block;
