@@ -55,7 +55,7 @@ export class CoalescedRuns {
 }
 
 /**
- * Calls `work` for each item, at most `parallel` at a time. After an error it starts no more calls, waits for those in
+ * Calls `work` for each item, at most `parallel` at a time. After an error it takes no more items, waits for those in
  * flight, and throws the error.
  */
 export async function forEachBounded<Item>(
@@ -66,7 +66,9 @@ export async function forEachBounded<Item>(
   const iterator = items[Symbol.iterator]();
   let failed: { readonly error: unknown } | null = null;
   const worker = async () => {
-    for (let step = iterator.next(); step.done !== true && failed === null; step = iterator.next()) {
+    while (failed === null) {
+      const step = iterator.next();
+      if (step.done === true) return;
       try {
         await work(step.value);
       } catch (error) {

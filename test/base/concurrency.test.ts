@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CoalescedRuns, forEachBounded, nextTurn, SerialQueue } from '../../src/base/index.ts';
+import { CoalescedRuns, forEachBounded, nextTurn, SerialQueue, takeAll } from '../../src/base/index.ts';
 
 /** Work that the test completes explicitly. */
 function steered() {
@@ -44,4 +44,10 @@ it('throws a failure after the calls in flight have ended, and starts no more', 
   runs[1]!.resolve();
   await expect(all).rejects.toThrow('first');
   expect(runs).toHaveLength(2);
+});
+
+it('takes no item that it does not work on', async () => {
+  const items = [1, 2, 3, 4, 5];
+  await expect(forEachBounded(takeAll(items), 2, () => Promise.reject(new Error('failed')))).rejects.toThrow('failed');
+  expect(items).toEqual([3, 4, 5]);
 });
