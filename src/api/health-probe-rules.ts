@@ -72,8 +72,8 @@ function checkStore(cluster: ClusterView): RuleResults {
       affected: affectedOf('node', waiting),
     },
     problemOf('store-failing', 'node', failing, () => ({
-      message: `The store returns errors on ${namesOf('node', failing)}.${causeOf(failing)}`,
-      hint: check,
+      message: `The store is failing on ${namesOf('node', failing)}.${causeOf(failing)}`,
+      hint: `${check} No restart is needed when it is back.`,
     })),
   ];
 }

@@ -67,6 +67,16 @@ export {
   zoneProblem,
 } from './names.ts';
 export { permissionHint } from './permissions.ts';
+export {
+  type DirectoryIdentity,
+  displacedError,
+  hasSameInodes,
+  missingText,
+  PinnedDirectory,
+  type PinOptions,
+  replacedText,
+} from './pinned-directory.ts';
+export { type Pin, pinnedPath, pinOf, withUnpinnedPaths } from './pinned-path.ts';
 export { Prng } from './prng.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
 export { SpareReads } from './spare-reads.ts';

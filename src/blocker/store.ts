@@ -20,7 +20,7 @@
  *
  * Every driver must pass the suites in `test/contract`.
  */
-import type { ArchipelagoError, Epoch, Generation, VolumeId } from '../base/index.ts';
+import type { ArchipelagoError, Epoch, Generation, PinnedDirectory, VolumeId } from '../base/index.ts';
 import type { BackupParts } from './backup-parts.ts';
 import type { SpaceMeter } from './space-meter.ts';
 import type { UploadGate } from './upload-gate.ts';
@@ -315,6 +315,8 @@ export interface NodeStore extends BlockStore, StatusRecordStore {
   /** Durably records a new incarnation. A full store accepts it if it can. */
   beginIncarnation(incarnation: number): Promise<void>;
   readonly backups: BackupParts;
+  /** The directory of a `file` store. Writes wait while it is displaced. */
+  readonly pin?: PinnedDirectory;
 }
 
 /** The part of a store's reserve that depends on the object index. */

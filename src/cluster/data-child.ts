@@ -2,7 +2,7 @@
  * Supervises the data process. A new one starts only when the previous one is proved dead, with all its I/O in the
  * kernel. Its volumes can therefore be taken over without a fence.
  */
-import { type Clock, type Log, retryUntil } from '../base/index.ts';
+import { type Clock, type Log, type PinnedDirectory, retryUntil } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { DATA_ENVIRONMENT, DATA_NODE_FLAGS } from '../daemon/flags.ts';
 import type { FrontLink } from '../daemon/front/link.ts';
@@ -20,6 +20,7 @@ export interface DataChildOptions {
   /** Records the identity of the data process for the next control process. */
   readonly pidFile: string;
   readonly config: Pick<NodeConfig, 'nbd' | 'ioTimeoutMs' | 'store'>;
+  readonly home: PinnedDirectory;
   /** The front, which spawns the data process. */
   readonly front: () => FrontLink;
   readonly clock: Clock;
@@ -61,8 +62,9 @@ export class DataChild extends Supervisor<ControlMethods, DataMethods, LinePort>
     await this.whenGone(previous);
   }
 
-  protected spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: LinePort }> {
-    const { config, pidFile, front } = this.options;
+  protected async spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: LinePort }> {
+    const { config, home, pidFile, front } = this.options;
+    await home.expectInPlace();
     const { store } = config;
     return front().launch({
       nbd: config.nbd,

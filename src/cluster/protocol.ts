@@ -76,6 +76,7 @@ export interface DataStarted {
   /** The addresses on which the data process listens for other nodes. */
   readonly addresses: string[];
   readonly store: StoreStatus;
+  readonly storeIdentity?: NodeConfig['storeIdentity'];
 }
 
 /** The full registry state. It is sent at activation, and when Raft installs a snapshot. */
@@ -151,6 +152,8 @@ export interface DataProbes extends Pick<NodeProbes, 'objectIndex' | 'certificat
   /** The lost connections of this process, by peer. */
   readonly losses: readonly [string, number][];
   readonly isLogOnStoreDisk: boolean;
+  /** Set while the directory of the store is displaced. */
+  readonly storeProblem?: string | undefined;
 }
 
 /** The statistics of a data process since its start, for the node's metrics. */

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import {
   ArchipelagoError,
   abbreviate,
+  type DirectoryIdentity,
   isLoopback,
   isSystemError,
   nodeNameProblem,
@@ -336,6 +337,8 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
   file: string;
   identityFile: string;
   raftDirectory: string;
+  /** Set once the running node has opened its `file` store, so that all its later processes open the same directory. */
+  storeIdentity?: DirectoryIdentity | undefined;
   lease: { durationMs: number; renewMs: number; driftMs: number };
   nbd: { socket: string; access: SocketAccess; listen: HostPort | null; insecure: boolean; tls: MutualTlsFiles | null };
   http: {

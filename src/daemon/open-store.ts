@@ -1,13 +1,6 @@
 /** Opens the store that a node.toml names. */
 import { installation, type Log, type Turns } from '../base/index.ts';
-import {
-  checkFileStore,
-  type NodeStore,
-  openFileStore,
-  openMemoryStore,
-  openRadosStore,
-  openSmallReads,
-} from '../blocker/index.ts';
+import { type NodeStore, openFileStore, openMemoryStore, openRadosStore, openSmallReads } from '../blocker/index.ts';
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
 
@@ -16,6 +9,7 @@ export interface StoreRole {
   readonly reserve: 'maintain' | 'use';
   readonly takeovers?: Turns;
   readonly servesGuests?: false;
+  readonly followsRemount?: true;
   readonly usesReadHelper?: true;
   readonly isolatesStreams?: true;
   readonly allowsLinkFences?: () => boolean;
@@ -30,9 +24,13 @@ export async function openStore(
   role: StoreRole = { reserve: 'use' },
 ): Promise<NodeStore> {
   const { store, clusterId } = config;
-  if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
   if (store.kind === 'file') {
-    const options = { ...store, clusterId, clock: systemClock, log, usesLogThread: store.sharedDirectory, ...role };
+    const onRemounted = () => {
+      log.error({ directory: store.directory }, 'stopping: the store has a new mount, which the next process opens');
+      process.exit(1);
+    };
+    const place = { ...store, clusterId, mustExist: exists, identity: config.storeIdentity, onRemounted };
+    const options = { ...place, clock: systemClock, log, usesLogThread: store.sharedDirectory, ...role };
     if (!role.usesReadHelper || store.sharedDirectory) return openFileStore(options);
     return openFileStore({ ...options, smallReads: openSmallReads(installation().directory, systemClock, log) });
   }

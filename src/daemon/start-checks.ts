@@ -7,11 +7,10 @@ import * as layout from './layout.ts';
 
 type Home = Pick<NodeConfig, 'name' | 'dataDirectory'>;
 
-/** Records the removal in the node's directory, and returns the error for the operator. */
-export function markRemoved({ name, dataDirectory }: Home): ArchipelagoError {
+/** Records the removal in the node's directory. */
+export function markRemoved({ name, dataDirectory }: Home): void {
   const error = removedError(name, dataDirectory);
   layout.markRemoved(dataDirectory, `${error.message}\n${error.hint}\n`);
-  return error;
 }
 
 /** Throws `removed`. */
@@ -52,7 +51,7 @@ export function warnOfUnreachableSockets({ nbd, http }: Pick<NodeConfig, 'nbd' |
   }
 }
 
-function removedError(name: string, directory: string): ArchipelagoError {
+export function removedError(name: string, directory: string): ArchipelagoError {
   return new ArchipelagoError('removed', `node ${name} was removed from the cluster`, {
     hint:
       `delete ${directory}, and join as a new node under another name: ` +

@@ -102,8 +102,8 @@ export class RaftNode {
    * applied again once a leader reports them committed.
    */
   static async open(options: RaftOptions): Promise<RaftNode> {
-    const { id, directory, bootstrap, log } = options;
-    const storage = await (options.openStorage?.() ?? LevelStorage.open({ id, directory, bootstrap, log }));
+    const { id, directory, pin, bootstrap, log } = options;
+    const storage = await (options.openStorage?.() ?? LevelStorage.open({ id, directory, pin, bootstrap, log }));
     try {
       const applier = new Applier(options.stateMachine);
       for (const _ of applier.loadInSlices(await storage.readState())) await pause(options.clock, 0);

@@ -1,5 +1,5 @@
 /** Options and status types of `RaftNode`. */
-import type { ArchipelagoError, Clock, Log, Prng } from '../base/index.ts';
+import type { ArchipelagoError, Clock, Log, PinnedDirectory, Prng } from '../base/index.ts';
 import type { CoreOptions, NodeId, Role } from './core/types.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { RaftStorage } from './storage/storage.ts';
@@ -37,6 +37,8 @@ export interface RaftOptions {
   readonly id: NodeId;
   /** Directory for log, state and watermark, created if missing. A second process that opens it gets `in-use`. */
   readonly directory: string;
+  /** Keeps the log in `directory` if that is unmounted or swapped. Writes then wait until it is back. */
+  readonly pin?: PinnedDirectory | undefined;
   /**
    * The voters of a new group, identical on each of them. Used only if the directory is empty. Pass an empty list for a
    * member that will be added to an existing group.

@@ -205,6 +205,11 @@ export class Volumes implements DeviceDirectory {
     return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, reportedEpoch);
   }
 
+  /** Makes the completed writes of all volumes durable, as far as that is possible. */
+  async flushAll(): Promise<void> {
+    await Promise.allSettled(Array.from(this.open.values(), ({ served }) => served?.owned?.map.flush()));
+  }
+
   /** Admits all throttled requests, so that the stop of this process need not wait for their tokens. */
   stopThrottling(): void {
     for (const { admission } of this.open.values()) admission.setLimits(undefined);

@@ -9,10 +9,12 @@ import { releasePiece } from './reserve/pieces.ts';
 import { systemFiles } from './system/file-system.ts';
 import { nfsFiles } from './system/nfs-files.ts';
 import { isDead } from './system/owner-process.ts';
+import { pinnedFiles } from './system/pinned-files.ts';
 import { onServer } from './system/shared-files.ts';
 
 const place: LogPlace = workerData;
-const files = usingReserve(place.isNfs ? nfsFiles : systemFiles, () => releasePiece(place.directory, 0));
+const { pin = { name: place.directory, path: place.directory } } = place;
+const files = usingReserve(pinnedFiles(place.isNfs ? nfsFiles : systemFiles, pin), () => releasePiece(pin.path, 0));
 const parts: LogParts = {
   ...place,
   files: place.isShared ? onServer(files) : files,

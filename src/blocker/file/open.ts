@@ -1,7 +1,9 @@
 /** Opens the file store for a node: volume data, plus the data that belongs to no volume. */
-import { ArchipelagoError, silentLog } from '../../base/index.ts';
+import { resolve } from 'node:path';
+import { ArchipelagoError, type PinnedDirectory, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../store.ts';
 import { backupPartsIn } from './backup-parts.ts';
+import { pinStore } from './pin.ts';
 import { filesFor } from './reserve/files.ts';
 import { Reserve } from './reserve/reserve.ts';
 import { readStatusRecord, writeStatusRecord } from './status-records.ts';
@@ -9,18 +11,31 @@ import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts'
 import { readIncarnation, writeIncarnation } from './superblock.ts';
 import { systemFiles } from './system/file-system.ts';
 import { isOnNfs, nfsFiles } from './system/nfs-files.ts';
+import { completingInPlace, pinnedFiles } from './system/pinned-files.ts';
 
-export async function openFileStore(options: FileStoreOptions): Promise<NodeStore> {
+export async function openFileStore(given: FileStoreOptions): Promise<NodeStore> {
+  const options = { ...given, directory: resolve(given.directory) };
+  let pin: PinnedDirectory | undefined;
+  try {
+    pin = await pinStore(options);
+    return await openPinned(options, pin);
+  } catch (error) {
+    await pin?.close();
+    throw ArchipelagoError.from(error, `opening the store in ${options.directory}`);
+  }
+}
+
+async function openPinned(options: FileStoreOptions, pin: PinnedDirectory): Promise<NodeStore> {
   const { directory, clusterId, clock, log = silentLog, sharedDirectory = false } = options;
-  const reserve = options.reserve === undefined ? null : new Reserve(directory, clock, log);
-  const isNfs = await isOnNfs(directory).catch((error: unknown) => {
-    throw ArchipelagoError.from(error, `opening the store in ${directory}`);
-  });
-  const system = isNfs ? nfsFiles : systemFiles;
+  const reserve = options.reserve === undefined ? null : new Reserve(pin.path, clock, log);
+  const isNfs = await isOnNfs(pin.path);
+  const system = pinnedFiles(isNfs ? nfsFiles : systemFiles, pin);
+  // No client relies on a status record, so a node can also record its stop in a displaced store.
   const files = options.files ?? filesFor('log', system, reserve, sharedDirectory);
   // Garbage collection can do without the registry backup, which may be large.
-  const backupFiles = options.files ?? filesFor('page', system, reserve, sharedDirectory);
-  return Object.assign(await openVolumes(options, reserve, isNfs), {
+  const backupFiles = options.files ?? filesFor('page', completingInPlace(system, pin), reserve, sharedDirectory);
+  return Object.assign(await openVolumes(options, pin, reserve, isNfs), {
+    pin,
     readStatusRecord: (node: string) => readStatusRecord(files, directory, node),
     writeStatusRecord: (node: string, record: Uint8Array) => writeStatusRecord(files, directory, node, record),
     incarnation: () => readIncarnation(files, directory, clusterId),

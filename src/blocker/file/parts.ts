@@ -1,5 +1,5 @@
 /** The state and dependencies that all modules of one file store share. */
-import type { Clock, Log, Turns } from '../../base/index.ts';
+import type { Clock, Log, PinnedDirectory, Turns } from '../../base/index.ts';
 import type { RunLogTask } from './log/tasks.ts';
 import type { SmallReads } from './reads/small-reads.ts';
 import type { Reserve } from './reserve/reserve.ts';
@@ -43,6 +43,8 @@ export interface SpaceParts {
 }
 
 export interface FileStoreParts extends LogParts, SpaceParts {
+  /** A simulated disk has none. */
+  readonly pin?: PinnedDirectory;
   readonly clock: Clock;
   readonly log: Log;
   readonly runLogTask: RunLogTask;

@@ -12,7 +12,9 @@ import type { FileStoreParts, LogParts } from './parts.ts';
 
 const UNIT_BYTES = 512;
 
-export function fileSpaceMeter({ directory, runLogTask }: FileStoreParts): SpaceMeter {
+export function fileSpaceMeter(parts: FileStoreParts): SpaceMeter {
+  const { runLogTask } = parts;
+  const directory = parts.pin?.path ?? parts.directory;
   const measureOne = async (path: string, isRecursive: boolean) =>
     (await runLogTask('measurePaths', [path], isRecursive))[0] as number;
   return {

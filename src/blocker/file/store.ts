@@ -6,12 +6,11 @@
 import { readFile } from 'node:fs/promises';
 import {
   ArchipelagoError,
-  type Clock,
   CoalescedRuns,
   type Epoch,
   type Generation,
   isSystemError,
-  type Log,
+  type PinnedDirectory,
   silentLog,
   Turns,
   type VolumeId,
@@ -45,12 +44,12 @@ import { ImmutableObjects } from './objects/immutable-objects.ts';
 import { restoreBlock } from './objects/restore-block.ts';
 import { WholeBlocks } from './objects/whole-blocks.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
+import { keepIfOnStore, type StorePlace } from './pin.ts';
 import { PageReads } from './reads/page-reads.ts';
 import { type SmallReads, TimedReads } from './reads/small-reads.ts';
 import { filesFor } from './reserve/files.ts';
 import type { Reserve, ReserveUse } from './reserve/reserve.ts';
 import { fileSpaceMeter } from './space-meter.ts';
-import { prepareDirectory } from './superblock.ts';
 import { Ext4Warnings } from './sync/ext4-warnings.ts';
 import { HeldObjects } from './sync/held-objects.ts';
 import { defaultSyncLimits, SyncSlots } from './sync/slots.ts';
@@ -63,6 +62,7 @@ import { type FileSystem, systemFiles } from './system/file-system.ts';
 import { nfsFiles } from './system/nfs-files.ts';
 import { isDead, type OwnerProcess, thisProcess } from './system/owner-process.ts';
 import { padsFiles } from './system/padding.ts';
+import { completingInPlace, pinnedFiles } from './system/pinned-files.ts';
 import { onServer } from './system/shared-files.ts';
 import { StallBackoff } from './system/stall-backoff.ts';
 import { canSyncfsByDescriptor } from './system/syncfs-command.ts';
@@ -77,13 +77,7 @@ const MIN_UNSYNCED_LIMIT = 4;
 /** The limit on unsynced objects if they need no descriptor. It bounds the memory for their state. */
 const MAX_UNSYNCED = 262_144;
 
-export interface FileStoreOptions {
-  /** Created if it is missing. */
-  readonly directory: string;
-  /** A directory that holds the store of another cluster is refused. */
-  readonly clusterId: string;
-  readonly clock: Clock;
-  readonly log?: Log;
+export interface FileStoreOptions extends StorePlace {
   /** The maximum number of idle objects that are kept open. The default follows the open-file limit. */
   readonly maxDescriptors?: number;
   /** The number of unsynced objects at which writes to other objects wait. */
@@ -104,12 +98,6 @@ export interface FileStoreOptions {
   /** The same for all volumes together. */
   readonly syncSlots?: number;
   /**
-   * True if several hosts use the directory (see `shared-files.ts`), false if only processes of this host do. If unset,
-   * all users are assumed to share this host's page cache, but an owner with another boot id is not assumed dead, which
-   * makes the first writes after a reboot slow.
-   */
-  readonly sharedDirectory?: boolean;
-  /**
    * Set by nodes. `maintain` creates and restores the reserve (`reserve.ts`); `use` leaves that to other processes.
    * Both refuse uploads early.
    */
@@ -120,9 +108,8 @@ export interface FileStoreOptions {
   readonly allowsLinkFences?: () => boolean;
   /** The default uses only Node. See `openSmallReads`. */
   readonly smallReads?: SmallReads;
-  /** Overrides for tests. */
+  /** An override for tests. */
   readonly bootId?: string;
-  readonly files?: FileSystem;
 }
 
 /** The store's dependencies on the host, which the simulator replaces. */
@@ -131,6 +118,7 @@ export interface StoreHost {
   readonly files: FileSystem;
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
+  readonly pin?: PinnedDirectory;
   readonly isNfs?: boolean;
   readonly padsFiles?: boolean;
   readonly space?: SpaceParts;
@@ -139,12 +127,13 @@ export interface StoreHost {
 
 export async function openFileStore(
   options: FileStoreOptions,
-  reserve: Reserve | null = null,
-  isNfs = false,
+  pin: PinnedDirectory,
+  reserve: Reserve | null,
+  isNfs: boolean,
 ): Promise<BlockStore> {
   const { directory, sharedDirectory } = options;
   const isShared = sharedDirectory === true;
-  const plain = isNfs ? nfsFiles : systemFiles;
+  const plain = completingInPlace(pinnedFiles(isNfs ? nfsFiles : systemFiles, pin), pin);
   const system = options.servesGuests === false && !isShared ? withBriefCalls(plain, options.clock) : plain;
   const viewFor = (use: ReserveUse): FileSystem => {
     const files = filesFor(use, system, reserve, isShared);
@@ -152,13 +141,12 @@ export async function openFileStore(
   };
   const files = viewFor('log');
   const space = { reserve, dataFiles: viewFor('data'), fenceFiles: viewFor('fence'), pageFiles: viewFor('page') };
-  await prepareDirectory(files, directory, options.clusterId);
   if (options.reserve === 'maintain') await reserve?.maintain();
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
   const place = { directory, bootId, process, isShared, isAlone: sharedDirectory === false, isNfs };
   const hasThread = (options.takeovers !== undefined || options.usesLogThread) && options.files === undefined;
-  const thread = hasThread ? await LogThread.start(place) : null;
+  const thread = hasThread ? await LogThread.start({ ...place, pin: { name: pin.name, path: pin.path } }) : null;
   const mount = files.mountOf(directory);
   const closesUnsynced =
     options.closesUnsynced ??
@@ -167,6 +155,7 @@ export async function openFileStore(
   const host: StoreHost = {
     bootId,
     files,
+    pin,
     isNfs,
     padsFiles: !isShared && (await padsFiles(files, directory)),
     space,
@@ -174,7 +163,8 @@ export async function openFileStore(
     process,
     isDead: (owner) => isDead(owner, process),
   };
-  const parts = assembleParts({ ...options, closesUnsynced }, host, thread);
+  const errorDescriptor = keepIfOnStore(options.errorDescriptor, pin);
+  const parts = assembleParts({ ...options, closesUnsynced, errorDescriptor }, host, thread);
   await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
     parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');
   });
@@ -218,7 +208,7 @@ function assembleParts(
     fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, errorDescriptor, isShared }),
     syncParallelism,
     syncSlots: new SyncSlots(syncSlots),
-    backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
+    backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS, host.pin),
     takeovers: options.takeovers ?? new Turns(),
     fencesByLink: () => isShared && host.isNfs === true && options.allowsLinkFences?.() === true,
     padsFiles: host.padsFiles === true,
@@ -440,6 +430,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
 
   async close(): Promise<void> {
     this.isClosing = true;
+    this.parts.pin?.release();
     await Promise.allSettled(this.takingOver);
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
     await Promise.all(this.settling);
@@ -447,6 +438,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     await this.readers.close();
     this.parts.fileSystemSyncs.close();
     await this.parts.reserve?.close();
+    await this.parts.pin?.close();
   }
 
   objectRemoved(name: ObjectName): void {

@@ -12,14 +12,17 @@ const TEMPORARY_PREFIX = 'making-';
 const MKDIR_ATTEMPTS = 10;
 const NOTHING = new Uint8Array();
 
+export async function createStoreDirectory(files: FileSystem, directory: string): Promise<void> {
+  const created = await files.promises.mkdir(directory, { recursive: true, mode: 0o700 });
+  if (created !== undefined) await syncParents(files, resolve(directory), resolve(created));
+}
+
 /**
  * Initializes the directory as a store of `clusterId` if it is empty, and checks that it is one. Several processes may
  * do this concurrently.
  */
 export async function prepareDirectory(files: FileSystem, directory: string, clusterId: string): Promise<void> {
   try {
-    const created = await files.promises.mkdir(directory, { recursive: true, mode: 0o700 });
-    if (created !== undefined) await syncParents(files, resolve(directory), resolve(created));
     let bytes = await readSuperblock(files, directory);
     if (bytes === null) {
       await refuseForeign(files, directory);
@@ -62,11 +65,11 @@ async function syncParents(files: FileSystem, directory: string, first: string):
  * Checks that the directory is already the store of `clusterId`, without creating anything. Rejects with `not-found` if
  * there is no store.
  */
-export async function checkFileStore(directory: string, clusterId: string): Promise<void> {
+export async function checkFileStore(directory: string, clusterId: string, files = systemFiles): Promise<void> {
   const path = `${directory}/${SUPERBLOCK}`;
   let bytes: Uint8Array | null;
   try {
-    bytes = await readSuperblock(systemFiles, directory);
+    bytes = await readSuperblock(files, directory);
   } catch (error) {
     throw ArchipelagoError.from(error, `reading ${path}`);
   }

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { CoalescedRuns, type Log } from '../../base/index.ts';
+import { CoalescedRuns, type Log, type PinnedDirectory } from '../../base/index.ts';
 import type { Member } from '../cluster-links.ts';
 
 const FORMAT_VERSION = 1;
@@ -22,10 +22,13 @@ export class LastAddresses {
   private known = '';
   private readonly writes: CoalescedRuns;
 
-  constructor(dataDirectory: string, members: () => readonly Member[], log: Log) {
+  constructor(dataDirectory: string, members: () => readonly Member[], log: Log, home?: PinnedDirectory) {
     this.path = join(dataDirectory, 'members.json');
     this.log = log;
-    this.writes = new CoalescedRuns(() => this.write(members()));
+    this.writes = new CoalescedRuns(async () => {
+      if (home !== undefined) await home.whenInPlace();
+      await this.write(members());
+    });
   }
 
   /** Returns `members` merged with the cached members and addresses. */

@@ -1,21 +1,20 @@
 /** This host's part of the cache coherence check for a shared directory. See `mount-check.ts`. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, type Pin } from '../../base/index.ts';
 import { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from '../../blocker/index.ts';
-import type { NodeConfig } from '../../daemon/config.ts';
 import { nfsMountOf, unsafeOptions } from '../../daemon/nfs-mount.ts';
 
 export class SharedMount {
-  private readonly directory: string | null;
+  private readonly directory: Pin | undefined;
   /** Null stands for a check whose files did not fit into the store. */
   private readonly probes = new Map<string, CoherenceProbe | null>();
 
-  constructor({ store }: NodeConfig) {
-    this.directory = store.kind === 'file' ? store.directory : null;
+  constructor(directory: Pin | undefined) {
+    this.directory = directory;
   }
 
   /** Returns the ids to pass to another node's `change`. After `no-space`, `judge` still reports the options. */
   async start(id: string): Promise<readonly string[]> {
-    const probe = await startCoherenceProbe(this.shared(), id).catch((error: unknown) => {
+    const probe = await startCoherenceProbe(this.shared().path, id).catch((error: unknown) => {
       if (error instanceof ArchipelagoError && error.code === 'no-space') this.probes.set(id, null);
       throw error;
     });
@@ -30,19 +29,19 @@ export class SharedMount {
     if (probe === undefined)
       throw new ArchipelagoError('not-found', 'no check of the shared directory is in progress with this id');
     const stale = (await probe?.verify()) ?? [];
-    const mount = await nfsMountOf(this.shared()).catch((error: unknown) => {
-      throw ArchipelagoError.from(error, `reading the mount options of ${this.shared()}`);
+    const mount = await nfsMountOf(this.shared().name).catch((error: unknown) => {
+      throw ArchipelagoError.from(error, `reading the mount options of ${this.shared().name}`);
     });
     return { stale, unsafe: mount === null ? [] : unsafeOptions(mount).map(({ problem }) => problem) };
   }
 
   /** Changes the files for the check of another node. */
   change(id: string): Promise<void> {
-    return changeProbeFiles(this.shared(), id);
+    return changeProbeFiles(this.shared().path, id);
   }
 
-  private shared(): string {
-    if (this.directory === null) throw new ArchipelagoError('conflict', 'this node has no shared directory');
+  private shared(): Pin {
+    if (this.directory === undefined) throw new ArchipelagoError('conflict', 'this node has no shared directory');
     return this.directory;
   }
 }

@@ -3,17 +3,22 @@
  * crashed data process, so its successor receives their write-back errors through it (ADR 20).
  */
 import { close, constants, fstatSync, open } from 'node:fs';
-import { dirname } from 'node:path';
+import { access } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { isSystemError } from '../../base/index.ts';
 
 export class StoreDescriptor {
   fd: number | null = null;
 
-  /** Keeps the current descriptor if it is on the file system of `directory`. */
+  /**
+   * Keeps the current descriptor if it is on the file system of `directory`, or if the store is missing there. It then
+   * keeps the page cache of a detached file system, with its unflushed writes, until that is mounted again.
+   */
   async open(directory: string | undefined): Promise<void> {
+    if (this.fd !== null && directory !== undefined && !(await hasStore(directory))) return;
     const fd = directory === undefined ? null : await openNearest(directory);
-    if (fd !== null && this.fd !== null && fstatSync(fd).dev === fstatSync(this.fd).dev) return closeQuietly(fd);
+    if (fd !== null && this.fd !== null && isSameDevice(fd, this.fd)) return closeQuietly(fd);
     this.close();
     this.fd = fd;
   }
@@ -22,6 +27,20 @@ export class StoreDescriptor {
   close(): void {
     if (this.fd !== null) closeQuietly(this.fd);
     this.fd = null;
+  }
+}
+
+async function hasStore(directory: string): Promise<boolean> {
+  const [lookup] = await Promise.allSettled([access(join(directory, 'superblock'))]);
+  return lookup.status === 'fulfilled';
+}
+
+function isSameDevice(one: number, other: number): boolean {
+  try {
+    return fstatSync(one).dev === fstatSync(other).dev;
+  } catch {
+    // The old descriptor belongs to a dead mount.
+    return false;
   }
 }
 

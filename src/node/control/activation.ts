@@ -22,6 +22,7 @@ export async function activateDataProcess(node: Components, channel: DataChannel
     node.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
     process.exit(1);
   });
+  config.storeIdentity = started.storeIdentity;
   node.services.drainMark.use(channel);
   await node.admission.admit(channel);
   node.leaderNotice.use(channel);

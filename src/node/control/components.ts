@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import type { Clock, Log } from '../../base/index.ts';
+import type { Clock, Log, PinnedDirectory } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import { DataChild } from '../../cluster/data-child.ts';
 import { Fanout } from '../../cluster/fanout/fanout.ts';
@@ -57,6 +57,8 @@ export class Components {
   readonly shared: { node: string; version: string; config: NodeConfig; registry: Registry; clock: Clock; log: Log };
 
   readonly hosts: StoreHosts;
+  /** Nothing may be written to the node's directory while this is displaced. */
+  readonly home: PinnedDirectory;
   readonly addresses: LastAddresses;
   readonly invitations: Invitations;
   readonly admission: RaftAdmission;
@@ -91,10 +93,19 @@ export class Components {
   leases: NodeLeases | null = null;
   http!: HttpServer;
 
-  constructor(config: NodeConfig, log: Log, keepLevel: boolean) {
+  constructor(config: NodeConfig, home: PinnedDirectory, log: Log, keepLevel: boolean) {
+    this.home = home;
     this.config = config;
     this.log = log;
-    const shared = { node: config.name, version: VERSION, config, registry: this.registry, clock: systemClock, log };
+    const shared = {
+      node: config.name,
+      version: VERSION,
+      config,
+      home,
+      registry: this.registry,
+      clock: systemClock,
+      log,
+    };
     this.shared = shared;
     const propose: Propose = (command) => proposeUntilKnown(this.raft, systemClock, command);
     const [raft, links] = [() => this.raft, () => this.links];
@@ -112,7 +123,7 @@ export class Components {
     });
     this.events = new NodeEvents({ ...shared, raft, links });
     this.audit = new AuditLog(shared);
-    this.addresses = new LastAddresses(config.dataDirectory, () => this.registry.nodes(), log);
+    this.addresses = new LastAddresses(config.dataDirectory, () => this.registry.nodes(), log, home);
     this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
     const membership = () => this.membership ?? null;
     this.invitations = new Invitations({ ...shared, raft: () => this.raft ?? null, links, membership });

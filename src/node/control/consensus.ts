@@ -37,6 +37,7 @@ export async function openRaft(node: Components): Promise<void> {
   node.raft = await RaftNode.open({
     id: config.name,
     directory: config.raftDirectory,
+    pin: node.home,
     bootstrap: (config.bootstrap?.members ?? []).map(({ name }) => name),
     stateMachine: node.registry,
     transport: node.links,

@@ -12,6 +12,7 @@ import { FrontLink } from '../../daemon/front/link.ts';
 import { tokenReader } from '../../daemon/http-access.ts';
 import { openLog } from '../../daemon/log.ts';
 import { NbdAlias } from '../../daemon/nbd-alias.ts';
+import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { notifyWhenReady } from '../../daemon/service-manager.ts';
 import { refuseRemoved, refuseWithoutLog, warnOfUnreachableSockets } from '../../daemon/start-checks.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
@@ -37,7 +38,7 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => resolve(name));
   });
   becomeDaemonProcess(log);
-  const node = new Components(config, log, options.keepLevel);
+  const node = new Components(config, await pinNodeDirectory(config, { log }), log, options.keepLevel);
   try {
     await start(node, options);
   } catch (error) {
@@ -54,14 +55,14 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
 }
 
 async function start(node: Components, { front }: StartOptions): Promise<void> {
-  const { config, services, log } = node;
+  const { config, home, services, log } = node;
   await startLinks(node);
   await openRaft(node);
   node.front = await FrontLink.open({ ...node.shared, expected: front });
   await node.front.listen(config.nbd);
   const { child, admission, links } = node;
   const gateway = node.objectGateway.createWatch();
-  const logDisk = new LogDiskWatch(() => testLogDisk(config.raftDirectory));
+  const logDisk = new LogDiskWatch(() => home.expectInPlace().then(() => testLogDisk(home.path)));
   node.prober = new Prober({ ...node.shared, child, admission, links, gateway, logDisk, front: node.front });
   startMembership(node);
   startLeases(node);
@@ -101,9 +102,16 @@ function reload(node: Components): void {
   if (config.http.listen !== null && config.http.tokenFile !== null) tokenReader(config.http.tokenFile, log)();
 }
 
+/** No handover can complete then. The data process flushes its volumes when it exits. */
+async function hasDisplacedDirectory({ home, child }: Components): Promise<boolean> {
+  // Without a response, the drain is attempted.
+  const [probes] = await Promise.all([child.request('probe', {}, CLIENTS_WITHIN_MS).catch(() => null), home.check()]);
+  return home.problem !== null || probes?.storeProblem !== undefined;
+}
+
 /** Stops cleanly. Given a quorum, the node owns nothing afterwards. */
 async function stop(node: Components): Promise<void> {
-  const { child, log } = node;
+  const { child, home, log } = node;
   const { workers, draining } = node.services;
   // Work that waits for an owner or a quorum must not block the stop.
   const lastStep = (step: Promise<unknown>, otherwise: string) =>
@@ -113,6 +121,7 @@ async function stop(node: Components): Promise<void> {
   node.objectGateway.stop();
   node.events.recorder.stop();
   workers.beginStop();
+  let isDisplaced = false;
   if (child.channel !== null) {
     draining.beginStop();
     child.channel.notify('avoidIndex', {});
@@ -124,17 +133,20 @@ async function stop(node: Components): Promise<void> {
       child.request('stopClients', { keep: node.front.outlives }),
       'NBD clients were disconnected abruptly',
     );
-    await draining.drainToStop();
+    isDisplaced = await hasDisplacedDirectory(node);
+    if (!isDisplaced) await draining.drainToStop();
   }
   await lastStep(workers.stop(), 'the registry backup in the store lacks the latest changes');
   node.membership.stop();
   node.drainedLeader.stop();
   node.leases?.stop();
   // Raft must stop before the node status record marks this run as ended, because its vote counts until then.
-  await node.raft.stop();
+  const raftStopped = node.raft.stop();
+  home.release();
+  await raftStopped;
   if (child.channel !== null) {
     await lastStep(node.admission.end(), 'the node status record does not show that this node has stopped');
-    await lastStep(child.request('close', {}), 'the data process did not close cleanly');
+    if (!isDisplaced) await lastStep(child.request('close', {}), 'the data process did not close cleanly');
   }
   await child.stop();
   node.front.close();

@@ -3,7 +3,7 @@
  * daemon and the model test both run this assembly.
  */
 
-import type { Clock, LivenessEpoch, Log } from '../../base/index.ts';
+import type { Clock, LivenessEpoch, Log, PinnedDirectory } from '../../base/index.ts';
 import { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { Fanout } from '../../cluster/fanout/fanout.ts';
@@ -39,6 +39,8 @@ export interface ServicesOptions extends Pick<DrainingOptions, 'others' | 'candi
   readonly node: string;
   readonly runId: string;
   readonly config: NodeConfig;
+  /** A simulated node has no directory. */
+  readonly home?: PinnedDirectory;
   readonly registry: Registry;
   readonly clock: Clock;
   readonly log: Log;
@@ -69,7 +71,7 @@ export function createServices(options: ServicesOptions) {
     links: { call: (...call) => links().call(...call), memberNames: () => links().memberNames() },
   });
   const jobs = new JobTable(options);
-  const backupKeys = new KeySharing(cluster, config.dataDirectory);
+  const backupKeys = new KeySharing(cluster, config.dataDirectory, options.home);
   const backupProcesses = new BackupProcesses(config, clock, options.runJob, backupKeys);
   const exports = new ExportSnapshots(cluster);
   const { methods: drainMethods, ...drain } = createDrain(options, cluster);

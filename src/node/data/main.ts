@@ -26,6 +26,7 @@ import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../daemon/flags.ts';
 import { FrontPort } from '../../daemon/front/port.ts';
 import { openLog } from '../../daemon/log.ts';
+import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import { openStore, type StoreRole } from '../../daemon/open-store.ts';
 import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
@@ -99,7 +100,7 @@ const channel = new Channel<DataMethods, ControlMethods>(control, handlers, CONT
 control.on('disconnect', () => {
   systemClock.setTimer(LEAVE_WITHIN_MS, () => process.exit(0));
   running?.volumes.stopThrottling();
-  void (running === null ? Promise.resolve() : running.kept.leave()).finally(() => process.exit(0));
+  void (running === null ? Promise.resolve() : leave(running)).finally(() => process.exit(0));
 });
 // It also exits with its parent, the front.
 process.on('disconnect', () => process.exit(0));
@@ -110,10 +111,22 @@ process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
 process.on('SIGHUP', () => undefined);
 
+async function leave({ kept, servers, index, net, nodeStore: { pin }, volumes }: DataProcess): Promise<void> {
+  await Promise.all([kept.leave(), pin?.check()]);
+  if (pin?.problem == null) return;
+  // This exit may complete a lazy unmount, after which only flushed writes count (ADR 9). The writes that wait must
+  // complete before the flush, so every path to their clients is closed first.
+  for (const server of servers) void server.close({ signal: AbortSignal.abort() });
+  await Promise.all([index.stop(), net.stop()]);
+  pin.release();
+  await volumes.flushAll();
+}
+
 function storeRole(takeovers: Turns): StoreRole {
   return {
     reserve: 'maintain',
     takeovers,
+    followsRemount: true,
     usesReadHelper: true,
     isolatesStreams: true,
     errorDescriptor: front.storeDescriptor,
@@ -125,11 +138,13 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const log = openLog(config, 'data');
   becomeDaemonProcess(log);
   const takeovers = new Turns();
+  const home = await pinNodeDirectory(config);
   const [store, identity] = await Promise.all([
     openStore(config, storeExists, log, storeRole(takeovers)),
     loadOrCreateIdentity(config.identityFile),
     endLeftoverIndex({ config, clock: systemClock, log }),
   ]);
+  config.storeIdentity = store.pin?.identity;
   const net = await NetHost.start({
     identity,
     listen: [config.dataListen],
@@ -146,7 +161,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     config,
     store,
     request: channel.request,
-    launchIndex: (env) => launchIndex({ config, store, clock: systemClock, log }, env),
+    launchIndex: (env) => home.expectInPlace().then(() => launchIndex({ config, store, clock: systemClock, log }, env)),
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
     isOnDamageRecord: (block) => data().notices.isOnDamageRecord(block),
@@ -194,7 +209,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     notices,
     nodeStore: store,
     statusRecord: statusRecordStore(store, config.name),
-    mount: new SharedMount(config),
+    mount: new SharedMount(store.pin),
     isLogOnStoreDisk: await isLogOnStoreDisk(config),
     net,
     log,
@@ -202,7 +217,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     kept,
     registered,
   };
-  return { addresses: net.addresses, store: await store.status() };
+  return { addresses: net.addresses, store: await store.status(), storeIdentity: config.storeIdentity };
 }
 
 /** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */
@@ -233,7 +248,9 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
 }
 
 function probe(): DataProbes {
-  const { index, meter, volumes, peers } = data();
+  const { index, meter, volumes, peers, nodeStore } = data();
+  // Not awaited, because a file server may hang. The next probe has the result.
+  void nodeStore.pin?.check();
   return {
     objectIndex: index.sample(),
     certificates: certificatesInUse(systemClock.wallMs()),
@@ -241,6 +258,7 @@ function probe(): DataProbes {
     disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
     losses: peers.losses(),
     isLogOnStoreDisk: data().isLogOnStoreDisk,
+    storeProblem: nodeStore.pin?.problem ?? undefined,
   };
 }
 
@@ -261,10 +279,12 @@ function statistics(): DataStatistics {
  * this process would reacquire every volume that it releases.
  */
 async function stopClients({ keep }: { keep: boolean }): Promise<void> {
-  const { servers, kept, volumes } = data();
+  const { servers, kept, volumes, nodeStore } = data();
+  const checked = nodeStore.pin?.check();
   volumes.stopThrottling();
   if (keep) await kept.leave();
   else await Promise.all(servers.map((server) => server.close()));
+  await checked;
 }
 
 /** The last step of a clean stop. */

@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { s3HostIdOf } from '../../api/s3-host-id.ts';
 import { ArchipelagoError, supports } from '../../base/index.ts';
-import type { BlockStore } from '../../blocker/index.ts';
+import type { NodeStore } from '../../blocker/index.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
 import {
   FILES_SOCKET,
@@ -54,7 +54,7 @@ const tasks = new Tasks();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
 let rateLimiter: AccountRateLimiter | undefined;
-let store: BlockStore | undefined;
+let store: NodeStore | undefined;
 const damage: DamageRecord = new DamageRecord((command) => channel.request('changeDamage', command));
 let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
@@ -62,10 +62,14 @@ const reload = () => listening?.server.reload();
 const handlers: Handlers<GatewayMethods> = {
   start,
   reload,
-  probe: () => ({
-    ...(listening?.monitor.ended ?? { requests: 0, errors: 0 }),
-    certificates: certificatesInUse(systemClock.wallMs()),
-  }),
+  probe() {
+    // A gateway that only reads must notice a new mount too.
+    void store?.pin?.check();
+    return {
+      ...(listening?.monitor.ended ?? { requests: 0, errors: 0 }),
+      certificates: certificatesInUse(systemClock.wallMs()),
+    };
+  },
   statistics() {
     if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
     const { server, monitor, accessLog, data } = listening;

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Level } from 'level';
-import { pathExists, syncDirectoryBlocking } from '../../base/index.ts';
+import { type Pin, pathExists, syncDirectoryBlocking, withUnpinnedPaths } from '../../base/index.ts';
 import { corrupt } from './records.ts';
 import { type Database, openFailure } from './recovery.ts';
 import { type Mark, type Marks, Watermark } from './watermark.ts';
@@ -17,16 +17,20 @@ export interface LevelFiles {
   syncDirectories(): void;
 }
 
-export async function openLevelFiles(directory: string): Promise<LevelFiles> {
-  mkdirSync(directory, { recursive: true });
-  const path = join(directory, 'log');
+export async function openLevelFiles(
+  directory: string,
+  pin: Pin = { name: directory, path: directory },
+): Promise<LevelFiles> {
+  mkdirSync(pin.path, { recursive: true });
+  // LevelDB creates and deletes its files by path for as long as it is open.
+  const path = join(pin.path, 'log');
   const markPath = join(directory, 'watermark');
   const hadMark = pathExists(markPath);
   if (hadMark && !pathExists(join(path, 'CURRENT')))
     throw corrupt('the database is missing, though it was synced before', directory);
   const database = new Level<string, Uint8Array>(path, { keyEncoding: 'utf8', valueEncoding: 'view' });
   await database.open().catch((error: unknown) => {
-    throw openFailure(error, directory);
+    throw openFailure(withUnpinnedPaths(pin, error), directory);
   });
   return {
     database,

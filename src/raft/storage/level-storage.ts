@@ -2,7 +2,7 @@
  * Stores log and state in one LevelDB database. Every batch is atomic, synced and includes the meta record, so the
  * database at startup is the result of one complete batch. `recovery.ts` verifies that.
  */
-import { ArchipelagoError, assert, isOutOfSpace, type Log } from '../../base/index.ts';
+import { ArchipelagoError, assert, isOutOfSpace, type Log, type PinnedDirectory } from '../../base/index.ts';
 import { configurationOf } from '../core/configuration.ts';
 import type { HardState, InitialState, LogIndex, SnapshotMeta, Term } from '../core/types.ts';
 import { type LevelFiles, openLevelFiles } from './level-files.ts';
@@ -41,6 +41,7 @@ type Batch = ReturnType<Database['batch']>;
 export interface LevelStorageOptions {
   readonly id: string;
   readonly directory: string;
+  readonly pin?: PinnedDirectory | undefined;
   /** The voters of a new group. Used only if the directory is empty. Empty for a member that will be added later. */
   readonly bootstrap: readonly string[];
   readonly log: Log;
@@ -51,6 +52,7 @@ export interface LevelStorageOptions {
 export class LevelStorage implements RaftStorage {
   readonly initial: InitialState;
   private readonly directory: string;
+  private readonly pin: PinnedDirectory | undefined;
   private readonly database: Database;
   private readonly watermark: Marks;
   private meta: Meta;
@@ -63,7 +65,7 @@ export class LevelStorage implements RaftStorage {
 
   static async open(options: LevelStorageOptions): Promise<LevelStorage> {
     const { directory } = options;
-    const files = await (options.openFiles?.() ?? openLevelFiles(directory));
+    const files = await (options.openFiles?.() ?? openLevelFiles(directory, options.pin));
     try {
       return await LevelStorage.recover(options, files);
     } catch (error) {
@@ -92,7 +94,7 @@ export class LevelStorage implements RaftStorage {
       if (hadMark && found === null && meta.batch > 1) throw corrupt('the watermark file is damaged', directory);
       if (found !== null) checkAgainstMark(meta, found, directory);
       const { entries, runs } = await readEntries(database, meta, directory);
-      const storage = new LevelStorage(directory, database, watermark, meta, runs, entries);
+      const storage = new LevelStorage(options, database, watermark, meta, runs, entries);
       await storage.start(files);
       return storage;
     } catch (error) {
@@ -102,7 +104,7 @@ export class LevelStorage implements RaftStorage {
   }
 
   private constructor(
-    directory: string,
+    { directory, pin }: LevelStorageOptions,
     database: Database,
     watermark: Marks,
     meta: Meta,
@@ -110,6 +112,7 @@ export class LevelStorage implements RaftStorage {
     entries: InitialState['entries'],
   ) {
     this.directory = directory;
+    this.pin = pin;
     this.database = database;
     this.watermark = watermark;
     this.meta = meta;
@@ -323,6 +326,7 @@ export class LevelStorage implements RaftStorage {
       throw ArchipelagoError.from(error, `Raft log in ${this.directory} cannot be written`);
     });
     await this.watermark.note(markOf(this.meta));
+    if (this.pin !== undefined) await this.pin.whenInPlace();
     this.busy = false;
   }
 

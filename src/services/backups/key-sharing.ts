@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { MasterKey } from '../../backup/crypto/master-key.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
+import type { PinnedDirectory } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { Keyring } from './keyring.ts';
 import type { TargetReference } from './methods.ts';
@@ -15,10 +16,12 @@ const KEYS_DIRECTORY = 'backup-keys';
 export class KeySharing {
   readonly keyring: Keyring;
   private readonly cluster: ClusterAccess;
+  private readonly home: PinnedDirectory | undefined;
 
-  constructor(cluster: ClusterAccess, dataDirectory: string) {
+  constructor(cluster: ClusterAccess, dataDirectory: string, home?: PinnedDirectory) {
     this.cluster = cluster;
-    this.keyring = new Keyring(join(dataDirectory, KEYS_DIRECTORY));
+    this.home = home;
+    this.keyring = new Keyring(join(dataDirectory, KEYS_DIRECTORY), home);
   }
 
   /** Responds to another member. */
@@ -31,6 +34,8 @@ export class KeySharing {
    * encryption wherever a schedule does.
    */
   async resolve(reference: TargetReference): Promise<TargetReference> {
+    // The operation's process reads credentials and stores keys in the node's directory.
+    if (this.home !== undefined) await this.home.expectInPlace();
     const scheduled = reference.id === undefined ? this.encryptedTargetAt(reference.location) : reference;
     if (!scheduled?.encrypted) return reference;
     if ((await this.keyring.find(scheduled.id!)) === null) await this.fetch(scheduled.id!);

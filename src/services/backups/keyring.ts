@@ -5,12 +5,20 @@ import { readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readKeyFile } from '../../backup/crypto/key-file.ts';
 import { MasterKey } from '../../backup/crypto/master-key.ts';
-import { ArchipelagoError, isSystemError, syncDirectory, writeAtomically } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  isSystemError,
+  type PinnedDirectory,
+  syncDirectory,
+  writeAtomically,
+} from '../../base/index.ts';
 
 export class Keyring {
   readonly directory: string;
+  private readonly home: PinnedDirectory | undefined;
 
-  constructor(directory: string) {
+  constructor(directory: string, home?: PinnedDirectory) {
+    this.home = home;
     this.directory = directory;
   }
 
@@ -29,6 +37,7 @@ export class Keyring {
   }
 
   async add(master: MasterKey): Promise<void> {
+    await this.home?.expectInPlace();
     if ((await this.find(master.id)) !== null) return;
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
     writeAtomically(join(this.directory, `${master.id}.master`), master.export(), { mode: 0o600 });

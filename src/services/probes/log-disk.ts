@@ -5,7 +5,7 @@
 import { constants, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LogDiskProbe } from '../../api/probes.ts';
-import { isOutOfSpace, systemErrorName } from '../../base/index.ts';
+import { ArchipelagoError, isOutOfSpace, systemErrorName } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 
 /** The interval between the tests of a sound disk. A faulty one is tested at every sample. */
@@ -67,7 +67,7 @@ export class LogDiskWatch {
     try {
       this.result = { state: (await this.test()) < MIN_FREE_BYTES ? 'full' : 'ok' };
     } catch (cause) {
-      const error = systemErrorName(cause) ?? String(cause);
+      const error = systemErrorName(cause) ?? (cause instanceof ArchipelagoError ? cause.message : String(cause));
       this.result = isOutOfSpace(cause) ? { state: 'full' } : { state: 'failing', error };
     }
     this.failedTests = this.result.state === 'ok' ? 0 : this.failedTests + 1;

@@ -90,6 +90,8 @@ export class Prober {
   }
 
   private storeState(): Pick<StoreProbe, 'state' | 'error'> {
+    const problem = this.data.latest?.storeProblem;
+    if (problem !== undefined) return { state: 'failing', error: problem };
     const { isStoreUnresponsive, storeError } = this.options.admission;
     if (!isStoreUnresponsive || this.storeMisses < STORE_SAMPLES) return { state: 'ok' };
     return storeError === null ? { state: 'unresponsive' } : { state: 'failing', error: storeError };

@@ -3,6 +3,7 @@ import { globSync, linkSync, rmdirSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../src/blocker/file/layout.ts';
+import { pinStore } from '../../../src/blocker/file/pin.ts';
 import { openFileStore } from '../../../src/blocker/file/store.ts';
 import { type FileSystem, systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import { onServer } from '../../../src/blocker/file/system/shared-files.ts';
@@ -42,6 +43,7 @@ async function setUp(isAllowed = true) {
     const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
     const store = await openFileStore(
       { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
+      await pinStore(options),
       null,
       true,
     );

@@ -1,7 +1,7 @@
 /** The child process that runs syncfs. */
 import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { NoMarkerError, runSyncfs } from '../../../src/blocker/file/system/syncfs-command.ts';
 import { waitFor } from '../../support/wait.ts';
@@ -35,5 +35,5 @@ it('completes and records its success after its parent has been killed', async (
 });
 
 it('does not start without its marker', async () => {
-  await expect(runSyncfs(directory, join(directory, 'missing/marker'))).rejects.toThrow(NoMarkerError);
+  await expect(runSyncfs(dirname(directory), join(directory, 'missing/marker'))).rejects.toThrow(NoMarkerError);
 });

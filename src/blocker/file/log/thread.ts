@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { ArchipelagoError, assert, type ErrorBody, SerialQueue } from '../../../base/index.ts';
+import { ArchipelagoError, assert, type ErrorBody, type Pin, SerialQueue } from '../../../base/index.ts';
 import { storeClosed } from '../../errors.ts';
 import type { LogParts } from '../parts.ts';
 import type { LogTask, RunLogTask } from './tasks.ts';
@@ -17,6 +17,8 @@ const URGENT: readonly LogTask[] = ['takeLogOver', 'sealLogsSync', 'recordCache'
 
 export interface LogPlace extends Omit<LogParts, 'files' | 'isDead'> {
   readonly isNfs: boolean;
+  /** Absent if the thread belongs to a running node of version 0.5.0, whose files have been upgraded. */
+  readonly pin?: Pin;
 }
 
 export interface LogRequest {

@@ -61,17 +61,14 @@ export class FileSystemSyncs {
   private reason: unknown = null;
   /** Receives every write-back error since it was opened, whichever other program has received it too. */
   private errorDescriptor: number | null;
-  /** The mount that the descriptor belongs to. */
-  private mount: string;
   /** The marker of a failed sync until it is counted. The kernel will not report that error again. */
   private uncounted: string | null = null;
 
   constructor(options: FileSystemSyncsOptions) {
     this.options = options;
     this.directory = `${options.directory}/${SYNCS}`;
-    const { files, directory, errorDescriptor, isShared } = options;
+    const { errorDescriptor, isShared } = options;
     this.errorDescriptor = errorDescriptor ?? (isShared ? null : this.openDirectory());
-    this.mount = files.mountOf(directory);
   }
 
   close(): void {
@@ -106,7 +103,6 @@ export class FileSystemSyncs {
 
   private async round(): Promise<void> {
     await this.countOwnFailure();
-    this.followMount();
     // The child creates the marker. If this process did and was killed before the child had started, the marker would
     // count as a failed sync, and volumes would lose their unflushed writes on a healthy disk.
     const marker = this.nextMarker();
@@ -132,17 +128,6 @@ export class FileSystemSyncs {
       () => null,
       (error: unknown) => error,
     );
-  }
-
-  /** A descriptor of a detached file system would sync nothing of the one that has replaced it. */
-  private followMount(): void {
-    const mount = this.options.files.mountOf(this.options.directory);
-    // An empty id may only mean that sysfs could not be read.
-    if (mount === '' || mount === this.mount || this.errorDescriptor === null) return;
-    const fd = this.openDirectory();
-    this.close();
-    this.errorDescriptor = fd;
-    this.mount = mount;
   }
 
   private openDirectory(): number {

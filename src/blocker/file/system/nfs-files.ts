@@ -10,7 +10,6 @@
  * Immutable objects are read through the page cache.
  */
 import fs from 'node:fs';
-import { dirname } from 'node:path';
 import { isSystemError } from '../../../base/index.ts';
 import { type FileSystem, systemFiles } from './file-system.ts';
 
@@ -21,14 +20,9 @@ const WHOLE_FILE = O_WRONLY | O_CREAT | O_TRUNC;
 const READ_DIRECTLY = { flag: (O_RDONLY | O_DIRECT) as unknown as string };
 const STALE_ATTEMPTS = 4;
 
-/** The directory need not exist yet. Rejects with system errors. */
+/** Rejects with system errors. */
 export async function isOnNfs(directory: string): Promise<boolean> {
-  try {
-    return (await fs.promises.statfs(directory)).type === NFS_SUPER_MAGIC;
-  } catch (error) {
-    if (!isSystemError(error, 'ENOENT') || dirname(directory) === directory) throw error;
-    return isOnNfs(dirname(directory));
-  }
+  return (await fs.promises.statfs(directory)).type === NFS_SUPER_MAGIC;
 }
 
 const direct = (flags: number): number => ((flags & (O_WRONLY | O_RDWR)) === 0 ? flags : flags | O_DIRECT);

@@ -2,6 +2,7 @@
  * Detects when synchronous calls start to block. They are much cheaper than calls through libuv's thread pool, but they
  * stall the event loop if they wait for the disk.
  */
+import type { PinnedDirectory } from '../../../base/index.ts';
 
 /**
  * Distinguishes calls that block on the disk from a single one that was preempted: two slow calls within `window` calls
@@ -30,19 +31,21 @@ export class StallDetector {
   }
 }
 
-/** After a stall, sends all calls through the thread pool for a while. */
+/** After a stall, sends all calls through the thread pool for a while. So it does while `directory` is displaced. */
 export class StallBackoff {
   private readonly backOffMs: number;
   private readonly stalls: StallDetector;
+  private readonly directory: PinnedDirectory | undefined;
   private slowUntilMs = 0;
 
-  constructor(slowMs: number, backOffMs: number) {
+  constructor(slowMs: number, backOffMs: number, directory?: PinnedDirectory) {
+    this.directory = directory;
     this.backOffMs = backOffMs;
     this.stalls = new StallDetector(slowMs, 64);
   }
 
   isSlow(nowMs: number): boolean {
-    return nowMs < this.slowUntilMs;
+    return nowMs < this.slowUntilMs || this.directory?.isInPlace(nowMs) === false;
   }
 
   took(startedMs: number, endedMs: number): void {

@@ -7,6 +7,7 @@
  * call with Perl, which is an essential package of Debian. Where that is impossible, it falls back to `sync -f`.
  */
 import { spawn } from 'node:child_process';
+import { relative } from 'node:path';
 import { ERRNO } from '../../../base/index.ts';
 
 const SYSCALL_NUMBERS: Partial<Record<NodeJS.Architecture, number>> = { x64: 306, arm64: 267 };
@@ -26,7 +27,9 @@ export class NoMarkerError extends Error {}
 /** See `FileSystem.syncfs`. */
 export function runSyncfs(path: string, marker: string, fd?: number): Promise<void> {
   const sync = fd === undefined || SYSCALL === undefined ? BY_PATH : BY_DESCRIPTOR_IF_POSSIBLE;
-  return run('setsid', ['sh', '-c', `trap "" HUP INT TERM; ${CREATE_MARKER}; ${sync} && rm -f "$1"`, path, marker], fd);
+  const script = `trap "" HUP INT TERM; ${CREATE_MARKER}; ${sync} && rm -f "$1"`;
+  // A pinned path is valid in the child only until its exec, so it becomes the working directory.
+  return run('setsid', ['sh', '-c', script, '.', relative(path, marker)], fd, path);
 }
 
 /** Returns true if `runSyncfs` uses a descriptor on this host. The probe's is invalid, so it syncs nothing. */
@@ -39,9 +42,9 @@ export async function canSyncfsByDescriptor(): Promise<boolean> {
   );
 }
 
-function run(program: string, args: readonly string[], fd?: number): Promise<void> {
+function run(program: string, args: readonly string[], fd?: number, cwd?: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', fd ?? 'ignore'] });
+    const child = spawn(program, args, { cwd, stdio: ['ignore', 'ignore', 'pipe', fd ?? 'ignore'] });
     let message = '';
     child.on('error', reject);
     child.stderr?.on('data', (chunk: Buffer) => (message += chunk.toString()));

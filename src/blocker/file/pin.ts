@@ -1,0 +1,86 @@
+/** Pins a store's directory, after checking that it is the one that the node uses. */
+import { closeSync, fstatSync } from 'node:fs';
+import {
+  type DirectoryIdentity,
+  displacedError,
+  hasSameInodes,
+  isSystemError,
+  missingText,
+  type Pin,
+  PinnedDirectory,
+  type PinOptions,
+  replacedText,
+} from '../../base/index.ts';
+import { BLOCKS } from './layout.ts';
+import { usingReserve } from './reserve/files.ts';
+import { releasePiece } from './reserve/pieces.ts';
+import { checkFileStore, createStoreDirectory, prepareDirectory } from './superblock.ts';
+import { type FileSystem, systemFiles } from './system/file-system.ts';
+import { isOnNfs, nfsFiles } from './system/nfs-files.ts';
+import { pinnedFiles } from './system/pinned-files.ts';
+
+export interface StorePlace extends Pick<PinOptions, 'clock' | 'log' | 'onRemounted'> {
+  /** Created if it is missing, unless `mustExist` or `identity` is set. */
+  readonly directory: string;
+  /** A directory that holds the store of another cluster is refused. */
+  readonly clusterId: string;
+  /**
+   * True if several hosts use the directory (see `shared-files.ts`), false if only processes of this host do. If unset,
+   * all users are assumed to share this host's page cache, but an owner with another boot id is not assumed dead, which
+   * makes the first writes after a reboot slow.
+   */
+  readonly sharedDirectory?: boolean;
+  readonly mustExist?: boolean;
+  /** The directory that the running node has opened. Any other is refused with `unavailable`. */
+  readonly identity?: DirectoryIdentity | undefined;
+  /** Also accepts that directory on a new mount. */
+  readonly followsRemount?: boolean;
+  /** An override for tests. */
+  readonly files?: FileSystem;
+}
+
+export async function pinStore(place: StorePlace): Promise<PinnedDirectory> {
+  const { directory, clusterId, identity, mustExist } = place;
+  const options = { ...place, landmark: BLOCKS, isRemote: place.sharedDirectory === true };
+  if (identity !== undefined) return pinAgain(place, options, identity);
+  if (mustExist) await checkFileStore(directory, clusterId);
+  else await createStoreDirectory(place.files ?? systemFiles, directory);
+  return PinnedDirectory.open(directory, options, async (pin) => {
+    const files = place.files ?? (await filesOf(pin));
+    // The mount may have gone since the first check.
+    if (mustExist) await checkFileStore(directory, clusterId, files);
+    await prepareDirectory(files, directory, clusterId);
+  });
+}
+
+async function filesOf(pin: Pin): Promise<FileSystem> {
+  const system = (await isOnNfs(pin.path)) ? nfsFiles : systemFiles;
+  return usingReserve(pinnedFiles(system, pin), () => releasePiece(pin.path, 0));
+}
+
+/** Creates nothing. */
+async function pinAgain(place: StorePlace, options: PinOptions, known: DirectoryIdentity): Promise<PinnedDirectory> {
+  const { directory, clusterId, followsRemount } = place;
+  const pin = await PinnedDirectory.open(directory, options).catch((error: unknown) => {
+    throw isSystemError(error, 'ENOENT', 'ENOTDIR') ? displacedError(missingText(directory)) : error;
+  });
+  try {
+    const found = pin.identity;
+    // Some file systems renumber the landmark while no process has it open.
+    const isSame =
+      found.device === known.device ? found.inode === known.inode : followsRemount && hasSameInodes(found, known);
+    if (!isSame) throw displacedError(replacedText(directory));
+    await checkFileStore(directory, clusterId, await filesOf(pin));
+    return pin;
+  } catch (error) {
+    await pin.close();
+    throw error;
+  }
+}
+
+/** Closes a descriptor of another file system, such as that of the empty mount point. It would sync nothing of the store. */
+export function keepIfOnStore(fd: number | undefined, { identity }: PinnedDirectory): number | undefined {
+  if (fd === undefined || String(fstatSync(fd, { bigint: true }).dev) === identity.device) return fd;
+  closeSync(fd);
+  return undefined;
+}
