@@ -1,5 +1,5 @@
 /** A directory target whose file system is unmounted during an operation. */
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { listBackups } from '../../src/backup/list.ts';
@@ -50,4 +50,28 @@ it('prunes nothing if only the listings of the manifests find the mount point', 
   }
   await expect(removeBackups([], contextOf({ ...target, list }))).rejects.toMatchObject({ code: 'unavailable' });
   expect(await restoresAs(target, id, imageOf(1))).toBe(true);
+});
+
+it('does not continue in a copy of the target, and continues when the original is back', async () => {
+  const { path, target, unmount, mount } = await start();
+  await target.write('damaged/first', EMPTY);
+  unmount();
+  cpSync(`${path}.away`, path, { recursive: true, preserveTimestamps: true });
+  const before = readdirSync(path, { recursive: true });
+  const message = `the target directory ${path} was replaced by another directory or mount`;
+  await expect(target.write('damaged/second', EMPTY)).rejects.toMatchObject({ code: 'unavailable', message });
+  await expect(target.remove('damaged/first')).rejects.toThrow(message);
+  await expect(listBackups(contextOf(target))).rejects.toThrow(message);
+  expect(readdirSync(path, { recursive: true })).toEqual(before);
+  mount();
+  await target.write('damaged/second', EMPTY);
+  expect(readdirSync(join(path, 'damaged'))).toEqual(['first', 'second']);
+});
+
+it('does not create its directory again below a mount point', async () => {
+  const { path, target } = await start();
+  await target.identity.open();
+  renameSync(path, `${path}.away`);
+  await expect(target.prepare([])).rejects.toMatchObject({ code: 'unavailable' });
+  expect(existsSync(path)).toBe(false);
 });

@@ -3,6 +3,7 @@ import { constants, type Stats } from 'node:fs';
 import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../../base/index.ts';
+import { DirectoryRoot, displaced } from './directory-root.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import { type Retrier, TransientError } from './retries.ts';
@@ -20,33 +21,33 @@ const OWN_ENTRIES = [TARGET_FILE, MANIFESTS, INCOMPLETE];
 const READ_FLAGS = constants.O_RDONLY | constants.O_NONBLOCK;
 
 type Verb = 'resolving' | 'creating' | 'reading' | 'examining' | 'writing' | 'removing' | 'listing' | 'syncing';
+/** Gets the pinned paths of a file and of the target. */
+type FileCall<Result> = (path: string, root: string) => Promise<Result>;
 
 export class DirectoryTarget implements Transport {
   readonly name: string;
   readonly listsByPrefix = false;
   private readonly retrier: Retrier | undefined;
   private readonly directories = new Map<string, Promise<void>>();
-  private root: Stats | null = null;
+  private readonly root: DirectoryRoot;
+  private owner: Stats | null = null;
   private hasFiles = false;
-  /** After an outage, the file system may be unmounted for its repair. */
-  private wasInterrupted = false;
 
   constructor(path: string, retrier?: Retrier) {
     this.retrier = retrier;
     this.name = path;
+    this.root = new DirectoryRoot(path);
   }
 
   canonicalName(): Promise<string> {
-    return this.guard('resolving', '', resolveLinks);
+    return this.retry(() => this.translate('resolving', '', resolveLinks(this.name)));
   }
 
-  prepare(directories: readonly string[]): Promise<void> {
-    return this.guard('creating', '', async (root) => {
-      const first = await mkdir(root, { recursive: true, mode: 0o700 });
-      for (let path = root; first !== undefined && path.length >= first.length; path = dirname(path))
-        await syncIfSupported(dirname(path));
-      await this.refuseLostManifests();
-      for (const directory of directories) await this.makeDirectory(join(root, directory));
+  async prepare(directories: readonly string[]): Promise<void> {
+    if (!this.root.wasOpened) await this.retry(() => this.translate('creating', '', createDurably(this.name)));
+    await this.refuseLostManifests();
+    await this.guard('creating', '', async (root) => {
+      for (const directory of directories) await this.makeDirectory(root, directory);
       await syncIfSupported(root);
     });
   }
@@ -56,8 +57,8 @@ export class DirectoryTarget implements Transport {
   }
 
   private readOnce(key: string, maxBytes: number): Promise<Buffer | null> {
-    return this.attempt('reading', key, async (path) => {
-      const file = await this.unlessMissing(() => open(path, READ_FLAGS));
+    return this.attempt('reading', key, async (path, root) => {
+      const file = await this.unlessMissing(root, () => open(path, READ_FLAGS));
       if (file === null) return null;
       this.hasFiles = true;
       try {
@@ -77,19 +78,19 @@ export class DirectoryTarget implements Transport {
 
   /** NFS revalidates a file when it is opened, but not for a plain stat. */
   stat(key: string): Promise<FileStatus | null> {
-    return this.guard('examining', key, async (path) => {
-      const file = await this.unlessMissing(() => open(path, READ_FLAGS));
+    return this.guard('examining', key, async (path, root) => {
+      const file = await this.unlessMissing(root, () => open(path, READ_FLAGS));
       return file && statusOf(await file.stat().finally(() => file.close()));
     });
   }
 
   write(key: string, content: Uint8Array): Promise<void> {
-    return this.change('writing', key, async (path) => {
-      const temporary = join(this.name, INCOMPLETE, randomId());
-      for (const each of [temporary, path]) await this.makeDirectory(dirname(each));
+    return this.change('writing', key, async (path, root) => {
+      const temporary = join(root, INCOMPLETE, randomId());
+      for (const directory of [INCOMPLETE, dirname(key)]) await this.makeDirectory(root, directory);
       const file = await open(temporary, 'wx', 0o600);
       try {
-        await this.inheritOwner(temporary, (uid, gid) => file.chown(uid, gid))
+        await this.inheritOwner(root, temporary, (uid, gid) => file.chown(uid, gid))
           .then(() => file.writeFile(content))
           .then(() => file.sync())
           .finally(() => file.close());
@@ -103,7 +104,7 @@ export class DirectoryTarget implements Transport {
   }
 
   async remove(key: string): Promise<void> {
-    await this.change('removing', key, (path) => this.unlessMissing(() => unlink(path)));
+    await this.change('removing', key, (path, root) => this.unlessMissing(root, () => unlink(path)));
   }
 
   retainsRemovedFiles(): boolean {
@@ -111,8 +112,8 @@ export class DirectoryTarget implements Transport {
   }
 
   async *list(directory: string, namePrefix = ''): AsyncIterable<FileEntry> {
-    const entries = await this.guard('listing', directory, (path) =>
-      this.unlessMissing(() => readdir(path, { withFileTypes: true })),
+    const entries = await this.guard('listing', directory, (path, root) =>
+      this.unlessMissing(root, () => readdir(path, { withFileTypes: true })),
     );
     if (entries === null && directory === MANIFESTS) await this.refuseLostManifests();
     for (const entry of entries ?? []) {
@@ -124,13 +125,13 @@ export class DirectoryTarget implements Transport {
   }
 
   async sync(directory: string): Promise<void> {
-    await this.guard('syncing', directory, (path) => this.unlessMissing(() => syncIfSupported(path)));
+    await this.guard('syncing', directory, (path, root) => this.unlessMissing(root, () => syncIfSupported(path)));
   }
 
   /** If a missing directory of manifests counted as empty, a prune would delete all chunks. */
   private async refuseLostManifests(): Promise<void> {
     // In this order: the first backup creates the directory before it writes a chunk.
-    const shards = await this.guard('listing', CHUNKS, (path) => this.unlessMissing(() => readdir(path)));
+    const shards = await this.guard('listing', CHUNKS, (path, root) => this.unlessMissing(root, () => readdir(path)));
     if (!shards?.length || (await this.statListed(MANIFESTS)) !== null) return;
     throw new ArchipelagoError('corrupt', `${this.name} has chunks, but no directory '${MANIFESTS}'`, {
       hint: 'put the directory back; if the target has no backups, create an empty one',
@@ -138,28 +139,27 @@ export class DirectoryTarget implements Transport {
   }
 
   private async statListed(key: string): Promise<FileStatus | null> {
-    const stats = await this.guard('examining', key, (path) => this.unlessMissing(() => stat(path)));
+    const stats = await this.guard('examining', key, (path, root) => this.unlessMissing(root, () => stat(path)));
     return stats && statusOf(stats);
   }
 
-  /** Not recursive, so that a backup fails if the target disappears. */
-  private makeDirectory(path: string): Promise<void> {
+  private makeDirectory(root: string, key: string): Promise<void> {
     const made =
-      this.directories.get(path) ??
-      this.createDirectory(path).catch((error: NodeJS.ErrnoException) => {
+      this.directories.get(key) ??
+      this.createDirectory(root, join(root, key)).catch((error: NodeJS.ErrnoException) => {
         if (isSystemError(error, 'EEXIST')) return;
-        this.directories.delete(path);
+        this.directories.delete(key);
         throw error;
       });
-    this.directories.set(path, made);
+    this.directories.set(key, made);
     return made;
   }
 
-  private async createDirectory(path: string): Promise<void> {
-    await this.refuseUnmounted();
+  private async createDirectory(root: string, path: string): Promise<void> {
+    await this.refuseEmptied(root);
     await mkdir(path, 0o700);
     try {
-      await this.inheritOwner(path, (uid, gid) => lchown(path, uid, gid));
+      await this.inheritOwner(root, path, (uid, gid) => lchown(path, uid, gid));
     } catch (error) {
       await rmdir(path).catch(() => undefined); // The first error is the one to report.
       throw error;
@@ -167,10 +167,14 @@ export class DirectoryTarget implements Transport {
   }
 
   /** Otherwise one backup by root would lock the service user out of the target of its schedules. */
-  private async inheritOwner(path: string, change: (uid: number, gid: number) => Promise<void>): Promise<void> {
+  private async inheritOwner(
+    root: string,
+    path: string,
+    change: (uid: number, gid: number) => Promise<void>,
+  ): Promise<void> {
     if (process.geteuid?.() !== 0) return;
-    this.root ??= await stat(this.name);
-    const { uid, gid } = this.root;
+    this.owner ??= await stat(root);
+    const { uid, gid } = this.owner;
     if (uid === 0) return;
     await change(uid, gid).catch(async (cause: NodeJS.ErrnoException) => {
       // Some file systems have fixed owners, and NFS may map root to the owner.
@@ -185,50 +189,46 @@ export class DirectoryTarget implements Transport {
   }
 
   /** Resolves to null for a missing file in an existing target. */
-  private async unlessMissing<Result>(call: () => Promise<Result>): Promise<Result | null> {
-    for (let isRepeated = false; ; isRepeated = true) {
-      try {
-        return await call();
-      } catch (error) {
-        if (!isSystemError(error, 'ENOENT')) throw error;
-      }
-      await stat(this.name);
-      await this.refuseUnmounted();
-      // The file system may have been mounted again between the first call and that check.
-      if (isRepeated || !this.hasFiles) return null;
+  private async unlessMissing<Result>(root: string, call: () => Promise<Result>): Promise<Result | null> {
+    try {
+      return await call();
+    } catch (error) {
+      if (!isSystemError(error, 'ENOENT')) throw error;
     }
+    await this.refuseEmptied(root);
+    return null;
   }
 
-  private guard<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
-    const attempt = () => this.attempt(verb, key, call);
+  private retry<Result>(attempt: () => Promise<Result>): Promise<Result> {
     return this.retrier?.run(attempt) ?? attempt();
   }
 
-  private change<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
+  private guard<Result>(verb: Verb, key: string, call: FileCall<Result>): Promise<Result> {
+    return this.retry(() => this.attempt(verb, key, call));
+  }
+
+  private change<Result>(verb: Verb, key: string, call: FileCall<Result>): Promise<Result> {
     const attempt = () => this.attempt(verb, key, call);
     return this.retrier?.change(key, attempt, (...request) => this.readOnce(...request)) ?? attempt();
   }
 
-  /** An empty mount point must neither receive files nor count as a target without any. */
-  private async refuseUnmounted(): Promise<void> {
+  /** A directory that has lost its content must neither receive files nor count as a target without any. */
+  private async refuseEmptied(root: string): Promise<void> {
     if (!this.hasFiles) return;
-    const [listing] = await Promise.allSettled([readdir(this.name)]);
+    const [listing] = await Promise.allSettled([readdir(root)]);
     if (listing.status === 'fulfilled' && listing.value.some((name) => OWN_ENTRIES.includes(name))) return;
-    throw new TransientError('busy', `the target directory ${this.name} has become empty or unreadable`, {
-      hint: 'mount its file system again',
-    });
+    throw displaced(`${this.name} has become empty or unreadable`);
   }
 
-  private async attempt<Result>(verb: Verb, key: string, call: (path: string) => Promise<Result>): Promise<Result> {
+  private attempt<Result>(verb: Verb, key: string, call: FileCall<Result>): Promise<Result> {
+    const request = this.root.use((root) => call(join(root, key), root));
+    return this.translate(verb, key, request);
+  }
+
+  private async translate<Result>(verb: Verb, key: string, request: Promise<Result>): Promise<Result> {
     const path = join(this.name, key);
     try {
-      if (!this.wasInterrupted) return await call(path);
-      await this.refuseUnmounted();
-      try {
-        return await call(path);
-      } finally {
-        await this.refuseUnmounted();
-      }
+      return await request;
     } catch (cause) {
       const { path: failedPath } = cause as NodeJS.ErrnoException;
       if (isSystemError(cause, 'ENOENT') && failedPath === this.name)
@@ -243,13 +243,18 @@ export class DirectoryTarget implements Transport {
       const isFault = isSystemError(cause, 'EIO') && verb !== 'syncing';
       if (!isFault && !isSystemError(cause, ...TRANSIENT_ERRORS))
         throw error.code === 'no-space' ? fullTarget(this, cause) : error;
-      this.wasInterrupted = this.hasFiles;
       throw new TransientError(isFault ? 'fault' : 'unreachable', error.message, { cause });
     }
   }
 }
 
 const statusOf = ({ size, mtimeMs }: Stats): FileStatus => ({ sizeBytes: size, modifiedAtMs: mtimeMs });
+
+async function createDurably(directory: string): Promise<void> {
+  const first = await mkdir(directory, { recursive: true, mode: 0o700 });
+  for (let path = directory; first !== undefined && path.length >= first.length; path = dirname(path))
+    await syncIfSupported(dirname(path));
+}
 
 /** Also accepts a path that does not exist yet. */
 function resolveLinks(path: string): Promise<string> {
