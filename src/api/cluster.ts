@@ -69,6 +69,18 @@ const clusterView = (z: Zod) =>
         .array(z.number())
         .exactOptional()
         .describe("Ceph's OSDs that are down and not marked out; absent if there are none, and before 0.5.0"),
+      quotas: z
+        .array(
+          z.object({
+            pool: z.string(),
+            setting: z.enum(['max_bytes', 'max_objects']),
+            limit: z.number(),
+            used: z.number(),
+            holeBytes: z.number().describe('the part of `used` that is holes in sparse objects'),
+          }),
+        )
+        .exactOptional()
+        .describe("the quotas of Ceph's pools that are not full; absent if there are none, and before 0.6.0"),
       silent: z
         .boolean()
         .exactOptional()

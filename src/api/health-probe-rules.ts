@@ -96,7 +96,7 @@ function checkSpace(cluster: ClusterView): HealthProblem | false {
       message: 'The free space of the store is unknown. Without a manager, Ceph reports none and enforces no quota.',
       hint: 'Start `ceph-mgr`.',
     };
-  if (space?.availableBytes == null || !isStoreScarce(space)) return false;
+  if (space?.availableBytes == null || !isStoreScarce(space)) return checkQuotas(cluster);
   const empty = cluster.trash === undefined ? '' : '`archipelago trash empty` and ';
   const grow = isCeph ? 'add OSDs or raise the quota of the pool' : 'free or add space on its file system';
   const hint = `Remove volumes, snapshots or objects and run ${empty}\`archipelago gc run\`, or ${grow}.`;
@@ -110,6 +110,28 @@ function checkSpace(cluster: ClusterView): HealthProblem | false {
       `The store is nearly full: ${Math.floor(100 * fraction) || 'less than 1'}% is free. ` +
       'When it is full, writes of new data fail.',
     hint,
+  };
+}
+
+/** Holes can grow by their own size with the first writes after a snapshot, so they bring the warning forward. */
+function checkQuotas({ store: { quotas = [] } }: ClusterView): HealthProblem | false {
+  const [fullest] = quotas
+    .filter(
+      ({ limit, used, holeBytes }) =>
+        holeBytes > limit - used || isStoreScarce({ usedBytes: used, availableBytes: limit - used }),
+    )
+    .sort((a, b) => b.used / b.limit - a.used / a.limit);
+  if (fullest === undefined) return false;
+  const { pool, setting, limit, used, holeBytes } = fullest;
+  const percent = (amount: number) => `${Math.floor((100 * amount) / limit)}%`;
+  const holes = holeBytes >= limit / 100 ? `, ${percent(holeBytes)} for holes, which grow after each snapshot` : '';
+  return {
+    code: 'store-nearly-full',
+    severity: limit - used < CRITICAL_SPACE_FRACTION * limit ? 'critical' : 'warning',
+    message:
+      `Ceph's pool '${pool}' has used ${percent(used)} of its quota ${setting}${holes}. ` +
+      'At the quota, writes of new data fail.',
+    hint: `Remove snapshots, or raise the quota: \`ceph osd pool set-quota ${pool} ${setting} ${2 * limit}\`.`,
   };
 }
 

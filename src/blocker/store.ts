@@ -287,6 +287,17 @@ export interface StoreStatus {
   readonly availableBytes: number | null;
   /** Ceph's OSDs that are down; absent if there are none. */
   readonly downOsds?: number[];
+  /** The quotas of Ceph's pools; absent if there are none. */
+  readonly quotas?: PoolQuota[];
+}
+
+export interface PoolQuota {
+  readonly pool: string;
+  readonly setting: 'max_bytes' | 'max_objects';
+  readonly limit: number;
+  readonly used: number;
+  /** The part of `used` that is holes in sparse objects. */
+  readonly holeBytes: number;
 }
 
 export type StoreKind = 'memory' | 'file' | 'rados';

@@ -70,6 +70,21 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['critical store-full', 'is full', store({ availableBytes: 0 })],
   ['warning store-nearly-full', '14% is free', store({ usedBytes: 86, availableBytes: 14 })],
   ['critical store-nearly-full', '3% is free', store({ usedBytes: 97, availableBytes: 3 })],
+  [
+    'warning store-nearly-full',
+    "'blocks' has used 60% of its quota max_bytes, 45% for holes",
+    store({
+      quotas: [
+        { pool: 'maps', setting: 'max_bytes', limit: 100, used: 80, holeBytes: 10 },
+        { pool: 'blocks', setting: 'max_bytes', limit: 100, used: 60, holeBytes: 45 },
+      ],
+    }),
+  ],
+  [
+    'critical store-nearly-full',
+    "'maps' has used 96% of its quota max_objects.",
+    store({ quotas: [{ pool: 'maps', setting: 'max_objects', limit: 100, used: 96, holeBytes: 0 }] }),
+  ],
   ['note store-space-unknown', 'manager', store({ kind: 'rados', availableBytes: null })],
   [
     'critical data-damaged',

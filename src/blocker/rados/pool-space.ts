@@ -5,6 +5,7 @@
  * A quota applies to the logical size of objects, holes included. Only `osd pool get-quota` reports that size; `df`
  * reports what is stored.
  */
+import type { PoolQuota } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import type { RadosClient } from './client.ts';
 import { monitorCommand } from './monitors.ts';
@@ -18,6 +19,8 @@ export const STATISTICS_LAG_MS = 20_000;
 export interface PoolSpace extends SpaceMeasurement {
   /** Null without a manager, unless the pool is full. */
   readonly availableBytes: number | null;
+  /** Those of a full pool, or of one without statistics, are left out. */
+  readonly quotas: PoolQuota[];
 }
 
 interface Usage {
@@ -39,6 +42,7 @@ export async function poolSpace(client: RadosClient, mapsPool: string, blocksPoo
     usedBytes: blocks.usedBytes + maps.usedBytes,
     availableBytes: maps.availableBytes === 0 ? 0 : blocks.availableBytes,
     spareBytes: maps.spareBytes < 0 ? maps.spareBytes : blocks.spareBytes,
+    quotas: [...blocks.quotas, ...maps.quotas],
   };
 }
 
@@ -51,13 +55,16 @@ async function spaceOf(
   const detail = details.find(({ pool_name }) => pool_name === pool);
   const stats = usage.stats.total_bytes > 0 ? usage.pools.find(({ name }) => name === pool)?.stats : undefined;
   const isFull = detail !== undefined && hasFlag(detail, 'full');
-  const full = { usedBytes: stats?.stored ?? 0, availableBytes: 0, spareBytes: -1 };
+  const full = { usedBytes: stats?.stored ?? 0, availableBytes: 0, spareBytes: -1, quotas: [] };
   if (detail === undefined || stats === undefined)
-    return isFull ? full : { usedBytes: 0, availableBytes: null, spareBytes: Number.POSITIVE_INFINITY };
+    return isFull ? full : { usedBytes: 0, availableBytes: null, spareBytes: Number.POSITIVE_INFINITY, quotas: [] };
   const { quota_max_bytes: maxBytes, quota_max_objects: maxObjects } = detail;
   const freeObjects = maxObjects > 0 ? maxObjects - stats.objects : Number.POSITIVE_INFINITY;
   if (isFull || freeObjects <= 0) return full;
   let [usedBytes, availableBytes] = [stats.stored, stats.max_avail];
+  const quotas: PoolQuota[] = [];
+  if (maxObjects > 0)
+    quotas.push({ pool, setting: 'max_objects', limit: maxObjects, used: stats.objects, holeBytes: 0 });
   if (maxBytes > 0) {
     const quota = await monitorCommand<{ readonly current_num_bytes?: number }>(client, {
       prefix: 'osd pool get-quota',
@@ -65,11 +72,14 @@ async function spaceOf(
     });
     usedBytes = quota.current_num_bytes ?? usedBytes;
     availableBytes = Math.max(0, Math.min(availableBytes, maxBytes - usedBytes));
+    const holeBytes = Math.max(0, usedBytes - stats.stored);
+    quotas.push({ pool, setting: 'max_bytes', limit: maxBytes, used: usedBytes, holeBytes });
   }
   const isShort = availableBytes === 0 || freeObjects < headroomObjects(maxObjects);
   return {
     usedBytes,
     availableBytes,
+    quotas,
     spareBytes: isShort ? -1 : availableBytes - headroomBytes(usedBytes + availableBytes),
   };
 }

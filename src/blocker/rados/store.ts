@@ -203,13 +203,20 @@ class RadosStore implements NodeStore {
   }
 
   async status(): Promise<StoreStatus> {
-    const [{ usedBytes, availableBytes }, downOsds] = await Promise.all([
+    const [{ usedBytes, availableBytes, quotas }, downOsds] = await Promise.all([
       this.space(),
       // The start of a data process, merges and the finding of a full store need only the space.
       findDownOsds(this.client).catch(() => []),
     ]);
     const { kind, location } = this;
-    return { kind, location, usedBytes, availableBytes, ...(downOsds.length > 0 && { downOsds }) };
+    return {
+      kind,
+      location,
+      usedBytes,
+      availableBytes,
+      ...(downOsds.length > 0 && { downOsds }),
+      ...(quotas.length > 0 && { quotas }),
+    };
   }
 
   async close(): Promise<void> {
