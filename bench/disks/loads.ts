@@ -281,7 +281,7 @@ export const LOADS: readonly Load[] = [
     name: 'ceph/overwrite',
     title: '4 KiB sequential overwrites',
     fio: [...io('write', '4k', 16), FINAL_FLUSH],
-    peers: ['librbd'],
+    peers: ['librbd', 'librbd-writearound'],
     target: 0.8,
   },
   {
