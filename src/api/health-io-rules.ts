@@ -71,7 +71,7 @@ function checkLogDisks(cluster: ClusterView): HealthProblem | false {
         `The Raft log disk is faulty on ${namesOf('node', faulty, ({ name, state }) => `${name} (${state})`)}. ` +
         `A node that cannot write its log stalls or stops${isQuorumAtRisk ? ', and the quorum would be lost' : ''}.` +
         causeOf(faulty),
-      hint: "Free space on the file system of the node's directory, or repair its disk or mount. Never delete the Raft log.",
+      hint: "Free space for the node's directory, or repair its disk or mount. Never delete the Raft log.",
       keys: () => faulty.map(({ name, state }) => `${name} ${state}`),
     };
   });

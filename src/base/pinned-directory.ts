@@ -34,7 +34,7 @@ export interface PinOptions {
   readonly isRemote: boolean;
   readonly clock: Clock;
   readonly log?: Log | undefined;
-  /** Called if the directory is back on a new mount. All descriptors belong to the old one, so this must end the process. */
+  /** Called if the directory has a new mount. It must end the process, whose descriptors belong to the old one. */
   readonly onRemounted?: (() => void) | undefined;
 }
 

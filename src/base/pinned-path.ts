@@ -1,6 +1,6 @@
 /**
- * Addresses the files of a directory through a descriptor, as openat(2) would, which Node lacks. No unmount or rename can
- * redirect such a path.
+ * Addresses the files of a directory through a descriptor, as openat(2) would, which Node lacks. No unmount or rename
+ * can redirect such a path.
  */
 
 /** Plain data, valid in all threads of a process for as long as the descriptor is open. */

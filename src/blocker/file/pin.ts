@@ -78,7 +78,7 @@ async function pinAgain(place: StorePlace, options: PinOptions, known: Directory
   }
 }
 
-/** Closes a descriptor of another file system, such as that of the empty mount point. It would sync nothing of the store. */
+/** Closes a descriptor of another file system, such as the empty mount point's. It would sync the wrong one. */
 export function keepIfOnStore(fd: number | undefined, { identity }: PinnedDirectory): number | undefined {
   if (fd === undefined || String(fstatSync(fd, { bigint: true }).dev) === identity.device) return fd;
   closeSync(fd);
