@@ -5,9 +5,10 @@
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { type BugRow, lineOf, measureBug, TABLE_HEAD } from './bug-table.ts';
 import { checkRecord, searchSeed } from './recorded-seeds.ts';
-import { NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
+import { levelOfBug, NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
 import { SCENARIOS, scenarioOf } from './scenarios.ts';
 import { runSeries } from './series.ts';
 
@@ -20,6 +21,8 @@ Runs the production code in a deterministic simulation with injected faults, and
   --scenario NAME  ${SCENARIOS.map(({ name }) => name).join(', ')}, or all (default: all, in rotation)
   --seeds N        run N seeds, starting at --seed (default: 1000, unless --seed, --minutes or --bug is given)
   --seed S         the first seed (default: 1); on its own, run only this seed
+  --level L        start at feature level L (default: mostly the latest, otherwise the previous one). Scenarios
+                   with objects need 3 or 4. Ignored by raft, fleet, volume-aged, file-aged, --bases and --record.
   --minutes M      stop after M minutes
   --threads T      run T seeds in parallel (default: 1, or 2 with --bug)
   --list-bugs      list the planted bugs
@@ -43,6 +46,7 @@ const { values } = parseArgs({
   options: {
     seeds: { type: 'string' },
     seed: { type: 'string' },
+    level: { type: 'string' },
     minutes: { type: 'string' },
     scenario: { type: 'string', default: 'all' },
     bug: { type: 'string' },
@@ -54,6 +58,7 @@ const { values } = parseArgs({
   },
 });
 
+const level = values.level === undefined ? undefined : Number(values.level);
 const totals = { seeds: 0, ...NO_TOTALS, violations: 0, stuck: 0 };
 const counts: Record<string, number> = {};
 
@@ -86,6 +91,10 @@ async function run(): Promise<number> {
     else console.error(`unknown bug ${bug}; see --list-bugs`);
     return 64;
   }
+  if (level !== undefined && !(Number.isInteger(level) && level >= 1 && level <= LATEST_LEVEL)) {
+    console.error(`--level must be from 1 to ${LATEST_LEVEL}`);
+    return 64;
+  }
   if (values.record) return await recordSeeds(scenarios, bug);
   return values.bases === undefined
     ? await runSeeds(scenarios, bug)
@@ -105,6 +114,7 @@ async function recordSeeds(scenarios: readonly Scenario[], only: string | null):
       const { seed, others } = await searchSeed(
         scenario,
         bug,
+        level,
         Number(values.seed ?? 1),
         Number(values.seeds ?? RECORD_SEEDS),
       );
@@ -161,6 +171,7 @@ async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Pro
           (bug !== null || minutes !== undefined ? Number.POSITIVE_INFINITY : values.seed === undefined ? 1_000 : 1),
       ),
       bug,
+      level,
       threads: Number(values.threads ?? (bug === null ? 1 : Math.min(2, availableParallelism()))),
       goesOn: () => performance.now() < endMs,
     },
@@ -194,12 +205,13 @@ async function report({ scenario, seed, failure }: Outcome, bug: string | null):
   if (failure.exit === 1) totals.violations++;
   if (failure.exit === 2) totals.stuck++;
   console.log(failure.text);
-  console.log(`replay: ${replayCommand(scenario, seed, bug)}`);
+  console.log(`replay: ${replayCommand(scenario, seed, bug, level)}`);
   if (bug === null) return failure.exit;
-  const other = (await runSeed(scenarioOf(scenario), seed, null)).failure;
+  const controlLevel = level ?? levelOfBug(scenarioOf(scenario).bugs, bug);
+  const other = (await runSeed(scenarioOf(scenario), seed, null, controlLevel)).failure;
   if (other !== null) {
     console.log(`and the same seed without ${bug} fails too: ${other.text}`);
-    console.log(`replay: ${replayCommand(scenario, seed, null)}`);
+    console.log(`replay: ${replayCommand(scenario, seed, null, controlLevel)}`);
     return 3;
   }
   console.log(`the same seed without ${bug} is clean`);

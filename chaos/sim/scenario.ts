@@ -31,6 +31,8 @@ export interface PlantedBug {
   readonly seed: number;
   /** The detector that must report the bug in that run; see `Failure.detector`. */
   readonly caughtBy: string;
+  /** The feature level at which its runs start, if later levels hide the bug or make it rare. */
+  readonly level?: number;
 }
 
 export interface Scenario {
@@ -38,9 +40,10 @@ export interface Scenario {
   readonly bugs: readonly PlantedBug[];
   /**
    * Executes one run, which depends only on its seed. A bug changes the code under test, but not the workload. Throws a
-   * `Violation`, `Stuck`, or an error of the code under test.
+   * `Violation`, `Stuck`, or an error of the code under test. `level` replaces the feature level at which the run
+   * would start, if the scenario draws one.
    */
-  run(seed: number, bug: string | null): Promise<Report>;
+  run(seed: number, bug: string | null, level?: number): Promise<Report>;
   /** Returns true if the run of this seed can expose the bug (default: always). Searches skip other seeds. */
   canHave?(seed: number, bug: string): boolean;
 }
@@ -52,9 +55,15 @@ export function seedWith({ canHave }: Scenario, from: number, bug: string): numb
   return seed;
 }
 
+/** Returns the level that a planted bug needs, if any. A control run without the bug must have it too. */
+export function levelOfBug(bugs: readonly PlantedBug[], bug: string | null): number | undefined {
+  return bugs.find(({ name }) => name === bug)?.level;
+}
+
 /** Returns the command that replays a run. */
-export function replayCommand(scenario: string, seed: number, bug: string | null): string {
-  return `npm run sim -- --scenario ${scenario} --seed ${seed}${bug === null ? '' : ` --seeds 1 --bug ${bug}`}`;
+export function replayCommand(scenario: string, seed: number, bug: string | null, level?: number): string {
+  const command = `npm run sim -- --scenario ${scenario} --seed ${seed}${level ? ` --level ${level}` : ''}`;
+  return bug === null ? command : `${command} --seeds 1 --bug ${bug}`;
 }
 
 /** A run did not converge after all faults had ended. */
@@ -81,9 +90,14 @@ export interface Outcome {
   readonly failure: Failure | null;
 }
 
-export async function runSeed({ name: scenario, run }: Scenario, seed: number, bug: string | null): Promise<Outcome> {
+export async function runSeed(
+  { name: scenario, bugs, run }: Scenario,
+  seed: number,
+  bug: string | null,
+  level = levelOfBug(bugs, bug),
+): Promise<Outcome> {
   try {
-    return { scenario, seed, report: await run(seed, bug), failure: null };
+    return { scenario, seed, report: await run(seed, bug, level), failure: null };
   } catch (error) {
     return { scenario, seed, report: null, failure: failureOf(error, seed, bug !== null) };
   }

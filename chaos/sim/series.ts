@@ -8,6 +8,7 @@ export interface Series {
   readonly first: number;
   readonly count: number;
   readonly bug: string | null;
+  readonly level?: number | undefined;
   readonly threads: number;
   /** Returns true if there is time for another run. */
   readonly goesOn: () => boolean;
@@ -23,7 +24,7 @@ interface Draw {
  * thread finished first.
  */
 export async function runSeries(series: Series, tell: (outcome: Outcome) => void): Promise<void> {
-  const { scenarios, first, count, bug, threads, goesOn } = series;
+  const { scenarios, first, count, bug, level, threads, goesOn } = series;
   let next = first;
   const failures: Outcome[] = [];
   const draw = (): Draw | null => {
@@ -37,14 +38,16 @@ export async function runSeries(series: Series, tell: (outcome: Outcome) => void
     if (outcome.failure === null) tell(outcome);
     else failures.push(outcome);
   };
-  if (threads > 1) await Promise.all(Array.from({ length: threads }, () => inThread(bug, draw, note)));
-  else for (let drawn = draw(); drawn !== null; drawn = draw()) note(await runSeed(drawn.scenario, drawn.seed, bug));
+  if (threads > 1) await Promise.all(Array.from({ length: threads }, () => inThread(series, draw, note)));
+  else
+    for (let drawn = draw(); drawn !== null; drawn = draw())
+      note(await runSeed(drawn.scenario, drawn.seed, bug, level));
   const [lowest] = failures.sort((one, other) => one.seed - other.seed);
   if (lowest !== undefined) tell(lowest);
 }
 
-function inThread(bug: string | null, draw: () => Draw | null, note: (outcome: Outcome) => void): Promise<void> {
-  const worker = new Worker(new URL('worker.ts', import.meta.url), { workerData: { bug } });
+function inThread({ bug, level }: Series, draw: () => Draw | null, note: (outcome: Outcome) => void): Promise<void> {
+  const worker = new Worker(new URL('worker.ts', import.meta.url), { workerData: { bug, level } });
   return new Promise((resolve, reject) => {
     const feed = () => {
       const drawn = draw();

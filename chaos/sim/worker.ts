@@ -2,9 +2,10 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { runSeed } from './scenario.ts';
 import { scenarioOf } from './scenarios.ts';
+import type { Series } from './series.ts';
 
-const { bug } = workerData as { bug: string | null };
+const { bug, level } = workerData as Pick<Series, 'bug' | 'level'>;
 
 parentPort?.on('message', ({ scenario, seed }: { scenario: string; seed: number }) => {
-  void runSeed(scenarioOf(scenario), seed, bug).then((outcome) => parentPort?.postMessage(outcome));
+  void runSeed(scenarioOf(scenario), seed, bug, level).then((outcome) => parentPort?.postMessage(outcome));
 });

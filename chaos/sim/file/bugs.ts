@@ -42,6 +42,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
     seed: 23,
+    level: 4,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -71,6 +72,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
     seed: 20,
+    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -94,14 +96,14 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 23,
+    seed: 12,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
   {
     name: 'names-of-objects-not-synced',
     mistake: 'a flush does not sync the directories of new objects',
-    seed: 23,
+    seed: 20,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
@@ -109,6 +111,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
     seed: 41,
+    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -139,6 +142,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
     seed: 309,
+    level: 4,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -149,7 +153,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 5,
+    seed: 6,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -193,6 +197,7 @@ export const BUGS: readonly FileBug[] = [
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
     seed: 735,
+    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -206,6 +211,7 @@ export const BUGS: readonly FileBug[] = [
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
     seed: 30,
+    level: 4,
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
@@ -229,7 +235,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'other-host-taken-for-dead',
     isShared: true,
     mistake: 'an owner counts as dead because its log names another boot',
-    seed: 7,
+    seed: 52,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);

@@ -3,6 +3,7 @@
  * objects, a full store and disasters. Half of the runs start at feature level 4.
  */
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { LEVEL_BEFORE_EXTENTS } from '../levels.ts';
 import { AGING_BUGS, AGING_OPERATIONS } from './operations/aging.ts';
 import { DISASTERS } from './operations/disasters.ts';
 import { MAINTENANCE, raiseLevel } from './operations/maintenance.ts';
@@ -33,7 +34,7 @@ const OPERATIONS: readonly Operation[] = [
 function planOfSeed(seed: number): Plan {
   const plan = planOf(seed, OPERATIONS);
   const steps = plan.steps.slice(0, STEPS).toSpliced(UPGRADE_STEP, 0, { operation: UPGRADE, seed });
-  return { ...plan, steps, level: LATEST_LEVEL - (seed % 2), isAged: true };
+  return { ...plan, steps, level: seed % 2 === 0 ? LATEST_LEVEL : LEVEL_BEFORE_EXTENTS, isAged: true };
 }
 
 export const MODEL_AGED = modelScenario('model-aged', planOfSeed, AGING_BUGS);

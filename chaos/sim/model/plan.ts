@@ -4,7 +4,7 @@
  */
 
 import { broken, Prng } from '../../../src/base/index.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { drawLevel } from '../levels.ts';
 import { checkEverything, checkRegistry } from './checks.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { Settings } from './cluster/config.ts';
@@ -20,8 +20,6 @@ import { watchScopedCycles } from './scoped-cycles.ts';
 const STEPS = 100;
 /** Gives the other operations data to act on. */
 const OPENING = ['create', 'write', 'write', 'snapshot'];
-/** The first level with objects and with registry backups in the store. */
-const OLDEST_LEVEL = 3;
 
 interface Step {
   readonly operation: Operation;
@@ -57,7 +55,7 @@ export function planOf(seed: number, mix = OPERATIONS): Plan {
     operations.push(...prelude.map(operationNamed), operation);
   }
   return {
-    level: OLDEST_LEVEL + random.below(LATEST_LEVEL - OLDEST_LEVEL + 1),
+    level: drawLevel(random),
     nodes: 2 + random.below(2),
     collectsByItself: random.chance(0.3),
     steps: operations.flatMap((operation) => withScopedCycle({ operation, seed: random.next32() })),

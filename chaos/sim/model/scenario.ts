@@ -8,8 +8,8 @@ import type { ModelBug } from './planting.ts';
 export const MODEL = modelScenario('model', planOf, BUGS);
 
 export function modelScenario(name: string, planOfSeed: (seed: number) => Plan, bugs: readonly ModelBug[]): Scenario {
-  const runSeed: Scenario['run'] = async (seed, bugName) => {
-    const plan = planOfSeed(seed);
+  const runSeed: Scenario['run'] = async (seed, bugName, level) => {
+    const plan = { ...planOfSeed(seed), ...(level && { level }) };
     const restore = bugs.find(({ name }) => name === bugName)?.plant();
     const execution = await execute(plan).finally(restore);
     if (execution.error === null) {

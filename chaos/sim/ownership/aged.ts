@@ -1,4 +1,6 @@
 /** Randomized ownership runs with frequent snapshots and sequential readers, during which the feature level rises. */
+
+import { FIRST_LEVEL } from '../../../src/registry/levels.ts';
 import type { Scenario } from '../scenario.ts';
 import { AGED_BUGS } from './randomized/bugs/aged.ts';
 import { FAULT_PATTERNS } from './randomized/fault-patterns.ts';
@@ -11,9 +13,9 @@ const PATTERNS = FAULT_PATTERNS.flatMap((pattern) => [null, pattern]);
 export const OWNERSHIP_AGED: Scenario = {
   name: 'ownership-aged',
   bugs: AGED_BUGS,
-  async run(seed, bug) {
+  async run(seed, bug, level = FIRST_LEVEL) {
     const hooks = AGED_BUGS.find(({ name }) => name === bug) ?? null;
-    const simulation = new OwnershipSimulation(seed, hooks, { patterns: PATTERNS, isAged: true });
+    const simulation = new OwnershipSimulation(seed, hooks, { patterns: PATTERNS, level, isAged: true });
     const { totals, counts } = await runRandomized(simulation);
     return { totals, counts: { ...counts, ...simulation.agingWatch.counts, ...simulation.disk.counts } };
   },

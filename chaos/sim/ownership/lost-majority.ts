@@ -1,4 +1,6 @@
 /** Randomized ownership runs at the latest feature level, in which owners keep serving without a majority (ADR 32). */
+
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { SEAL_BUGS } from './bugs/seals.ts';
 import type { RandomizedBug } from './randomized/bugs/bug.ts';
@@ -19,8 +21,8 @@ const BUGS: readonly RandomizedBug[] = [
 export const LOST_MAJORITY: Scenario = {
   name: 'lost-majority',
   bugs: BUGS,
-  run(seed, bug) {
+  run(seed, bug, level = LATEST_LEVEL) {
     const hooks = BUGS.find(({ name }) => name === bug) ?? null;
-    return runRandomized(new OwnershipSimulation(seed, hooks, { patterns: MAJORITY_PATTERNS, isAtLatestLevel: true }));
+    return runRandomized(new OwnershipSimulation(seed, hooks, { patterns: MAJORITY_PATTERNS, level }));
   },
 };

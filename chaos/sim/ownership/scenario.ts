@@ -14,10 +14,10 @@ export const OWNERSHIP: Scenario = {
   bugs: [...SCRIPTED_BUGS.map((bug, position) => ({ ...bug, seed: 2 * position })), ...RANDOMIZED_BUGS],
 
   /** Even seeds cycle through the scripted histories. Odd seeds are randomized runs. */
-  run(seed, bug) {
+  run(seed, bug, level) {
     return isScripted(seed)
       ? history(seed / 2, scriptedBug(bug))
-      : runRandomized(new OwnershipSimulation(seed, randomizedBug(bug)));
+      : runRandomized(new OwnershipSimulation(seed, randomizedBug(bug), { ...(level && { level }) }));
   },
 
   canHave: (seed, bug) => (isScripted(seed) ? scriptedBug(bug) : randomizedBug(bug)) !== null,

@@ -76,7 +76,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-uploads-are-candidates',
     mistake: 'GC sweeps the generations that uploads are still using',
-    seed: 5,
+    seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whileCollecting(({ records }) => ({
       records: async () => (await records()).map(({ uploads: _, ...record }) => record),
@@ -86,6 +86,7 @@ export const BUGS: readonly Bug[] = [
     name: 'files-journal-does-not-count',
     mistake: 'GC deletes blocks that only the journal of the object index refers to',
     seed: 2,
+    level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whileCollecting(({ store }) => ({
       store: Object.assign(Object.create(store) as typeof store, {
@@ -99,7 +100,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-commit-closed-names',
     mistake: "an upload is committed after its gateway's generation was closed",
-    seed: 3,
+    seed: 1,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
       Object.assign(service.options, { isOpen: () => true });
@@ -157,6 +158,7 @@ export const BUGS: readonly Bug[] = [
     name: 'files-clone-late',
     mistake: 'a volume is cloned from an object with a map whose generation is closed',
     seed: 11,
+    level: 3,
     caughtBy: 'corrupt',
     hooks: {
       clone(clone, registry) {
@@ -169,6 +171,7 @@ export const BUGS: readonly Bug[] = [
     name: 'files-keep-maps-for-ever',
     mistake: "a volume can be cloned from a map that has outlived the object's tombstone",
     seed: 2,
+    level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       const { neededAtMs } = generations as unknown as { neededAtMs: Map<Generation, number> };
@@ -184,6 +187,7 @@ export const BUGS: readonly Bug[] = [
     name: 'files-give-up-what-maps-need',
     mistake: 'tombstones are purged on a full disk while the deleted objects can still be cloned',
     seed: 242,
+    level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       generations.closeMaps = () => generations.closeUnneeded();
@@ -192,7 +196,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-borrow-snapshots',
     mistake: 'an object copied from a snapshot depends on the original snapshot',
-    seed: 6,
+    seed: 2,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
       const { snapshots } = service.options;
@@ -247,7 +251,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-stay-in-the-journal',
     mistake: 'an idle journal is never checkpointed, and keeps long-deleted objects alive',
-    seed: 2,
+    seed: 4,
     caughtBy: 'all-dead-objects-freed',
     hooks: whenOpen((owned) => {
       owned.maintain = async () => {

@@ -1,5 +1,6 @@
 /** The object store: gateways, owners of the object index and collectors over one disk. */
 import { Prng } from '../../../src/base/index.ts';
+import { drawLevel } from '../levels.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';
 import { TableSimulation } from './simulation.ts';
@@ -8,7 +9,7 @@ export const TABLE: Scenario = {
   name: 'table',
   bugs: BUGS,
 
-  async run(seed, bugName) {
+  async run(seed, bugName, level) {
     const random = new Prng(seed).fork();
     const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
     const bug = BUGS.find(({ name }) => name === bugName);
@@ -18,7 +19,11 @@ export const TABLE: Scenario = {
       deaths: pick([0.002, 0.01, 0.03]),
       faults: random.chance(0.3),
     };
-    const sim = new TableSimulation({ ...options, level: pick([3, 4]), ...(bug && { hooks: bug.hooks }) });
+    const sim = new TableSimulation({
+      ...options,
+      level: level ?? drawLevel(random),
+      ...(bug && { hooks: bug.hooks }),
+    });
     await sim.run();
     const { deaths, powerFailures, pauses, uploads, ...counts } = { ...sim.faults, ...sim.counts };
     return {

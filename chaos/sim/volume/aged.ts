@@ -1,4 +1,4 @@
-/** The volume scenario at feature level 5, with many snapshots between small writes, split leaves and read-ahead. */
+/** The volume scenario with many snapshots between small writes, split leaves and read-ahead. */
 import { Prng } from '../../../src/base/index.ts';
 import type { Scenario } from '../scenario.ts';
 import { EXTENT_BUGS } from './bugs/extents.ts';
@@ -26,8 +26,8 @@ export function drawAgedOptions(seed: number): Partial<SimulationOptions> {
     handOvers: pick([0.005, 0.02]),
     regionsFromStep: 0,
     coolings: pick([0.01, 0.05]),
+    extentsFromStep: pick([0, 0, 40, 100]),
     aging: {
-      extentsFromStep: pick([0, 0, 40, 100]),
       snapshots: pick([0.05, 0.15, 0.4]),
       ordinaryIos: pick([0.03, 0.03, 0.15, 0.7]),
       merges: pick([0.05, 0.5, 1.5]),

@@ -65,10 +65,8 @@ export interface Hooks {
   readonly collection?: (collection: GcCycle) => void;
 }
 
-/** The parameters of a run that reaches feature level 5 and ages its volumes. */
+/** The parameters of a run that ages its volumes. */
 interface Aging {
-  /** The step from which map entries may have extents. */
-  readonly extentsFromStep: number;
   /** The probability of a snapshot per step. */
   readonly snapshots: number;
   /** The fraction of requests from the ordinary workload, whose large writes undo the aging. */
@@ -85,7 +83,6 @@ export interface SimulationOptions {
   readonly faults: boolean;
   readonly hooks?: Hooks;
   readonly geometry?: Geometry;
-  /** Without it, maps keep the formats of feature level 4. */
   readonly aging?: Aging;
   /** The first volume starts from a map with placed entries, not from an empty one. */
   readonly isPlaced?: boolean;
@@ -101,6 +98,8 @@ export interface SimulationOptions {
   readonly cutTakeovers?: number;
   /** The step from which logs may have regions, as from feature level 4 on. By default they never have any. */
   readonly regionsFromStep?: number;
+  /** The same for map entries with extents, and feature level 5. */
+  readonly extentsFromStep?: number;
   /** The probability per step that a cooling interval passes. */
   readonly coolings?: number;
   /** The fraction of I/Os that are additional flushes. */

@@ -149,7 +149,7 @@ export class VolumeSimulation {
     else this.addVolume(this.registry.create(this.geometry.sizeBytes, this.geometry.blockBytes), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
       this.allowsRegions ||= step === this.options.regionsFromStep;
-      this.allowsExtents ||= step === this.options.aging?.extentsFromStep;
+      this.allowsExtents ||= step === this.options.extentsFromStep;
       await this.oneStep();
       if (this.failure) throw this.failure;
     }

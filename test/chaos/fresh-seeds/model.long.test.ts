@@ -1,6 +1,7 @@
 /** The model scenario from a random base seed, and a search for each of its planted bugs. */
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
-import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 
+itRunsOlderLevels(MODEL, 50, [3, 4]);
 itRunsFreshSeeds(MODEL, 500);
 itFindsBugsBySearch(MODEL, 300);

@@ -1,6 +1,7 @@
 /** The pieces scenario from a random base seed, and a search for each of its planted bugs. */
 import { PIECES } from '../../../chaos/sim/pieces/scenario.ts';
-import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 
+itRunsOlderLevels(PIECES, 10, [4]);
 itRunsFreshSeeds(PIECES, 200);
 itFindsBugsBySearch(PIECES, 150);

@@ -1,6 +1,7 @@
 /** The table scenario from a random base seed, and a search for each of its planted bugs. */
 import { TABLE } from '../../../chaos/sim/table/scenario.ts';
-import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 
+itRunsOlderLevels(TABLE, 30, [3, 4]);
 itRunsFreshSeeds(TABLE, 200);
 itFindsBugsBySearch(TABLE, 500);

@@ -16,6 +16,6 @@ it(`${SEEDS} seeds or more pass all checkers, and crashes interrupt every kind o
 });
 
 // A GC cycle reads a journal whose failed write-back no owner has noticed yet.
-itRunsClean(FILE, [562_196_733, 219]);
+itRunsClean(FILE, [562_196_733, 219], 4);
 
 itCatchesBugsAtRecordedSeeds(FILE);

@@ -69,18 +69,18 @@ it('fixed seeds agree with the model, and every kind of operation and disaster o
 });
 
 it('a volume that was found by its log does not read as empty once that log is gone', async () => {
-  expect((await runSeed(MODEL, 222_719_865, null)).failure?.text).toBeUndefined();
+  expect((await runSeed(MODEL, 222_719_865, null, 4)).failure?.text).toBeUndefined();
 });
 
 it('an adoption applies the users of a newer backup after a recovery on a full store', async () => {
-  expect((await runSeed(MODEL, 332_380_542, null)).failure?.text).toBeUndefined();
+  expect((await runSeed(MODEL, 332_380_542, null, 3)).failure?.text).toBeUndefined();
 });
 
 // At level 3, a recovery brings back a removed clone that was found by its log.
-itRunsClean(MODEL, [700_353_755]);
+itRunsClean(MODEL, [700_353_755], 3);
 
 // A drained node acquired the object index, because the other node had not applied its adoption yet.
-itRunsClean(MODEL, [35]);
+itRunsClean(MODEL, [35], 4);
 
 itCatchesBugsAtRecordedSeeds(MODEL);
 

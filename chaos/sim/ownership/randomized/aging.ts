@@ -1,5 +1,6 @@
 /** Ages the volume: takes snapshots throughout the faults, and raises the feature level after the first few. */
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
+import { LEVEL_BEFORE_EXTENTS } from '../../levels.ts';
 import type { Nemesis } from './nemesis.ts';
 
 const MEAN_INTERVAL_MS = 150;
@@ -13,7 +14,7 @@ export function startAging(nemesis: Nemesis): void {
     nemesis.ask(sim.owner ?? nemesis.pick(), async (control) => {
       if (busy.has(control)) return;
       busy.add(control);
-      const level = sim.snapshots.taken < snapshotsBeforeUpgrade ? LATEST_LEVEL - 1 : LATEST_LEVEL;
+      const level = sim.snapshots.taken < snapshotsBeforeUpgrade ? LEVEL_BEFORE_EXTENTS : LATEST_LEVEL;
       try {
         if (control.registry.level < level) await control.propose<'raiseLevel'>({ type: 'raiseLevel', level });
         else await sim.snapshots.take(control);

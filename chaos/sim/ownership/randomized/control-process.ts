@@ -242,10 +242,10 @@ export class ControlProcess implements ControlBugTarget {
     return this.atNode(owner?.node ?? this.name, 'snapshot', { id, name, volumeName: VOLUME });
   }
 
-  /** Raises the feature level as a revert requires, then reverts. */
+  /** Finishes an upgrade, since the first levels have no revert, and then reverts. */
   async revert(snapshot: string): Promise<VolumeRecord> {
-    while (this.registry.level < LATEST_LEVEL)
-      await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: this.registry.level + 1 });
+    if (this.registry.level < LATEST_LEVEL)
+      await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: LATEST_LEVEL });
     return revertVolume(this.access, VOLUME, snapshot);
   }
 

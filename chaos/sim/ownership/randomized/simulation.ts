@@ -1,12 +1,12 @@
 /** One randomized run of the ownership scenario: nodes, guests that share a volume, and all checkers. */
 
 import { type ArchipelagoError, Prng, supports } from '../../../../src/base/index.ts';
-import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../../checkers/leases-end-first.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { AgingWatch } from '../../aging.ts';
+import { drawLevel } from '../../levels.ts';
 import type { Network } from '../../network.ts';
 import type { DiskCounts } from '../../raft/disk.ts';
 import { insideMap, watchServed, wrap } from '../bugs/bug.ts';
@@ -73,8 +73,8 @@ export class OwnershipSimulation extends SimCluster {
   readonly guests: readonly Guest[];
   private readonly bug: BugHooks | null;
   private readonly leases = new LeasesEndFirst();
-  /** Otherwise only a revert or aging raises the feature level. */
-  private readonly isAtLatestLevel: boolean;
+  /** A revert or aging raises the feature level from here. */
+  private readonly initialLevel: number;
   private terms = 0;
   /** The highest feature level that any node has applied. */
   private level = 0;
@@ -82,7 +82,7 @@ export class OwnershipSimulation extends SimCluster {
   constructor(
     seed: number,
     bug: BugHooks | null,
-    { patterns = FAULT_PATTERNS, isAtLatestLevel = false, isAged = false } = {},
+    { patterns = FAULT_PATTERNS, level = drawLevel(new Prng(seed).fork().fork()), isAged = false } = {},
   ) {
     const random = new Prng(seed);
     const pattern = patterns[seed % patterns.length] ?? null;
@@ -90,7 +90,7 @@ export class OwnershipSimulation extends SimCluster {
     const setting = pattern === null ? drawn : forPattern(drawn, pattern.guests);
     super(isAged ? forAging(setting) : setting, random);
     this.bug = bug;
-    this.isAtLatestLevel = isAtLatestLevel;
+    this.initialLevel = level;
     this.pattern = pattern;
     this.account = new Account(VOLUME_ID);
     const { guests } = this.setting;
@@ -227,9 +227,9 @@ export class OwnershipSimulation extends SimCluster {
       const control = this.leader?.control;
       if (asked || control == null) continue;
       asked = true;
-      if (this.isAtLatestLevel)
+      if (this.initialLevel > control.registry.level)
         control
-          .propose<'raiseLevel'>({ type: 'raiseLevel', level: LATEST_LEVEL })
+          .propose<'raiseLevel'>({ type: 'raiseLevel', level: this.initialLevel })
           .catch((error: unknown) => this.fail(error));
       const sizeBytes = VOLUME_BLOCKS * BLOCK_BYTES;
       const createdAt = new Date(0).toISOString();

@@ -18,7 +18,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'write-answered-before-its-record',
     mistake: 'a change is recorded after its write was acknowledged',
-    seed: 4,
+    seed: 10,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -53,7 +53,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'presence-bit-too-many',
     mistake: 'a presence bitmap has a bit too many',
-    seed: 4,
+    seed: 2,
     caughtBy: 'reads-are-current',
     hooks: alterRecords((entry) => {
       const { first } = extentsOf(entry).find(({ source }) => source > 0)!;
@@ -63,7 +63,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-syncs-journal-only',
     mistake: 'a flush syncs the journal and not the data',
-    seed: 7,
+    seed: 1,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -87,7 +87,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'marker-synced-with-other-sector',
     mistake: 'a sync marker is synced together with frames that it covers in another sector',
-    seed: 7,
+    seed: 14,
     caughtBy: 'corrupt',
     hooks: {
       map(map) {
@@ -109,6 +109,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
     seed: 14,
+    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -121,7 +122,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'handover-forgets-unsynced',
     mistake: "the new owner does not sync the previous owner's writes",
-    seed: 9,
+    seed: 3,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

@@ -34,7 +34,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'nothing-claimed',
     mistake: 'no object is fenced',
-    seed: 5,
+    seed: 8,
     caughtBy: 'reads-are-current',
     history: 'A submits v1; takeover; B writes v2, acknowledged; v1 lands',
     hooks: {
@@ -74,7 +74,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'failover-goes-on-naming',
     mistake: 'a failover keeps the previous naming generation',
-    seed: 18,
+    seed: 3,
     caughtBy: 'snapshots-never-change',
     history: 'A submits v1 to a new name; takeover; B writes v2 to the same name, acknowledged; v1 lands',
     hooks: {
@@ -89,6 +89,7 @@ export const FENCE_BUGS: readonly Bug[] = [
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
     seed: 270,
+    level: 4,
     caughtBy: 'snapshots-never-change',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),
@@ -97,6 +98,7 @@ export const FENCE_BUGS: readonly Bug[] = [
     name: 'io-does-not-wait-for-claim',
     mistake: 'I/O does not wait until its block is fenced',
     seed: 34,
+    level: 4,
     caughtBy: 'acknowledged-survives-death',
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {

@@ -18,6 +18,7 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'scope-lacks-descendants',
     mistake: 'a scoped cycle marks only the volume and its own snapshots',
     seed: 9,
+    level: 4,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -37,7 +38,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'scope-includes-inherited',
     mistake: 'a scoped cycle also deletes what the removed map has inherited',
-    seed: 10,
+    seed: 1,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -54,7 +55,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-open-generations',
     mistake: 'GC sweeps generations that are still being written',
-    seed: 1,
+    seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -66,6 +67,7 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
     seed: 38,
+    level: 4,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -77,7 +79,7 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'collect-unfinished-folds',
     mistake:
       "GC treats all pages of a volume's current generation as superseded, including those of a running checkpoint",
-    seed: 2,
+    seed: 13,
     caughtBy: 'no-live-object-freed',
     history:
       'a checkpoint writes its pages; GC reads the log with the old header; the header is written; ' +
@@ -108,7 +110,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'removed-volume-leaves-its-log',
     mistake: 'GC does not delete the log of a volume that was removed while its owner crashed',
-    seed: 1,
+    seed: 2,
     caughtBy: 'all-dead-objects-freed',
     hooks: {
       collection(collection) {

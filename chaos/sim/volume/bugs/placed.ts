@@ -13,6 +13,7 @@ export const PLACED_BUGS: readonly Bug[] = [
     name: 'walk-ignores-placed-index',
     mistake: 'GC marks the block object with the index of the block, not the one that a placed entry names',
     seed: 162,
+    level: 4,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -29,7 +30,7 @@ export const PLACED_BUGS: readonly Bug[] = [
   {
     name: 'journal-drops-base-index',
     mistake: 'the record of a partial block does not name the index of its base',
-    seed: 54,
+    seed: 45,
     caughtBy: 'acknowledged-survives-death',
     hooks: alterRecords(({ sources: [own, ...bases], layout }, { index }) => ({
       sources: [own, ...bases.map((base) => ({ ...base, index }))],

@@ -44,7 +44,7 @@ export const SHARING_BUGS: readonly Bug[] = [
   {
     name: 'merge-does-not-keep-guest-away',
     mistake: 'a merge does not block guest I/O to its block',
-    seed: 18,
+    seed: 8,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       served(served) {
@@ -83,6 +83,7 @@ export const SHARING_BUGS: readonly Bug[] = [
     name: 'merge-outlives-first-write',
     mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
     seed: 21,
+    level: 4,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
