@@ -1,4 +1,4 @@
-/** Signatures of versions 4 and 2. Real clients sign with version 2 in test/e2e/s3/signatures.system.test.ts. */
+/** Signatures of versions 4 and 2. Real clients sign with version 2 in test/e2e/s3/signatures.long.test.ts. */
 import { createHmac } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';

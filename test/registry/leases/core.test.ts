@@ -1,4 +1,4 @@
-/** Unit tests for both sides of a lease. `simulation.test.ts` tests them together. */
+/** Unit tests for both sides of a lease. `simulation.system.test.ts` tests them together. */
 import { describe, expect, it } from 'vitest';
 import type { LivenessEpoch } from '../../../src/base/index.ts';
 import { LeaseHolder } from '../../../src/registry/leases/core/holder.ts';
