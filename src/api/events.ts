@@ -11,6 +11,7 @@ export const EVENT_TYPES = [
   'volume.protected',
   'volume.unprotected',
   'volume.renamed',
+  'volume.nameReleased',
   'volume.resized',
   'volume.labelled',
   'volume.limited',

@@ -86,3 +86,7 @@ export const queryFlag = (z: Zod, description: string) =>
 
 export const errorBody = (z: Zod) =>
   z.object({ code: z.string() as z.ZodType<ErrorCode>, message: z.string(), hint: z.string().nullable() });
+
+/** For the operations that give a name to a volume or snapshot. */
+export const forceName = (z: Zod) =>
+  z.boolean().optional().describe('take the name even if a client of a renamed volume still uses it; since 0.6.0');

@@ -1,5 +1,5 @@
 /** The cluster's side of a restore. The client writes hidden volumes through NBD, and then publishes them. */
-import { accountName, blockSize, volumeName, volumeSize } from './fields.ts';
+import { accountName, blockSize, forceName, volumeName, volumeSize } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { recordId, volumeDescription } from './volume-descriptions.ts';
 import { volumeView } from './volumes.ts';
@@ -40,6 +40,7 @@ export const restoreSessionOperations = {
         size: volumeSize(z),
         blockSize: blockSize(z),
         account: accountName(z).optional(),
+        force: forceName(z),
         staging: staging(z).optional().describe('gives it a temporary name, and allows hidden snapshots; since 0.5.0'),
       }),
     response: (z) =>

@@ -1,11 +1,13 @@
 /** The options and results of restoring volumes. */
+
 import { backupId } from './backup-views.ts';
-import { accountName, flag } from './fields.ts';
+import { accountName, flag, forceName } from './fields.ts';
 import type { Infer, Zod } from './operation.ts';
 import { volumeView } from './volumes.ts';
 
 export const restoreOptions = (z: Zod) => ({
   account: accountName(z).optional().describe('default: none'),
+  force: forceName(z),
   acceptLoss: flag(z, 'restore damaged and missing chunks as zeros; since 0.5.0'),
   withSettings: flag(z, 'apply the labels, I/O limits and protection; since 0.5.0'),
   withAccess: flag(z, 'apply the access grants; since 0.5.0'),

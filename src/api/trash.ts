@@ -1,5 +1,5 @@
 /** Operations on the trash, and the protection of volumes and snapshots. */
-import { timestamp, volumeName } from './fields.ts';
+import { forceName, timestamp, volumeName } from './fields.ts';
 import { repeatable } from './filters.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { nameOnly, volumeView } from './volumes.ts';
@@ -73,7 +73,10 @@ export const trashOperations = {
     summary: 'Restore a volume or snapshot from the trash, with its id and labels; the name must be free',
     role: 'operator',
     params: nameOnly,
-    body: (z) => z.strictObject({ name: volumeName(z).optional().describe('default: its previous name') }).default({}),
+    body: (z) =>
+      z
+        .strictObject({ name: volumeName(z).optional().describe('default: its previous name'), force: forceName(z) })
+        .default({}),
     response: volumeView,
   },
   purgeFromTrash: {

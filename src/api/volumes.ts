@@ -4,6 +4,7 @@ import {
   accountName,
   blockSize,
   flag,
+  forceName,
   labelMap,
   labelValue,
   nodeName,
@@ -114,6 +115,17 @@ export type VolumeInfoView = Infer<typeof volumeInfoView>;
 const volumeInfoView = (z: Zod) =>
   volumeView(z).extend({
     attached: z.array(clientView(z)).describe('the clients on the nodes that respond; empty below feature level 3'),
+    formerNames: z
+      .array(
+        z.object({
+          name: z.string(),
+          node: z.string(),
+          attached: z.boolean().describe('false if the client has lost its connection, and may reconnect'),
+          reserved: z.boolean().describe('false if the name no longer leads to this volume'),
+        }),
+      )
+      .exactOptional()
+      .describe('only while writers use a name from before a rename; since 0.6.0'),
     hold: holdView(z).describe('the open mode'),
     lostWritesAt: z.string().nullable().describe("when the store's disk or a restore last lost data; ISO 8601"),
     unfencedBytes: z
@@ -124,13 +136,17 @@ const volumeInfoView = (z: Zod) =>
 
 export const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });
 
+const newName = (z: Zod) => nameOnly(z).extend({ force: forceName(z) });
+
+const nameWarnings = (z: Zod) =>
+  z.array(z.string()).optional().describe('only if clients may reconnect by the previous name; since 0.6.0');
+
 /** Makes a create request idempotent, so that a client can retry it after a timeout. */
 const createQuery = (z: Zod) =>
   z.strictObject({ ifMissing: queryFlag(z, 'if the name exists and matches the request, return the existing one') });
 
 const cloneBody = (z: Zod) =>
-  z.strictObject({
-    name: volumeName(z),
+  newName(z).extend({
     size: volumeSize(z).optional(),
     account: accountName(z)
       .optional()
@@ -162,8 +178,7 @@ export const volumeOperations = {
     status: 201,
     query: createQuery,
     body: (z) =>
-      z.strictObject({
-        name: volumeName(z),
+      newName(z).extend({
         size: volumeSize(z),
         blockSize: blockSize(z).optional(),
         labels: labelMap(z, labelValue(z)).optional(),
@@ -190,7 +205,10 @@ export const volumeOperations = {
       }),
     response: (z) =>
       volumeView(z)
-        .extend({ expiresAt: timestamp(z).optional().describe('only if it was moved to the trash: when it is purged') })
+        .extend({
+          expiresAt: timestamp(z).optional().describe('only if it was moved to the trash: when it is purged'),
+          warnings: nameWarnings(z),
+        })
         .nullable(),
   },
   snapshotVolume: {
@@ -200,7 +218,7 @@ export const volumeOperations = {
     status: 201,
     params: nameOnly,
     query: createQuery,
-    body: nameOnly,
+    body: newName,
     response: volumeView,
   },
   cloneSnapshot: {
@@ -258,8 +276,8 @@ export const volumeOperations = {
     summary: 'Rename a volume or snapshot',
     role: 'operator',
     params: nameOnly,
-    body: nameOnly,
-    response: volumeView,
+    body: newName,
+    response: (z) => volumeView(z).extend({ warnings: nameWarnings(z) }),
   },
   labelVolume: {
     route: 'POST /v1/volumes/:name/labels',
@@ -360,6 +378,7 @@ export const volumeOperations = {
         reconnectSeconds: z.number().describe('a reconnect timeout that outlasts every self-healing failure'),
         id: z.string(),
         labels: z.record(z.string(), z.string()),
+        clusterId: z.string().exactOptional().describe('only from feature level 6 on; a host device is bound to it'),
         readOnly: z.boolean().exactOptional().describe('true for a snapshot; since 0.6.0'),
       }),
   },
@@ -442,7 +461,7 @@ export const transferOperations = {
     role: 'operator',
     kind: 'stream',
     status: 201,
-    body: (z) => z.strictObject({ name: volumeName(z), size: volumeSize(z), blockSize: blockSize(z).optional() }),
+    body: (z) => newName(z).extend({ size: volumeSize(z), blockSize: blockSize(z).optional() }),
     response: (z) => volumeView(z).extend({ uri: z.string().describe('only the responding node serves the volume') }),
   },
   finishImport: {

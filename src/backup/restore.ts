@@ -17,6 +17,8 @@ import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsReques
 interface RestoreOptions extends SettingsRequest {
   /** Restores damaged and missing chunks as zeros. */
   readonly acceptLoss?: boolean | undefined;
+  /** Takes names that are reserved for the clients of renamed volumes. */
+  readonly force?: boolean | undefined;
 }
 
 export interface RestoreRequest extends RestoreOptions {
@@ -73,7 +75,7 @@ async function restoreSelection(
     const member = members[opened.length];
     if (member === undefined) return fillAndPublish(opened, options, context);
     const { id, size, blockSize } = member.header;
-    const body = { name: member.settings.name, size, blockSize, account: options.account };
+    const body = { name: member.settings.name, size, blockSize, account: options.account, force: options.force };
     const onProgress = ({ doneBytes }: { doneBytes: number }) =>
       context.onProgress?.({ doneBytes: dataBytesOf(opened) + doneBytes, totalBytes: dataBytesOf(members) });
     return withRestoreLease(id, context, () =>

@@ -140,6 +140,10 @@ export const FEATURES = {
   scheduleOptions: 5,
   /** A scheduled backup run is spread over several nodes. */
   backupWorkers: 5,
+  /** The old name of a renamed volume stays reserved for the writers that attached by it. */
+  namedWriters: 6,
+  /** A host device names its cluster when it connects. */
+  clusterDevices: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -83,8 +83,12 @@ export class ClusterAccess {
     if (record !== null) return record;
     const id = this.registry.idOf(name) ?? this.registry.trashed.named(name).at(-1);
     const isInTrash = id !== undefined && this.registry.recordById(id)?.trashed !== undefined;
+    const renamed = this.registry.byReservedName(name);
+    const hint = isInTrash
+      ? 'it is in the trash; see `archipelago trash ls`'
+      : 'list them with `archipelago volume ls`';
     throw new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, {
-      hint: isInTrash ? 'it is in the trash; see `archipelago trash ls`' : 'list them with `archipelago volume ls`',
+      hint: renamed === null ? hint : `it was renamed to '${renamed.name}'; only NBD clients can use the old name`,
     });
   }
 

@@ -333,7 +333,11 @@ export const FORWARDED_METHODS = {
   /** Covers open volumes only. Older nodes ignore `ids`. */
   stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
   /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
-  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: FEATURES.clientLists }),
+  /** `attachedAs` selects the clients that used this name. Version 0.5.0 ignores it. */
+  clients: method<ById & { name: string; attachedAs?: string | undefined }, string[]>({
+    ...QUERY,
+    level: FEATURES.clientLists,
+  }),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: FEATURES.jobs }),
   indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: FEATURES.indexRepair }),

@@ -177,7 +177,7 @@ export class AdoptionDraft {
 
   freeName(wanted: string): string {
     let name = wanted;
-    for (let attempt = 1; this.registry.isTaken(name); attempt++)
+    for (let attempt = 1; this.registry.isTaken(name) || this.registry.byReservedName(name) !== null; attempt++)
       name = withSuffix(wanted, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
     return name;
   }

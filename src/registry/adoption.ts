@@ -61,7 +61,8 @@ export const adoptionCommands = {
         reservation: null,
         zeroFromBytes: null,
       };
-      return state.putVolume({ record: { ...volume, ...unused, epoch, clean: isSnapshot }, acquired: null });
+      const { writers: _, ...adopted } = volume;
+      return state.putVolume({ record: { ...adopted, ...unused, epoch, clean: isSnapshot }, acquired: null });
     },
     FEATURES.recovery,
   ),
@@ -94,7 +95,7 @@ function withNameOf(state: State, record: VolumeRecord, { name, trashed }: Volum
     const isUnused = record.kind === 'snapshot' || record.epoch === firstNumber(state);
     return isUnused ? intoTrash(record, trashed) : record;
   }
-  checkFree(state, name);
+  checkFree(state, name, record.id);
   const { trashed: _, ...restored } = record;
   return { ...restored, name };
 }

@@ -2,6 +2,7 @@
  * The table of all commands and the types derived from it. Add a new command to the table for its subject, with the
  * feature level that introduces it.
  */
+
 import type { z } from 'zod';
 import { type ErrorBody, FEATURES } from '../base/index.ts';
 import { accessCommands } from './access.ts';
@@ -19,6 +20,7 @@ import { holdCommands } from './holds.ts';
 import { ioLimitCommands } from './io-limits.ts';
 import { logCommands } from './logs.ts';
 import { membershipCommands } from './membership.ts';
+import { namedWriterCommands } from './named-writers.ts';
 import { imageCommands, objectIndexCommands } from './object-index.ts';
 import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
@@ -44,6 +46,7 @@ export const COMMANDS = {
   ...ownershipCommands,
   ...holdCommands,
   ...clientNodeCommands,
+  ...namedWriterCommands,
   ...groupSnapshotCommands,
   ...exportSnapshotCommands,
   ...restoreCommands,

@@ -1,9 +1,11 @@
 /** Commands for open modes and locks. A hold records which nodes have a volume open, and in which mode. */
+
 import { z } from 'zod';
 import { FEATURES, type LivenessEpoch, type VolumeId } from '../base/index.ts';
 import { clearClientNodes } from './client-nodes.ts';
 import { command } from './command.ts';
 import { liveNode, mutableVolume, refusal, update, volumeOf } from './lookup.ts';
+import { dropAbsentWriters } from './named-writers.ts';
 import { quote } from './names.ts';
 import {
   type Hold,
@@ -96,6 +98,7 @@ export const holdCommands = {
     { id: volumeId, client: z.string().nullable() },
     volumeRecord,
     (state, { id, client }) => {
+      if (client === null) dropAbsentWriters(state, id);
       const volume = volumeOf(state, id);
       const disconnected = { count: (volume.record.disconnected?.count ?? 0) + 1, client };
       if (client === null) clearClientNodes(state, id);

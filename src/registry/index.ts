@@ -44,6 +44,7 @@ export { type ExpectedLog, expectedLog, hadLog, ownersOfLog, UNKNOWN_LOG_END } f
 export { refuseProtected } from './lookup.ts';
 export { SMALL_CLUSTER_NODES } from './membership.ts';
 export { rewordError } from './messages.ts';
+export type { WriterNote } from './named-writers.ts';
 export { checkSize, isHidden, MAX_LABELS } from './names.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
 export type {
@@ -59,6 +60,7 @@ export type {
 } from './records.ts';
 export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
+export { isReservedNameError, reservedNamesOf } from './reserved-names.ts';
 export { countSkippedIds, type StagingSource } from './restores.ts';
 export {
   latestStartOf,

@@ -2,6 +2,7 @@
  * Commands for cluster membership. The Raft configuration follows their result; see
  * `src/cluster/membership/membership.ts`.
  */
+
 import { z } from 'zod';
 import { FEATURES, type LivenessEpoch, plural, refuseProblem, supports, zoneProblem } from '../base/index.ts';
 import { command } from './command.ts';
@@ -9,6 +10,7 @@ import { withoutPlainDrain } from './drains.ts';
 import { dropStickyHolds } from './holds.ts';
 import { FIRST_LEVEL, supportsLevel, versionOf } from './levels.ts';
 import { refusal } from './lookup.ts';
+import { dropWritersAt } from './named-writers.ts';
 import { checkAddresses, checkNodeName, checkPeerId, checkProgramVersion, quote } from './names.ts';
 import { withoutOwner } from './ownerships.ts';
 import { counter, invitation, type NodeRecord, node, nodeAddresses, nodeRecord, removedNode } from './records.ts';
@@ -189,6 +191,7 @@ export const membershipCommands = {
       }
       voidHoldings(state, name);
       dropStickyHolds(state, name);
+      dropWritersAt(state, name);
       sealLostVolumes(state, name);
       const { peerId, controlAddresses } = record ?? command;
       return state.removeNode({ name, peerId, controlAddresses });

@@ -90,6 +90,21 @@ export const accessGrant = z.strictObject({
 /** Identifies one run of a schedule. */
 export const scheduleRun = z.strictObject({ scheduleId: z.string(), startedAt: time });
 
+/** The clients of one node that attached by one name, with write access; see `named-writers.ts`. */
+const namedWriter = z.strictObject({
+  name: z.string(),
+  node,
+  attached: z.boolean(),
+  /** A client has lost its connection, and may reconnect. */
+  awaited: z.boolean(),
+  /** The name was taken from the clients. */
+  displaced: z.boolean(),
+  /** The boot of the node's host, which no client of its Unix socket outlives. Null if a client uses TCP. */
+  bootId: z.string().nullable(),
+});
+
+export type NamedWriter = Frozen<z.output<typeof namedWriter>>;
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -183,6 +198,7 @@ export const volumeRecord = z.strictObject({
   staged: z.literal(true).optional(),
   /** The volume or snapshot that this one replaces, and the manifest that it was restored from. */
   restoredFrom: z.strictObject({ clusterId: z.string(), id: z.string(), backup: z.string() }).optional(),
+  writers: z.array(namedWriter).min(1).optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -204,6 +204,12 @@ export class Registry implements StateMachine {
     return this.state.idOfName(name) ?? volumeIdIn(name);
   }
 
+  /** Returns the volume whose writers still use this former name. */
+  byReservedName(name: string): VolumeRecord | null {
+    const [id] = this.state.indexes.byReservedName.ids(name);
+    return id === undefined ? null : this.byId(id);
+  }
+
   isTaken(name: string): boolean {
     return this.state.idOfName(name) !== undefined;
   }

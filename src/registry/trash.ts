@@ -116,7 +116,7 @@ export const trashCommands = {
  * leaves its schedule, which would otherwise prune it right after a restore.
  */
 export function intoTrash(live: VolumeRecord, trashed: TrashedRecord['trashed']): VolumeRecord {
-  const { protected: _protected, scheduled: _scheduled, ...record } = live;
+  const { protected: _protected, scheduled: _scheduled, writers: _writers, ...record } = live;
   return {
     ...record,
     name: nameInTrash(record.id, trashed),

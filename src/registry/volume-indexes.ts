@@ -2,6 +2,7 @@
  * The indexes and totals over the volume records, so that no command and no request walks all of them. They are derived
  * from the records and are not stored.
  */
+
 import type { PageRef, VolumeId } from '../base/index.ts';
 import { isBackupSnapshot } from './backup-snapshots.ts';
 import { doubtOf } from './doubt.ts';
@@ -9,6 +10,7 @@ import { IdGroups } from './id-groups.ts';
 import { isHidden } from './names.ts';
 import { RecordOrder } from './record-order.ts';
 import type { VolumeRecord } from './records.ts';
+import { reservedNamesOf } from './reserved-names.ts';
 
 /** The properties by which records are looked up. Only `hidden` and `revoked` include hidden records. */
 type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested' | 'shrinking';
@@ -34,6 +36,8 @@ export class VolumeIndexes {
   private readonly nodes = new IdGroups<string>();
   private readonly stickyHolders = new IdGroups<string>();
   private readonly expiredOwners = new IdGroups<string>();
+  private readonly writerNodes = new IdGroups<string>();
+  private readonly reservedNames = new IdGroups<string>();
   private readonly hiddenRoots = new IdGroups<string>();
   private readonly traits = new IdGroups<Trait>();
   private readonly labels = new Map<string, IdGroups<string>>();
@@ -57,6 +61,15 @@ export class VolumeIndexes {
   /** Leaves out hidden records. */
   get byExpiredOwner(): IdLookup<string> {
     return this.expiredOwners;
+  }
+
+  get byWriterNode(): IdLookup<string> {
+    return this.writerNodes;
+  }
+
+  /** At most one volume has reserved a name. */
+  get byReservedName(): IdLookup<string> {
+    return this.reservedNames;
   }
 
   get byTrait(): IdLookup<Trait> {
@@ -104,6 +117,8 @@ export class VolumeIndexes {
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
     if (record.sealBelow !== undefined) this.traits.set('sealRequested', id, isMember);
     if (record.zeroFromBytes !== null) this.traits.set('shrinking', id, isMember);
+    for (const writer of record.writers ?? []) this.writerNodes.set(writer.node, id, isMember);
+    for (const reserved of reservedNamesOf(record)) this.reservedNames.set(reserved, id, isMember);
     for (const expired of record.expiredOwners ?? []) this.expiredOwners.set(expired, id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);

@@ -2,8 +2,17 @@
  * Commands for volumes and snapshots. They refer to an existing volume by id, so they never affect another volume that
  * reuses its name.
  */
+
 import { z } from 'zod';
-import { type ArchipelagoError, type Epoch, FEATURES, type Generation, supports, volumeIdIn } from '../base/index.ts';
+import {
+  type ArchipelagoError,
+  type Epoch,
+  FEATURES,
+  type Generation,
+  supports,
+  type VolumeId,
+  volumeIdIn,
+} from '../base/index.ts';
 import { command } from './command.ts';
 import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from './gc-scopes.ts';
 import { pendingReservation, withOpen } from './generations.ts';
@@ -35,6 +44,7 @@ import {
   volumeRecord,
 } from './records.ts';
 import { retireMap } from './removals.ts';
+import { renamingWriters, reservedNameError } from './reserved-names.ts';
 import { sealingExpiredOwners } from './seal-requests.ts';
 import type { State } from './state.ts';
 
@@ -277,10 +287,11 @@ export const volumeCommands = {
     const volume = volumeOf(state, id);
     refuseObjectIndex(volume.record);
     if (name === volume.record.name) return volume.record;
-    checkNew(state, name);
+    checkNew(state, name, id);
     // An isolated owner would serve new clients under the old name.
     return update(state, volume, {
       name,
+      ...renamingWriters(volume.record, name),
       ...(supports(state.level, 'renameSeals') && sealingExpiredOwners(volume.record)),
     });
   }),
@@ -383,7 +394,7 @@ export function sortedLabels(labels: Readonly<Record<string, string>>): Record<s
 }
 
 /** Checks the name for a new volume. The form `id:42` is reserved for referring to a volume by id. */
-export function checkNew(state: State, name: string): void {
+export function checkNew(state: State, name: string, renamed?: VolumeId): void {
   if (supports(state.level, 'volumeIds') && volumeIdIn(name) !== null) {
     throw refusal(
       'invalid-argument',
@@ -391,11 +402,15 @@ export function checkNew(state: State, name: string): void {
       'choose a name without "id:"',
     );
   }
-  checkFree(state, name);
+  checkFree(state, name, renamed);
 }
 
-export function checkFree(state: State, name: string): void {
+/** The volume `renamed` may take a name that is reserved for its own writers. */
+export function checkFree(state: State, name: string, renamed?: VolumeId): void {
   checkVolumeName(name);
+  const [reserving] = state.indexes.byReservedName.ids(name);
+  if (reserving !== undefined && reserving !== renamed)
+    throw reservedNameError(volumeOf(state, reserving).record, name);
   const id = state.idOfName(name);
   if (id === undefined) return;
   const { kind, importer } = volumeOf(state, id).record;

@@ -1,6 +1,6 @@
 /** Indexed lookups in the records of this process: the snapshots of a volume, and what a TLS client may access. */
 import { type VolumeId, volumeIdIn } from '../base/index.ts';
-import { IdGroups, isHidden, refuseDoubtful, type VolumeRecord } from '../registry/index.ts';
+import { IdGroups, isHidden, refuseDoubtful, reservedNamesOf, type VolumeRecord } from '../registry/index.ts';
 
 export type CatalogEntry = Pick<VolumeRecord, 'id' | 'name' | 'kind' | 'blockSizeBytes' | 'originId' | 'root'>;
 export type AccessMode = 'none' | 'read' | 'write';
@@ -11,6 +11,7 @@ export class VolumeCatalog {
   private readonly idsByName: ReadonlyMap<string, VolumeId>;
   private readonly snapshotsByVolume = new IdGroups<VolumeId>();
   private readonly grantedByClient = new IdGroups<string>();
+  private readonly idsByReservedName = new IdGroups<string>();
 
   /** The caller maintains both maps, and reports each change to `changed`. */
   constructor(records: ReadonlyMap<VolumeId, VolumeRecord>, idsByName: ReadonlyMap<string, VolumeId>) {
@@ -23,9 +24,9 @@ export class VolumeCatalog {
     if (after) this.index(after, true);
   }
 
-  /** Finds an entry by its name, or as `id:42`. */
-  find(name: string): CatalogEntry | null {
-    return this.visible(this.idsByName.get(name) ?? volumeIdIn(name));
+  /** Finds a record by its name, by a former name that is reserved for its writers, or as `id:42`. */
+  find(name: string): VolumeRecord | null {
+    return this.visible(this.idsByName.get(name) ?? this.idsByReservedName.ids(name)[0] ?? volumeIdIn(name));
   }
 
   /** Returns a snapshot whose map can be the base of a comparison. Throws if a recovery has left it doubtful. */
@@ -64,12 +65,14 @@ export class VolumeCatalog {
     return ids.map((id) => this.records.get(id)!.name);
   }
 
-  private visible(id: VolumeId | null): VolumeRecord | null {
+  visible(id: VolumeId | null): VolumeRecord | null {
     const record = id === null ? undefined : this.records.get(id);
     return record === undefined || isHidden(record.name) ? null : record;
   }
 
-  private index({ id, kind, originId, access = [] }: VolumeRecord, isPresent: boolean): void {
+  private index(record: VolumeRecord, isPresent: boolean): void {
+    const { id, kind, originId, access = [] } = record;
+    for (const name of reservedNamesOf(record)) this.idsByReservedName.set(name, id, isPresent);
     if (kind === 'snapshot' && originId !== null) this.snapshotsByVolume.set(originId, id, isPresent);
     for (const { client } of access) this.grantedByClient.set(client, id, isPresent);
   }

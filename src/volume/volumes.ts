@@ -1,5 +1,5 @@
 /** The directory of all volumes and snapshots in this process, and the devices that clients attach to. */
-import { ArchipelagoError, type Epoch, nextTurn, type PageRef, type VolumeId, volumeIdIn } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, nextTurn, type PageRef, type VolumeId } from '../base/index.ts';
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -283,9 +283,8 @@ export class Volumes implements DeviceDirectory {
   }
 
   private recordOf(name: string): VolumeRecord {
-    const id = this.idsByName.get(name) ?? volumeIdIn(name);
-    const record = id === null ? undefined : this.records.get(id);
-    if (!record || isHidden(record.name)) throw notFound(name);
+    const record = this.catalog.find(name);
+    if (record === null) throw notFound(name);
     return record;
   }
 

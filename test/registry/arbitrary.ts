@@ -182,6 +182,22 @@ export const anyCommand = fc.oneof(
     attached: fc.array(volume, { maxLength: 3 }),
     detached: fc.array(volume, { maxLength: 3 }),
   }),
+  shape({
+    type: fc.constant('noteWriters'),
+    node: text,
+    livenessEpoch: counter.map(life),
+    notes: fc.array(
+      shape({
+        id: volume,
+        name: text,
+        attached: fc.boolean(),
+        bootId: fc.option(text),
+        event: fc.constantFrom(null, 'lost', 'finished', 'gone'),
+      }),
+      { maxLength: 3 },
+    ),
+  }),
+  shape({ type: fc.constant('releaseName'), id: volume, name: text }),
   shape({ type: fc.constant('acquireForGc'), ...held, node: text, livenessEpoch: counter.map(life) }),
   shape({
     type: fc.constant('exportSnapshot'),
@@ -410,7 +426,9 @@ const TYPES: [Command['type'], number][] = [
   ['openUploads', 8],
   ['closeGenerations', 8],
   ['closeEarlierGenerations', 8],
-  ['noteClients', 6],
+  ['noteClients', 2],
+  ['noteWriters', 3],
+  ['releaseName', 1],
   ['noteDrain', 2],
   ['beginMaintenance', 2],
   ['resumeNode', 2],
@@ -777,10 +795,15 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, name: node, resumptions: Number(flag) };
     case 'noteClients':
       return { type, node, livenessEpoch, attached: flag ? [volume] : [], detached: flag ? [] : [volume] };
+    case 'noteWriters': {
+      const event = ([null, 'lost', 'finished', 'gone'] as const)[intent.size % 4]!;
+      return { type, node, livenessEpoch, notes: [{ id: volume, name, attached: flag, bootId: null, event }] };
+    }
     case 'noteLog':
       return { type, ...held, end: { segment: intent.size, length: intent.volume } };
     case 'forgetLog':
       return { type, ...held };
+    case 'releaseName':
     case 'rename':
       return { type, id: volume, name };
     case 'revert': {

@@ -5,11 +5,13 @@
  *
  * The effect of each command, and Raft's handling of the entries, are tested elsewhere.
  */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { VolumeId } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import type { Command, CommandResult } from '../../src/registry/commands.ts';
+import { reservedNamesOf } from '../../src/registry/index.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
 import { Registry } from '../../src/registry/registry.ts';
@@ -61,7 +63,8 @@ class Watch {
 
   check(registry: Registry, before: Volumes, command: Command, result: CommandResult): void {
     const after = volumesOf(registry);
-    expect(new Set([...after.values()].map(({ name }) => name)).size).toBe(after.size);
+    const names = [...after.values()].flatMap((record) => [record.name, ...reservedNamesOf(record)]);
+    expect(new Set(names).size).toBe(names.length);
     expect(this.mirror).toEqual(after);
     expect(new Set(registry.nodes().map(({ peerId }) => peerId)).size).toBe(registry.nodes().length);
     for (const record of after.values())

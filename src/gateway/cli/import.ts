@@ -24,6 +24,7 @@ const PIPE_BYTES = 16 * 1024 ** 4;
 
 export interface ImportRequest extends ImageRequest {
   name: string;
+  force?: boolean | undefined;
   blockSize?: number;
   /** A volume size larger than the source; the remainder reads as zeros. */
   size?: number;
@@ -53,9 +54,9 @@ async function importFrom(
   { client, clock, progress }: TransferContext,
   signal: AbortSignal,
 ): Promise<VolumeView> {
-  const { name, blockSize, labels } = request;
+  const { name, blockSize, labels, force } = request;
   const size = sizeOf(source, request);
-  const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize } });
+  const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize, force } });
   const job = new TransferJob(client, clock, session);
   const own = session.jobId === null ? name : `id:${session.value.id}`;
   try {

@@ -10,7 +10,7 @@ import type { ProgressForm } from './progress.ts';
 import { blockSizeOption, parseBlockSize, parseSize, sizeField } from './sizes.ts';
 import { warnOfUnknownAccounts } from './unknown-accounts.ts';
 import { allocatedText } from './views.ts';
-import { checkedName } from './volume-names.ts';
+import { checkedName, forceNameOption } from './volume-names.ts';
 
 export const progressOption = () =>
   new Option('--progress <form>', 'print progress on standard error as one JSON line per second').choices(['json']);
@@ -32,6 +32,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
     blockSize?: string;
     size?: string;
     label?: string[];
+    force?: true;
   }>(volume, session, {
     usage: 'import <source> <name>',
     hostOnly: true,
@@ -52,6 +53,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
       blockSizeOption(),
       new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
       labelOption(),
+      forceNameOption(),
       progressOption(),
     ],
     examples: [
@@ -75,6 +77,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
         ...sizeField('size', options.size, parseSize),
         labels: parseLabels(options),
+        force: options.force,
       };
       const { importVolume } = await import('./import.ts');
       const created = await importVolume(request, {

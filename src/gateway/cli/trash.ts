@@ -14,7 +14,7 @@ import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { removeEach } from './removals.ts';
 import { repeatable } from './repeated-options.ts';
 import { allocatedText, entriesText, labelsText, volumeLine } from './views.ts';
-import { checkedName } from './volume-names.ts';
+import { checkedName, forceNameOption } from './volume-names.ts';
 
 const GC_NOTE = 'Garbage collection frees the space.';
 
@@ -82,16 +82,16 @@ function addEntryCommands(trash: Command, session: CliSession): void {
       return { json: entries, text: `The trash is empty. ${retentionLine(await api('trashStatus'))}` };
     },
   });
-  addLeaf<{ as?: string }>(trash, session, {
+  addLeaf<{ as?: string; force?: true }>(trash, session, {
     usage: 'restore <name>',
     summary: 'Restore a volume or snapshot with its data, id and labels',
     details:
       'A restore never overwrites: if the name is in use again, choose another with --as. If several entries have ' +
       'the name, select one as id:N.',
-    options: [new Option('--as <name>', 'restore it under this name')],
+    options: [new Option('--as <name>', 'restore it under this name'), forceNameOption()],
     examples: ['trash restore disk1', 'trash restore id:42 --as disk1-old'],
     async run({ args, options, api }) {
-      const body = options.as === undefined ? {} : { name: checkedName(options.as) };
+      const body = { ...(options.as !== undefined && { name: checkedName(options.as) }), force: options.force };
       const view = await api('restoreFromTrash', { name: checkedName(args[0]!), body });
       return { json: view, text: volumeLine('Restored', view) };
     },

@@ -1,4 +1,5 @@
 /** Human-readable rendering of admin API responses. */
+
 import type {
   ClientView,
   CloneView,
@@ -9,6 +10,7 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
+import { formerNameText } from '../../api/former-name-text.ts';
 import { plural } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
@@ -67,6 +69,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING)],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [clientCount(volume), ...(volume.attached ?? []).map(clientText)].join(', ')],
+    ...(volume.formerNames ?? []).map((former) => ['former name', formerNameText(former)] as const),
     ...(volume.unresponsiveNodes ? [['unknown', uncountedText(volume.unresponsiveNodes)] as const] : []),
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
       ? [['open', openModeText(volume.hold)] as const]

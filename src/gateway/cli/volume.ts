@@ -28,7 +28,7 @@ import {
   volumeSheet,
 } from './views.ts';
 import { addListCommand } from './volume-list.ts';
-import { checkedName } from './volume-names.ts';
+import { checkedName, forceNameOption } from './volume-names.ts';
 
 /** Timeout of the optional lookup for similar names. */
 const LOOKALIKE_TIMEOUT_MS = 1_000;
@@ -36,6 +36,7 @@ const LOOKALIKE_TIMEOUT_MS = 1_000;
 interface CreateOptions {
   label?: string[];
   ifMissing?: true;
+  force?: true;
 }
 
 const ifMissingOption = () =>
@@ -60,7 +61,14 @@ function addCreateCommands(volume: Command, session: CliSession): void {
     usage: 'create <name>',
     summary: 'Create an empty volume',
     details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
-    options: [sizeOption().makeOptionMandatory(), blockSizeOption(), labelOption(), accountOption(), ifMissingOption()],
+    options: [
+      sizeOption().makeOptionMandatory(),
+      blockSizeOption(),
+      labelOption(),
+      accountOption(),
+      ifMissingOption(),
+      forceNameOption(),
+    ],
     examples: [
       'volume create disk1 --size 10G',
       'volume create db --size 1.5T --label tier=gold --label team=web',
@@ -73,6 +81,7 @@ function addCreateCommands(volume: Command, session: CliSession): void {
         size: parseSize(options.size),
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
         labels: parseLabels(options),
+        force: options.force,
         account: options.account,
       };
       const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
@@ -100,6 +109,7 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       labelOption(),
       accountOption(),
       ifMissingOption(),
+      forceNameOption(),
     ],
     examples: [
       'volume clone disk1@clean disk2',
@@ -113,6 +123,7 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       const body = {
         name: checkedName(args[1]!),
         ...sizeField('size', options.size, parseSize),
+        force: options.force,
         account: options.account,
       };
       const labels = parseLabels(options);
@@ -148,7 +159,11 @@ function addSnapshotCommand(volume: Command, session: CliSession): void {
     details:
       'The snapshot is a read-only, crash-consistent, point-in-time image. ' +
       'No data is copied, and the volume stays online.',
-    options: [labelOption(), new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
+    options: [
+      labelOption(),
+      new Option('--if-missing', 'succeed if the snapshot already exists for the same volume'),
+      forceNameOption(),
+    ],
     examples: ['volume snapshot disk1 disk1@clean'],
     async run(call) {
       const { args, options, api } = call;
@@ -156,7 +171,7 @@ function addSnapshotCommand(volume: Command, session: CliSession): void {
       const created = await api('snapshotVolume', {
         name: checkedName(args[0]!, 'volume'),
         query: { ifMissing: options.ifMissing },
-        body: { name: checkedName(args[1]!) },
+        body: { name: checkedName(args[1]!), force: options.force },
       });
       await warnOfUnknownAccounts(call, labels?.[ACCOUNT_LABEL]);
       return { json: await ensureLabels(api, created, labels), text: volumeLine(createdVerb(options), created) };
@@ -270,13 +285,18 @@ function addModifyCommands(volume: Command, session: CliSession): void {
       return { json: view, text: `${volumeLine('Reverted', view).slice(0, -1)}, to '${visible(body.snapshot)}'.` };
     },
   });
-  addLeaf(volume, session, {
+  addLeaf<{ force?: true }>(volume, session, {
     usage: 'rename <volume> <name>',
     summary: 'Rename a volume or snapshot',
+    details:
+      'While a guest that attached by the old name is running, that name still leads to its volume, and giving it ' +
+      'to another one needs --force.',
+    options: [forceNameOption()],
     examples: ['volume rename disk1 database'],
-    async run({ args, api }) {
+    async run({ args, options, api }) {
       const name = checkedName(args[0]!, 'volume');
-      const view = await api('renameVolume', { name, body: { name: checkedName(args[1]!) } });
+      const view = await api('renameVolume', { name, body: { name: checkedName(args[1]!), force: options.force } });
+      warn(view.warnings);
       return { json: view, text: volumeLine('Renamed', view) };
     },
   });
@@ -307,6 +327,7 @@ function addRemoveCommand(volume: Command, session: CliSession): void {
       for (const name of call.rest) checkedName(name);
       return removeEach(call, async (name) => {
         const view = await call.api('removeVolume', { name, query: { ifExists, permanent } });
+        if (!call.asJson) warn(view?.warnings);
         const text = view === null ? `There is no volume or snapshot '${visible(name)}'.` : removalLine(view);
         return { json: view, text };
       });

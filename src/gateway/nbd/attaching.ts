@@ -52,7 +52,9 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
   // QEMU requires unique node names of at most 31 plain characters.
   if (format === 'qemu') {
     const name = `volume-${crc32(Buffer.from(target.exportName)).toString(16).padStart(8, '0')}`;
-    return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node, ...(readOnly ? { 'read-only': true } : { discard: 'unmap' }) }));
+    return escapeJsonControls(
+      JSON.stringify({ 'node-name': name, ...node, ...(readOnly ? { 'read-only': true } : { discard: 'unmap' }) }),
+    );
   }
   // Ganeti passes this as the value of `file=`, where commas must be doubled.
   return `json:${escapeJsonControls(JSON.stringify({ driver: 'raw', file: node }))}`.replaceAll(',', ',,');

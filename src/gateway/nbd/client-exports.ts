@@ -2,7 +2,7 @@
  * The exports as one client sees them. Every name that a client sends is resolved here. A TLS client sees only what its
  * grants cover, and gets the same error for everything else as for a name that does not exist.
  */
-import { ArchipelagoError, FEATURES, type PageRef, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, FEATURES, type PageRef, supports, type VolumeId, volumeIdIn } from '../../base/index.ts';
 import {
   type AccessMode,
   type CatalogEntry,
@@ -11,8 +11,22 @@ import {
   type DeviceDirectory,
   VolumeCatalog,
 } from '../../volume/index.ts';
-import { isHostDevice, openingIn, volumeOf } from './host-devices.ts';
+import { clusterIn, isHostDevice, openingIn, volumeOf } from './host-devices.ts';
 import { readOnlyDevice } from './read-only-device.ts';
+
+/** How a connection has ended. A client that has not closed it may reconnect. */
+export interface Departure {
+  readonly isVoluntary: boolean;
+  readonly hasWritten: boolean;
+}
+
+/** Records the clients that may write, and that would reconnect by a name. */
+export interface WriterLog {
+  /** Returns the function that records the client's departure. `isLocal` is true on a Unix socket. */
+  add(id: VolumeId, name: string, isLocal: boolean): (departure: Departure) => void;
+  /** Resolves when the registry has all clients, or after a short time. */
+  whenRecorded(): Promise<void>;
+}
 
 /** The server's view of the registry. */
 export interface ExportRegistry {
@@ -20,6 +34,8 @@ export interface ExportRegistry {
   /** Runs `lookUp` after a read barrier. Without a quorum, it runs on the last known state. */
   readonly current: <Found>(lookUp: () => Found) => Promise<Found>;
   readonly level: () => number;
+  readonly clusterId?: string;
+  readonly writers?: WriterLog;
 }
 
 const EMPTY_REGISTRY: ExportRegistry = {
@@ -33,8 +49,11 @@ export class ClientExports {
   readonly client: string | null;
   private readonly directory: DeviceDirectory;
   private readonly registry: ExportRegistry;
+  private readonly isLocal: boolean;
+  private recordDeparture: ((departure: Departure) => void) | undefined;
 
-  constructor(directory: DeviceDirectory, registry = EMPTY_REGISTRY, client: string | null = null) {
+  constructor(directory: DeviceDirectory, registry = EMPTY_REGISTRY, client: string | null = null, isLocal = false) {
+    this.isLocal = isLocal;
     this.directory = directory;
     this.registry = registry;
     this.client = client;
@@ -51,6 +70,7 @@ export class ClientExports {
   }
 
   async describe(exportName: string): Promise<DeviceDescription> {
+    this.checkCluster(exportName);
     const name = volumeOf(exportName);
     if (this.client === null) return this.directory.describe(name);
     const entry = await this.registry.current(() => this.find(name));
@@ -59,6 +79,42 @@ export class ClientExports {
   }
 
   async attach(exportName: string): Promise<Device> {
+    this.checkCluster(exportName);
+    const device = await this.open(exportName);
+    if (!this.addWriter(exportName, device)) return device;
+    await this.registry.writers?.whenRecorded();
+    // Until the writer was recorded, its name could pass to another volume. Its grant may have changed too.
+    const name = volumeOf(exportName);
+    if (this.idOf(name) === device.volumeId && this.mayKeep(device)) return device;
+    this.depart({ isVoluntary: true, hasWritten: false });
+    await device.close();
+    throw this.notFound(`volume or snapshot '${name}'`);
+  }
+
+  /** Records the client and returns true, unless it can only read, or has attached by id. */
+  addWriter(exportName: string, { volumeId, readOnly }: Device): boolean {
+    const name = volumeOf(exportName);
+    if (readOnly || volumeIdIn(name) === volumeId) return false;
+    this.recordDeparture = this.registry.writers?.add(volumeId, name, this.isLocal);
+    return this.recordDeparture !== undefined;
+  }
+
+  depart(departure: Departure): void {
+    this.recordDeparture?.(departure);
+    this.recordDeparture = undefined;
+  }
+
+  idOf(name: string): VolumeId | null {
+    return this.registry.catalog.find(name)?.id ?? volumeIdIn(name);
+  }
+
+  private checkCluster(exportName: string): void {
+    const clusterId = clusterIn(exportName);
+    if (clusterId === null || clusterId === this.registry.clusterId) return;
+    throw new ArchipelagoError('not-found', 'the device was mapped from another cluster', { hint: 'unmap it' });
+  }
+
+  private async open(exportName: string): Promise<Device> {
     const name = volumeOf(exportName);
     const attach = (address: string) => this.directory.attach(address, openingIn(exportName), isHostDevice(exportName));
     if (this.client === null) return attach(name);

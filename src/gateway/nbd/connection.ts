@@ -4,11 +4,11 @@ import {
   type Clock,
   concatBytes,
   EMPTY,
+  isSystemError,
   type Log,
   type Timer,
   type Turns,
   type VolumeId,
-  volumeIdIn,
 } from '../../base/index.ts';
 import type { Attachment, Device } from '../../volume/index.ts';
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
@@ -35,6 +35,8 @@ export interface AttachedClient {
    */
   readonly opening: number | null;
   readonly isHostDevice: boolean;
+  /** The name that the client has requested, or `id:42`. */
+  readonly attachedAs: string;
   /** Null during the handshake. */
   readonly device: Device | null;
   /** Closes the connection. When this returns, the client's requests that have not started count as abandoned. */
@@ -95,6 +97,8 @@ export class Connection implements LateReader, AttachedClient {
   private probe: ClientProbe | null = null;
   /** True once the client has sent its last byte. */
   private finished = false;
+  /** True if the client has closed the connection before the server did. */
+  private hasLeft = false;
   /** True while the server is stopping: requests in flight complete, and no new ones start. */
   private stopping = false;
   /** True while backpressure has paused the socket. */
@@ -140,6 +144,10 @@ export class Connection implements LateReader, AttachedClient {
     return isHostDevice(this.handshake?.attaching ?? this.exportName);
   }
 
+  get attachedAs(): string {
+    return volumeOf(this.handshake?.attaching ?? this.exportName);
+  }
+
   get device(): Device | null {
     return this.transmission?.device ?? null;
   }
@@ -149,7 +157,7 @@ export class Connection implements LateReader, AttachedClient {
     const exportName = this.handshake?.attaching ?? null;
     if (exportName === null) return false;
     const attaching = volumeOf(exportName);
-    return attaching === volume.name || volumeIdIn(attaching) === volume.id;
+    return attaching === volume.name || this.options.exports.idOf(attaching) === volume.id;
   }
 
   /** A TLS client has already sent its `clientFlags`. */
@@ -182,6 +190,7 @@ export class Connection implements LateReader, AttachedClient {
     this.earlier = Buffer.from(client.unanswered, 'base64');
     this.intake.skipBytes = client.skipBytes;
     this.use(adoptHandle(handle, this));
+    this.options.exports.addWriter(client.exportName, device);
     this.begin({ bitmapBases: [], ...client, device });
     this.sizeBytes = client.sizeBytes ?? device.sizeBytes;
     this.checkSize();
@@ -194,7 +203,10 @@ export class Connection implements LateReader, AttachedClient {
     // A client whose host lost power sends nothing more. Without keep-alive it would hold its volume forever.
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     socket.on('end', () => this.ended());
-    socket.on('error', (error) => this.log.debug({ reason: error.message }, 'an NBD client disconnected'));
+    socket.on('error', (error) => {
+      this.hasLeft ||= !this.closing && isSystemError(error, 'ECONNRESET', 'EPIPE');
+      this.log.debug({ reason: error.message }, 'an NBD client disconnected');
+    });
     socket.on('close', () => this.lost());
   }
 
@@ -402,6 +414,7 @@ export class Connection implements LateReader, AttachedClient {
 
   private ended(): void {
     this.finished = true;
+    this.hasLeft ||= !this.closing;
     if (this.transmission !== null) this.transmission.clientGone = true;
     const isMidMessage = this.intake.available > 0 || this.intake.midPayload;
     if (isMidMessage && !this.paused) this.log.info({}, 'an NBD client disconnected in the middle of a message');
@@ -492,6 +505,8 @@ export class Connection implements LateReader, AttachedClient {
       this.options.closed(this);
       return;
     }
+    const { hasSentDisconnect, hasWritten } = transmission;
+    this.options.exports.depart({ isVoluntary: this.hasLeft || hasSentDisconnect, hasWritten });
     transmission.device
       .close()
       .then(

@@ -2,7 +2,8 @@
  * Host devices: clients that are kernel block devices (`volume map`). They request the export `device/NAME`; no volume
  * name contains a `/`. Such a client reconnects whenever its connection ends, and its users cannot be paused. The
  * export `device/NAME/7` is served only while the node has had the volume open since opening number 7. After a later
- * opening, the host's page cache would be stale.
+ * opening, the host's page cache would be stale. `device/NAME/7/CLUSTER` and `device/NAME//CLUSTER` are served only by
+ * the cluster with that id, because the volume ids of a reinstalled cluster start again.
  */
 import type { Clock } from '../../base/index.ts';
 import type { NbdRequest } from './request.ts';
@@ -21,8 +22,13 @@ export function volumeOf(exportName: string): string {
 
 /** Returns the opening to which the client is bound, or null. */
 export function openingIn(exportName: string): number | null {
-  const [, , opening = null] = isHostDevice(exportName) ? exportName.split('/') : [];
-  return opening === null ? null : Number(opening);
+  const [, , opening = ''] = isHostDevice(exportName) ? exportName.split('/') : [];
+  return opening === '' ? null : Number(opening);
+}
+
+/** Returns the id of the cluster to which the client is bound, or null. */
+export function clusterIn(exportName: string): string | null {
+  return isHostDevice(exportName) ? (exportName.split('/')[3] ?? null) : null;
 }
 
 /** Retries writes that failed with `no-space`, until the store has free space or the I/O timeout expires. */

@@ -242,7 +242,7 @@ export class NbdServer {
     const { directory, registry, log, clock } = this.options;
     const connection = new Connection({
       address,
-      exports: new ClientExports(directory, registry, certificate),
+      exports: new ClientExports(directory, registry, certificate, tcp === null),
       log: log.child({ client: address, ...(certificate !== null && { certificate }) }),
       pool: this.pool,
       limits: this.limits,

@@ -84,6 +84,8 @@ export class Transmission {
   requestsInFlight = 0;
   /** True once the client has sent NBD_CMD_DISC or violated the protocol. Nothing more is read. */
   ended = false;
+  hasSentDisconnect = false;
+  hasWritten = false;
   /**
    * True if no client is left to reply to: the connection is gone, or the client has closed its side, as happens when
    * it is killed.
@@ -263,8 +265,10 @@ export class Transmission {
     if (refusal !== null) return this.refuse(command, offset, length, cookieHigh, cookieLow, refusal);
     if (command === nbd.CMD_DISC) {
       this.ended = true;
+      this.hasSentDisconnect = true;
       return false;
     }
+    if (command === nbd.CMD_WRITE) this.hasWritten = true;
     const request = this.acquire();
     request.command = command;
     request.flags = flags;

@@ -7,6 +7,7 @@ import type { AdminRequest } from '../../api/client.ts';
 import { cloneOrigin, parseOrigin } from '../../api/clone-origin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
+import { warn } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import type { Arguments } from './arguments.ts';
@@ -60,7 +61,8 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     if ((await deviceOf(devices, name)) !== null) throw refusal('Cannot rename a mapped resource');
     checkName(name);
     checkName(newname, 'new');
-    await withFailureMessage('rename', api('renameVolume', { name, body: { name: newname } }));
+    const { warnings } = await withFailureMessage('rename', api('renameVolume', { name, body: { name: newname } }));
+    warn(warnings);
     return `Renamed ${name} to ${newname}\n`;
   },
 

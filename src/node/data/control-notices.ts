@@ -2,6 +2,7 @@
  * Applies the notices of the control process: registry changes, the liveness epoch and the lease deadline. The index
  * process receives them in the same order.
  */
+
 import type { LivenessEpoch } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
@@ -11,12 +12,13 @@ import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from 
 import type { NbdServer } from '../../gateway/nbd/server.ts';
 import { type DamageEntry, damageKey, isDamageTracked } from '../../registry/index.ts';
 import type { Disconnects } from '../../services/nbd-clients/disconnects.ts';
+import type { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
 
-/** The receivers of notices that concern the object index and garbage collection. */
-interface IndexParts {
+interface Receivers {
   readonly index: Pick<IndexChild, 'notify'>;
   readonly routes: Pick<IndexRoutes, 'update'>;
+  readonly writers?: Pick<NamedWriters, 'reconcile'>;
 }
 
 export class ControlNotices {
@@ -25,8 +27,9 @@ export class ControlNotices {
   level = 0;
   private damageKeys = new Set<string>();
   private readonly volumes: Volumes;
-  private readonly index: IndexParts['index'];
-  private readonly routes: IndexParts['routes'];
+  private readonly index: Receivers['index'];
+  private readonly routes: Receivers['routes'];
+  private readonly writers: Receivers['writers'];
   private readonly peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
@@ -34,7 +37,7 @@ export class ControlNotices {
 
   constructor(
     volumes: Volumes,
-    { index, routes }: IndexParts,
+    { index, routes, writers }: Receivers,
     peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
@@ -45,6 +48,7 @@ export class ControlNotices {
     this.volumes = volumes;
     this.index = index;
     this.routes = routes;
+    this.writers = writers;
     this.peers = peers;
     this.nodeLease = nodeLease;
   }
@@ -56,6 +60,7 @@ export class ControlNotices {
     this.peers.replaceAll(nodes);
     for (const volume of volumes) this.disconnects.update(volume);
     this.volumes.replaceAll(volumes);
+    this.writers?.reconcile();
     this.routes.update(volumes.find(({ kind }) => kind === 'table') ?? null);
     this.checkClients();
   }
@@ -65,6 +70,7 @@ export class ControlNotices {
     if ('volume' in notice) {
       this.disconnects.update(notice.volume);
       this.volumes.update(notice.volume);
+      this.writers?.reconcile([notice.volume.id]);
       if (notice.volume.kind === 'table') this.routes.update(notice.volume);
       this.checkClients();
     } else if ('removed' in notice) {
@@ -89,6 +95,7 @@ export class ControlNotices {
     this.level = level;
     this.peers.setLevel(level);
     this.volumes.levelChanged();
+    this.writers?.reconcile();
   }
 
   private checkClients(): void {

@@ -83,7 +83,12 @@ const handlers: Handlers<DataMethods> = {
   writeLeader: (record) => writeLeaderRecord(data().nodeStore, record),
   incarnation: () => data().statusRecord.incarnation(),
   activate,
-  clients: (volume) => data().servers.flatMap((server) => server.clientsOf(volume).map(({ address }) => address)),
+  clients: ({ attachedAs, ...volume }) => {
+    const clients = data().servers.flatMap((server) => server.clientsOf(volume));
+    return clients.flatMap((client) =>
+      attachedAs === undefined || client.attachedAs === attachedAs ? client.address : [],
+    );
+  },
   startMountProbe: ({ id }) => data().mount.start(id),
   finishMountProbe: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
@@ -167,6 +172,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     isOnDamageRecord: (block) => data().notices.isOnDamageRecord(block),
     takeovers,
     bootId: journalBootId(config, bootId),
+    hostBootId: bootId,
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
@@ -189,12 +195,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     register: (attachments) => channel.request('registerClients', attachments),
     clock: systemClock,
   });
-  const registry = {
-    catalog: volumes.catalog,
-    current: names.afterBarrier.bind(names),
-    level: () => data().notices.level,
-  };
-  const servers = await serveNbd(config, registered, registry, log);
+  const servers = await serveNbd(config, registered, exportRegistry(config, services, names), log);
   const disconnects = new Disconnects(
     config.name,
     (volume) => servers.flatMap((server) => server.clientsOf(volume)),
@@ -220,6 +221,15 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   return { addresses: net.addresses, store: await store.status(), storeIdentity: config.storeIdentity };
 }
 
+function exportRegistry(
+  { clusterId }: NodeConfig,
+  { volumes, writers }: DataServices,
+  names: CurrentNames,
+): ExportRegistry {
+  const level = () => data().notices.level;
+  return { catalog: volumes.catalog, current: names.afterBarrier.bind(names), level, clusterId, writers };
+}
+
 /** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */
 function serveNbd(
   { name, nbd, ioTimeoutMs }: NodeConfig,
@@ -243,6 +253,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   data().registered.begin();
+  data().writers.begin(data().volumes.allRecords());
   for (const server of servers) server.begin();
   await routes.begin();
 }
@@ -282,6 +293,7 @@ async function stopClients({ keep }: { keep: boolean }): Promise<void> {
   const { servers, kept, volumes, nodeStore } = data();
   const checked = nodeStore.pin?.check();
   volumes.stopThrottling();
+  await data().writers.stop();
   if (keep) await kept.leave();
   else await Promise.all(servers.map((server) => server.close()));
   await checked;

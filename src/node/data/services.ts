@@ -17,6 +17,7 @@ import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
 import { invalidateSets, readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
+import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import {
   type Binding,
   BlockBudget,
@@ -41,6 +42,7 @@ export interface DataServicesOptions
   > {
   readonly config: NodeConfig;
   readonly store: NodeStore;
+  readonly hostBootId: string;
   /** The links to all other nodes. */
   readonly links: () => readonly Link[];
   /** Sends a request to the control process. */
@@ -52,6 +54,7 @@ export interface DataServices {
   readonly store: NodeStore;
   readonly lease: NodeLease;
   readonly volumes: Volumes;
+  readonly writers: NamedWriters;
   readonly readAheadBudget: ReadAheadBudget;
   readonly index: IndexChild;
   readonly routes: IndexRoutes;
@@ -62,7 +65,7 @@ export interface DataServices {
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
-  const { config, store, links, request, launchIndex, ...shared } = options;
+  const { config, store, links, request, launchIndex, hostBootId, ...shared } = options;
   const { bootId, clock, level, livenessEpoch, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
   // The method table cannot express which result type belongs to which command.
@@ -110,6 +113,12 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     store,
     lease,
     volumes,
+    writers: new NamedWriters({
+      ...context,
+      bootId: hostBootId,
+      recordOf: (id) => volumes.catalog.visible(id),
+      propose: (command) => request('propose', command),
+    }),
     readAheadBudget,
     index,
     routes,

@@ -26,7 +26,9 @@ export async function updateKnown(
     count = waiting.length;
     const blocked: typeof waiting = [];
     for (const { before, record } of waiting) {
-      if (record.name !== before.name && registry.isTaken(record.name)) blocked.push({ before, record });
+      const isReserved = (registry.byReservedName(record.name) ?? record).id !== record.id;
+      if (record.name !== before.name && (registry.isTaken(record.name) || isReserved))
+        blocked.push({ before, record });
       else updates.push({ before, after: await adopt(withoutTransientFields(record, registry.level)) });
     }
     waiting = blocked;
@@ -63,6 +65,7 @@ export function withoutTransientFields(backedUp: VolumeRecord, level: number): V
     sealBelow: _seal,
     expiredOwners: _owners,
     staged: _staged,
+    writers: _writers,
     ...record
   } = backedUp;
   const unused = { owner: null, importer: null, hold: null, fenced: [], openGenerations: [], reservation: null };

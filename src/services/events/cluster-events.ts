@@ -82,6 +82,7 @@ const NODE_EVENTS = {
   resumeNode: ({ command: { name }, before }) =>
     before.node?.drained ? { type: 'node.resumed', message: `${name} was resumed`, nodes: [name] } : null,
   noteClients: null,
+  noteWriters: null,
   recordHost: null,
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>
     nodeEvent(

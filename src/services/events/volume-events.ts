@@ -161,6 +161,11 @@ export const VOLUME_EVENTS = {
     message: `${previous.name} was renamed to ${volume.name}`,
     details: { previousName: previous.name },
   })),
+  releaseName: onVolume(({ volume, command }) => ({
+    type: 'volume.nameReleased',
+    message: `The former name ${command.name} was taken by force from the clients of ${volume.name}`,
+    details: { previousName: command.name },
+  })),
   resize: onVolume(({ volume: { name, sizeBytes: size }, previous: { sizeBytes: previousSize } }) => {
     const isVisiblyDifferent = Math.abs(size - previousSize) >= Math.max(size, previousSize) / 10;
     const [from, to] = [previousSize, size].map((bytes) => (isVisiblyDifferent ? formatSize(bytes) : `${bytes} bytes`));

@@ -4,7 +4,7 @@
  */
 import { isAddressOf, type VolumeId } from '../../base/index.ts';
 import type { AttachedClient } from '../../gateway/nbd/connection.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
+import { reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 import type { UnconfirmedNames } from './unconfirmed-names.ts';
 
@@ -36,9 +36,9 @@ export class Disconnects {
   }
 
   private endRefutedLookups(record: VolumeRecord): void {
-    const lookup = this.unconfirmed?.takeRefuted(record.id, record.name);
+    const lookup = this.unconfirmed?.takeRefuted(record.id, [record.name, ...reservedNamesOf(record)]);
     if (!lookup) return;
-    for (const client of this.clientsOf({ ...record, name: lookup.name }))
+    for (const client of new Set([...lookup.names].flatMap((name) => this.clientsOf({ ...record, name }))))
       if (client.device === null || lookup.devices.has(client.device)) client.disconnect();
   }
 

@@ -5,7 +5,7 @@ import { formatOf, KEPT_CLIENT_FORMAT, type KeptClient } from '../../daemon/fron
 import type { FrontPort } from '../../daemon/front/port.ts';
 import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
 import type { MovingClient } from '../../gateway/nbd/connection.ts';
-import { openingIn } from '../../gateway/nbd/host-devices.ts';
+import { clusterIn, openingIn } from '../../gateway/nbd/host-devices.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
 import type { Volumes } from '../../volume/index.ts';
 import type { Disconnects } from './disconnects.ts';
@@ -17,7 +17,7 @@ const IN_FLIGHT_TIMEOUT_MS = 2000;
 const MAX_UNANSWERED = 256 * 1024 * 1024;
 
 export interface KeptClientsOptions {
-  readonly config: Pick<NodeConfig, 'name' | 'nbd'>;
+  readonly config: Pick<NodeConfig, 'name' | 'nbd' | 'clusterId'>;
   readonly front: FrontPort;
   readonly servers: readonly NbdServer[];
   readonly volumes: Pick<Volumes, 'checkOpening'>;
@@ -54,7 +54,9 @@ export class KeptClients {
   private refuse({ format, address, exportName, attachment, disconnects }: KeptClient): void {
     if (format > KEPT_CLIENT_FORMAT)
       throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
-    const { name, nbd } = this.options.config;
+    const { name, nbd, clusterId } = this.options.config;
+    if ((clusterIn(exportName) ?? clusterId) !== clusterId)
+      throw new ArchipelagoError('not-found', 'it is a device of another cluster');
     if (nbd.tls !== null && !address.startsWith(`${name}/`))
       throw new ArchipelagoError('forbidden', 'it connected over TCP without TLS, which the node now requires');
     if (this.options.disconnects.mustDisconnect(attachment.volumeId, address, disconnects))

@@ -8,7 +8,7 @@ import type { Device } from '../../volume/index.ts';
 const RETRY = { timeoutMs: Number.POSITIVE_INFINITY, intervalMs: 500, retryOn: () => true };
 
 interface Lookup {
-  readonly name: string;
+  readonly names: ReadonlySet<string>;
   readonly devices: WeakSet<Device>;
 }
 
@@ -32,17 +32,17 @@ export class UnconfirmedNames {
     const id = this.options.idOf(name);
     if (id === undefined) return attaching;
     const devices = this.lookups.get(id)?.devices ?? new WeakSet();
-    this.lookups.set(id, { name, devices });
+    this.lookups.set(id, { names: new Set(this.lookups.get(id)?.names).add(name), devices });
     void this.confirmations.run();
     const device = await attaching;
     devices.add(device);
     return device;
   }
 
-  /** Removes and returns the lookup that a volume's current name refutes. */
-  takeRefuted(id: VolumeId, name: string): Lookup | null {
+  /** Removes and returns the lookup if one of its names no longer leads to the volume. */
+  takeRefuted(id: VolumeId, current: readonly string[]): Lookup | null {
     const lookup = this.lookups.get(id);
-    if (lookup === undefined || lookup.name === name) return null;
+    if (lookup === undefined || [...lookup.names].every((name) => current.includes(name))) return null;
     this.lookups.delete(id);
     return lookup;
   }

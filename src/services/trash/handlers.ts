@@ -1,4 +1,5 @@
 /** The handlers for the trash and for protection. */
+
 import type { TrashEntryView, TrashView } from '../../api/admin.ts';
 import { valuesOf } from '../../api/filters.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
@@ -9,6 +10,7 @@ import { isBackupSnapshot, isTrashed, type Registry, type TrashedRecord } from '
 import { proposeChange } from '../volumes/changing.ts';
 import { proposeKeeping, restoreHint } from '../volumes/keeping.ts';
 import { viewVolume } from '../volumes/lists.ts';
+import { giveName } from '../volumes/reserved-names.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { expiryOf, PURGED_AT_ONCE, purgeCommand } from './expiry.ts';
 
@@ -40,13 +42,15 @@ export function trashHandlers(cluster: ClusterAccess) {
     listTrash: ({ query }) => listTrash(cluster, query),
     async restoreFromTrash({ name: reference, body }, { signal }) {
       const request = { volume: () => findInTrash(cluster, reference), signal };
-      const restored = await proposeKeeping(cluster, request, ({ id, trashed }) => {
-        const { name = trashed!.name } = body;
-        if (!registry.isTaken(name)) return { type: 'restoreFromTrash', id, name };
-        const hint = restoreHint(id);
-        throw new ArchipelagoError('exists', `another volume or snapshot has the name '${name}'`, { hint });
-      });
-      return viewVolume(cluster, restored);
+      const restore = () =>
+        proposeKeeping(cluster, request, ({ id, trashed }) => {
+          const { name = trashed!.name } = body;
+          if (!registry.isTaken(name)) return { type: 'restoreFromTrash', id, name };
+          const hint = restoreHint(id);
+          throw new ArchipelagoError('exists', `another volume or snapshot has the name '${name}'`, { hint });
+        });
+      const { name = (await request.volume()).trashed.name, force } = body;
+      return viewVolume(cluster, await giveName(cluster, { name, force }, restore));
     },
     async purgeFromTrash({ name }, { signal }) {
       const record = await findInTrash(cluster, name);

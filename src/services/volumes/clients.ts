@@ -12,13 +12,14 @@ import { unresponsiveNodesOf } from './stats.ts';
 export async function listClients(
   cluster: ClusterAccess,
   record: VolumeRecord,
+  attachedAs?: string,
 ): Promise<{ attached: ClientView[]; unresponsiveNodes: string[] }> {
   const { id, name } = record;
   // Older nodes lack the method.
   if (!supports(cluster.registry.level, 'clientLists')) return { attached: [], unresponsiveNodes: [] };
   const reported = await cluster.reportedClients([id]);
   const nodes = cluster.members().filter((node) => reported.get(node)?.length !== 0);
-  const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name }));
+  const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name, attachedAs }));
   const failed = nodes.flatMap((node, place) => (lists[place] === null ? { node, reported: reported.get(node) } : []));
   return {
     attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => clientView(cluster, node, address))),

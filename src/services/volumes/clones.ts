@@ -46,7 +46,7 @@ async function createClone(
   create: (warnings: string[]) => Promise<VolumeRecord>,
 ): Promise<CloneView> {
   const image = 'file' in body ? body.file : undefined;
-  const spec = { name: body.name, kind: 'volume', origin, image, sizeBytes: body.size, account: body.account } as const;
+  const spec = { ...body, kind: 'volume', origin, image, sizeBytes: body.size } as const;
   const warnings: string[] = [];
   const view = await createIfMissing(cluster, spec, query, async () => {
     const clone = await create(warnings);

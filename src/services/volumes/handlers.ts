@@ -21,7 +21,8 @@ import { refuseInUse } from './in-use.ts';
 import { refuseBackupName } from './keeping.ts';
 import { viewVolume, viewVolumeInDetail } from './lists.ts';
 import { removeVolume } from './removing.ts';
-import { renameVolume } from './renaming.ts';
+import { renameAndWarn } from './renaming.ts';
+import { formerNamesView } from './reserved-names.ts';
 import { revertVolume } from './reverting.ts';
 import { holdView, volumeView } from './views.ts';
 import { refuseAbandoned, type VolumeChange } from './volume-change.ts';
@@ -34,9 +35,9 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
   return {
     volumeFamily: (input) => volumeFamily(cluster, input),
     createVolume({ query, body }) {
-      const { name, size: sizeBytes, blockSize: blockSizeBytes, account } = body;
+      const { name, size: sizeBytes, blockSize: blockSizeBytes, account, force } = body;
       const labels = { ...body.labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };
-      const spec = { name, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account } as const;
+      const spec = { name, force, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account } as const;
       return createIfMissing(cluster, spec, query, () => createVolume(cluster, { ...body, labels }, null));
     },
     async volumeInfo({ name }) {
@@ -47,21 +48,21 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         ...view,
         ...(unresponsiveNodes.length > 0 && { unresponsiveNodes }),
         attached: listed.attached,
+        ...formerNamesView(registry, record),
         hold: holdView(record),
         lostWritesAt: record.lostWrites?.noticedAt ?? null,
       };
     },
     removeVolume: (input, { signal }) => removeVolume(cluster, input, signal),
-    snapshotVolume: ({ name: origin, query, body: { name } }, { signal }) =>
-      createIfMissing(cluster, { name, kind: 'snapshot', origin }, query, async () => {
+    snapshotVolume: ({ name: origin, query, body: { name, force } }, { signal }) =>
+      createIfMissing(cluster, { name, force, kind: 'snapshot', origin }, query, async () => {
         refuseBackupName(name);
         return takeSnapshot(cluster, origin, name, signal);
       }),
     resizeVolume: async (input, { signal }) => viewVolume(cluster, await resizeVolume(cluster, input, signal)),
     revertVolume: async ({ name, body }, { signal }) =>
       volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),
-    renameVolume: async ({ name, body }, { signal }) =>
-      viewVolume(cluster, await renameVolume(cluster, name, body.name, signal)),
+    renameVolume: (input, { signal }) => renameAndWarn(cluster, input, signal),
     async labelVolume({ name, body }, { signal }) {
       const view = await labelVolume(cluster, name, body, signal);
       // Also if the account is unchanged: this may be the retry of a change that the backup lacks.
@@ -94,6 +95,8 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         }),
         reconnectSeconds,
         id: String(record.id),
+        // A node that returns to version 0.5.0 would refuse a device that names its cluster.
+        ...(supports(registry.level, 'clusterDevices') && { clusterId: config.clusterId }),
         labels: { ...record.labels },
         readOnly,
       };

@@ -2,16 +2,20 @@
  * Idempotent creation, for a client that retries after a timeout. With `ifMissing`, an existing volume or snapshot that
  * matches the request is the result.
  */
+
 import type { VolumeView } from '../../api/admin.ts';
 import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { viewVolume } from './lists.ts';
+import { giveName } from './reserved-names.ts';
 import { volumeView } from './views.ts';
 
 /** The requested properties. An undefined one matches any value. */
 interface VolumeSpec {
   readonly name: string;
+  /** See `giveName`. */
+  readonly force?: boolean | undefined;
   readonly kind: VolumeRecord['kind'];
   /** A name, or an id as `id:42`; null for an empty volume. */
   readonly origin: string | null;
@@ -29,7 +33,7 @@ export async function createIfMissing(
   create: () => Promise<VolumeRecord>,
 ): Promise<VolumeView> {
   try {
-    return volumeView(cluster.registry, await create());
+    return volumeView(cluster.registry, await giveName(cluster, spec, create));
   } catch (error) {
     if (!ifMissing) throw error;
     return viewVolume(cluster, findMatching(cluster.registry, spec, error));

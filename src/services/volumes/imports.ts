@@ -16,6 +16,7 @@ import { disconnectClients } from './clients.ts';
 import { createVolume } from './handlers.ts';
 import { viewVolume } from './lists.ts';
 import { removeRecord } from './removing.ts';
+import { giveName } from './reserved-names.ts';
 import { volumeView } from './views.ts';
 
 /** The client of a cancelled import may still be attached for a moment. */
@@ -43,7 +44,9 @@ export class Imports {
   }
 
   begin(body: Input<'createVolume'>['body'], kind = 'import'): Promise<Stream<Output<'beginImport'>>> {
-    return this.beginWith(body.name, kind, (importer) => createVolume(this.cluster, body, importer));
+    return this.beginWith(body.name, kind, (importer) =>
+      giveName(this.cluster, body, () => createVolume(this.cluster, body, importer)),
+    );
   }
 
   /** `create` must propose a volume with this name and importer. */

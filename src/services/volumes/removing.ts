@@ -1,4 +1,5 @@
 /** Removes a volume or snapshot that has no clients, to the trash or permanently. */
+
 import type { Output, VolumeView } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -9,6 +10,7 @@ import type { RemovalOptions } from '../../volume/index.ts';
 import { changeVolume } from './changing.ts';
 import { refuseInUse } from './in-use.ts';
 import { viewVolume } from './lists.ts';
+import { nodesAwaiting, refuseReservedNames } from './reserved-names.ts';
 import { volumeView } from './views.ts';
 import { VolumeChange } from './volume-change.ts';
 
@@ -20,15 +22,24 @@ export function removeVolume(
   const { registry } = cluster;
   return changeVolume(cluster, { volume: name, signal, discardsData: true }, async (change) => {
     const { retentionMs } = registry.trash();
-    if (query.permanent || retentionMs === 0 || change.record.importer !== null) return attempt(cluster, change, {});
+    const warnings = warningsOf(cluster, change.record);
+    if (query.permanent || retentionMs === 0 || change.record.importer !== null)
+      return { ...(await attempt(cluster, change, {})), ...warnings };
     const removedAt = cluster.now();
     const view = await attempt(cluster, change, { trash: { removedAt, retentionMs } });
-    return { ...view, expiresAt: new Date(Date.parse(removedAt) + retentionMs).toISOString() };
+    return { ...view, ...warnings, expiresAt: new Date(Date.parse(removedAt) + retentionMs).toISOString() };
   }).catch((error: unknown) => {
     const isMissing = ArchipelagoError.from(error, 'removing').code === 'not-found' && !registry.byName(name);
     if (query.ifExists && isMissing) return null;
     throw error;
   });
+}
+
+function warningsOf({ registry }: ClusterAccess, record: VolumeRecord): { warnings?: string[] } {
+  const nodes = nodesAwaiting(registry, record, record.name).join(', ');
+  if (nodes === '') return {};
+  const remedy = 'make sure that it has stopped before you reuse the name';
+  return { warnings: [`a client at ${nodes} has lost its connection to '${record.name}'; ${remedy}`] };
 }
 
 /** Removes a record permanently. Fails with `stale-epoch` if another command changes it first. */
@@ -43,6 +54,7 @@ async function attempt(cluster: ClusterAccess, change: VolumeChange, options: Re
   refuseProtected(record, 'removed');
   // An owner counts only the clients that have reached it since it became the owner.
   const stats = await refuseInUse(cluster, record, 'remove');
+  if (record.writers !== undefined) await refuseReservedNames(cluster, record);
   if (record.owner !== null || (record.importer !== null && record.kind === 'volume')) {
     const { blocks } = await change.send('remove', options);
     return volumeView(cluster.registry, record, new Map([[id, { clients: 0, blocks }]]));

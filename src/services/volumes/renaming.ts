@@ -1,21 +1,49 @@
 /** Renames a volume or snapshot. */
 
-import { supports } from '../../base/index.ts';
+import type { Output } from '../../api/admin.ts';
+import type { Input } from '../../api/handlers.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
-import { endOwnership } from './ending-ownership.ts';
+import { reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
+import { listClients } from './clients.ts';
 import { proposeKeeping } from './keeping.ts';
+import { viewVolume } from './lists.ts';
+import { giveName, nodesAwaiting, stopStaleLookups } from './reserved-names.ts';
 
 export async function renameVolume(
   cluster: ClusterAccess,
   volume: string,
   name: string,
   signal?: AbortSignal,
-): Promise<VolumeRecord> {
-  const record = await proposeKeeping(cluster, { volume, signal }, ({ id }) => ({ type: 'rename', id, name }));
-  // An isolated node still resolves the old name, which may pass to another volume. It cannot serve this volume once
-  // the ownership has ended, because it receives the next epoch only after the new name.
-  const mayBeServed = !record.clean && supports(cluster.registry.level, 'release');
-  if (mayBeServed && (await cluster.settle()).length > 0) await endOwnership(cluster, record);
-  return record;
+): Promise<{ record: VolumeRecord; oldName: string }> {
+  let oldName = name;
+  const record = await proposeKeeping(cluster, { volume, signal }, (before) => {
+    oldName = before.name;
+    return { type: 'rename', id: before.id, name };
+  });
+  await stopStaleLookups(cluster, record);
+  return { record, oldName };
+}
+
+export async function renameAndWarn(
+  cluster: ClusterAccess,
+  { name, body }: Input<'renameVolume'>,
+  signal: AbortSignal,
+): Promise<Output<'renameVolume'>> {
+  const { record, oldName } = await giveName(cluster, body, () => renameVolume(cluster, name, body.name, signal));
+  const [view, warning] = await Promise.all([viewVolume(cluster, record), describeClients(cluster, record, oldName)]);
+  return warning === null ? view : { ...view, warnings: [warning] };
+}
+
+/** Returns null if no client uses the old name. */
+async function describeClients(cluster: ClusterAccess, record: VolumeRecord, oldName: string): Promise<string | null> {
+  if (oldName === record.name) return null;
+  const { attached, unresponsiveNodes } = await listClients(cluster, record, oldName);
+  const awaiting = nodesAwaiting(cluster.registry, record, oldName);
+  const nodes = new Set([...attached.map(({ node }) => node), ...awaiting, ...unresponsiveNodes]);
+  if (nodes.size === 0) return null;
+  const uses = attached.length > 0 ? 'is attached' : 'may still reconnect';
+  const effect = reservedNamesOf(cluster.registry.byId(record.id) ?? record).includes(oldName)
+    ? 'The name leads to this volume until the client stops; change its configuration before its next start'
+    : 'If it reconnects, it gets an error, or whichever volume has that name by then';
+  return `a client at ${[...nodes].sort().join(', ')} ${uses} by the old name '${oldName}'. ${effect}`;
 }

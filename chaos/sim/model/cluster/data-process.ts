@@ -57,6 +57,7 @@ export class DataProcess {
       level: () => notices.level,
       takeovers: new Turns(),
       bootId: 'boot',
+      hostBootId: 'boot',
       clock,
       log: silentLog,
       linkTo: (node) => this.linkTo(node),
@@ -85,6 +86,7 @@ export class DataProcess {
       activate: ({ livenessEpoch, ...table }) => {
         notices.liveness({ livenessEpoch });
         notices.table(table);
+        this.services.writers.begin(table.volumes);
       },
       clients: ({ id }) => volumes.stats([id]).flatMap(({ clients }) => Array<string>(clients).fill('guest')),
     };

@@ -7,6 +7,7 @@ import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';
 import { BLOCK_BYTES, bytesOf, type Cells, MAX_BLOCKS, offsetOf, ZEROS } from '../cells.ts';
 import { checkDisk, withDevice } from '../checks.ts';
+import { attachGuest } from '../cluster/guest.ts';
 import type { Disk } from '../model.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
 import { ACCOUNTS } from './users.ts';
@@ -161,8 +162,18 @@ async function rename(run: Run): Promise<void> {
   const [disk, name] = [run.pick(run.model.disks.values()), freeName(run)];
   if (disk === undefined || name === undefined) return;
   run.note('rename', `${disk.name} to ${name}`);
-  await run.succeed(run.anyNode().admin.request('renameVolume', { name: disk.name, body: { name } }));
+  const { admin } = run.anyNode();
+  const oldName = disk.name;
+  const host = run.cluster.nodes.get(run.registry.byId(disk.id)?.owner?.node ?? '');
+  const hasGuest = host !== undefined && supports(run.registry.level, 'namedWriters');
+  const guest = hasGuest ? await run.attempt(attachGuest(host.data, oldName), run.mayFail('write')) : FAILED;
+  await run.succeed(admin.request('renameVolume', { name: oldName, body: { name } }));
   disk.name = name;
+  if (guest === FAILED) return;
+  if (run.registry.byReservedName(oldName)?.id !== disk.id)
+    run.violate('refused', `the name ${oldName} is free while its guest is attached`);
+  // Later operations reuse the name.
+  await run.succeed(guest.leave());
 }
 
 async function label(run: Run): Promise<void> {

@@ -8,7 +8,7 @@ import { visible } from '../../../terminal/text.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
 import { progressOption } from '../transfer-commands.ts';
 import { warnOfUnknownAccounts } from '../unknown-accounts.ts';
-import { checkedName } from '../volume-names.ts';
+import { checkedName, forceNameOption } from '../volume-names.ts';
 import { asOfOption, bandwidthOption, EXAMPLE_ID, targetOptions } from './options.ts';
 import { isSiteRestore, runSiteRestore, type SiteRestoreOptions, siteRestoreOptions } from './restore-site.ts';
 import { runOnTarget } from './runner.ts';
@@ -17,6 +17,7 @@ interface RestoreFlags extends SiteRestoreOptions {
   group?: string;
   suffix?: string;
   withSettings?: true;
+  force?: true;
 }
 
 type Call = CommandContext<RestoreFlags>;
@@ -37,6 +38,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     new Option('--with-settings', 'also restore labels, I/O limits and protection'),
     new Option('--with-access', 'also restore grants, and the users, keys and links of an account'),
     new Option('--i-accept-loss', 'restore damaged and missing chunks as zeros, and list them'),
+    forceNameOption(),
     asOfOption(),
     bandwidthOption(),
     progressOption(),
@@ -52,7 +54,9 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
   async run(call) {
     const { group, suffix } = call.options;
     if (suffix !== undefined && group === undefined) throw misuse('--suffix needs --group');
-    if (isSiteRestore(call, group !== undefined)) return runSiteRestore(call);
+    const isSite = isSiteRestore(call, group !== undefined);
+    if (isSite && call.options.force) throw misuse('--force applies only to the restore of a volume or a group');
+    if (isSite) return runSiteRestore(call);
     const json = await (group === undefined ? restoreOne(call) : restoreGroup(call, group));
     const volumes = [json].flat();
     // With ARCHIPELAGO_URL, a node of version 0.4.0 returns only the volume.
@@ -65,8 +69,8 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
 const misuse = (message: string) =>
   new ArchipelagoError('invalid-argument', message, { hint: 'see `archipelago backup restore --help`' });
 
-function optionsOf({ options: { account, withSettings, withAccess, iAcceptLoss } }: Call) {
-  return { account, withSettings, withAccess, acceptLoss: iAcceptLoss };
+function optionsOf({ options: { account, withSettings, withAccess, iAcceptLoss, force } }: Call) {
+  return { account, withSettings, withAccess, acceptLoss: iAcceptLoss, force };
 }
 
 function restoreOne(call: Call): Promise<RestoredVolume> {

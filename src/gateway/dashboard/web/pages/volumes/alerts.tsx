@@ -1,5 +1,7 @@
 /** The notices at the top of a volume's page: what is wrong or is happening, and the next step. */
+
 import type { VolumeInfoView } from '../../../../../api/admin.ts';
+import { formerNameText } from '../../../../../api/former-name-text.ts';
 import { formatBytes, formatList, plainText, sentence } from '../../format.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
@@ -41,6 +43,13 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
           )}
         </Notice>
       )}
+      {volume.formerNames?.map((former) => (
+        <Notice key={`${former.node}/${former.name}`} tone="warning">
+          <p>
+            <strong>Former name:</strong> {formerNameText(former)}.
+          </p>
+        </Notice>
+      ))}
       {lostWritesAt !== null && (
         <Notice tone="warning">
           <p>

@@ -17,6 +17,7 @@ import {
   showDialog,
   toast,
   toastResult,
+  toastWarnings,
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField } from './fields.tsx';
@@ -70,8 +71,9 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
 
 export function renameVolume(volume: Target): void {
   const submit = async ({ name = '' }: FormValues) => {
-    await api('renameVolume', { name: await addressOf(volume), body: { name } });
+    const { warnings } = await api('renameVolume', { name: await addressOf(volume), body: { name } });
     toast(`Renamed ${volume.name} to ${name}.`);
+    toastWarnings(warnings);
   };
   showDialog(
     <FormDialog title={`Rename the ${volume.kind}`} action="Rename" onSubmit={submit}>
@@ -80,7 +82,7 @@ export function renameVolume(volume: Target): void {
         label="New name"
         initial={volume.name}
         required
-        hint="A client that is configured with the old name cannot reconnect until you update it."
+        hint="Update the clients that are configured with the old name before their next start."
       />
     </FormDialog>,
   );

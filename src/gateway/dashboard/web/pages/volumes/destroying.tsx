@@ -12,6 +12,7 @@ import {
   StrongName,
   showDialog,
   toast,
+  toastWarnings,
 } from '../../ui.ts';
 import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
 import { refuseProtected, removalEffect } from './protecting.tsx';
@@ -36,8 +37,9 @@ export async function removeVolume({ id }: Target): Promise<void> {
     const name = await addressOf(volume);
     // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
     if (clients > 0) await api('disconnectClients', { name });
-    await api('removeVolume', { name });
+    const removed = await api('removeVolume', { name });
     toast(`Removed ${kind} ${volume.name}.`);
+    toastWarnings(removed?.warnings);
     if (path.peek() === `/volumes/${id}`) navigate('/volumes');
   };
   confirmAction({

@@ -1,0 +1,18 @@
+/** An NBD client without its socket. */
+import { ClientExports, type Departure } from '../../../../src/gateway/nbd/client-exports.ts';
+import type { DataProcess } from './data-process.ts';
+
+/** With `certificate`, the client uses TLS. */
+export async function attachGuest({ devices, services, level }: DataProcess, name: string, certificate?: string) {
+  const { volumes, writers } = services;
+  const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), level, writers };
+  const exports = new ClientExports(devices, registry, certificate, certificate === undefined);
+  const device = await exports.attach(name);
+  return {
+    volumeId: device.volumeId,
+    async leave(departure: Partial<Departure> = {}): Promise<void> {
+      exports.depart({ isVoluntary: true, hasWritten: true, ...departure });
+      await Promise.all([device.close(), writers.whenRecorded()]);
+    },
+  };
+}

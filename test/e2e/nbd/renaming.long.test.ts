@@ -1,0 +1,100 @@
+/** The old name of a renamed volume, through each way in which a connection can end. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { LAUNCHER } from '../../../chaos/process/programs.ts';
+import { volumeSheet } from '../../../src/gateway/cli/views.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
+import { earlierVersion } from '../../support/released.ts';
+import { requireTools } from '../../support/tools.ts';
+import { temporaryDirectory } from '../support/clients.ts';
+import { type Cluster, startCluster } from '../support/cluster.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { startIdleGuest } from '../support/idle-guest.ts';
+
+const create = (cluster: Cluster) => cluster.createVolume('web', '8M');
+const rename = (cluster: Cluster, name: string, to: string, via = 'n1') =>
+  cluster.admin(via).request('renameVolume', { name, body: { name: to } });
+
+requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () => {
+  daemonTest('stays with its guest through restarts, crashes and a disconnect', async () => {
+    const cluster = await startCluster();
+    await create(cluster);
+    const guest = await startIdleGuest(cluster, 'web');
+    await cluster.kill('n1');
+    await cluster.ready('n2', 'n3');
+    expect((await rename(cluster, 'web', 'old', 'n2')).warnings).toHaveLength(1);
+    for (const interrupt of [
+      () => cluster.start('n1'),
+      () => cluster.json('volume', 'disconnect', 'old'),
+      () => cluster.killAll().then(() => cluster.up()),
+    ]) {
+      await interrupt();
+      await cluster.ready();
+      await expect(create(cluster)).rejects.toThrow('reserved');
+      const sheet = volumeSheet(await cluster.admin('n1').request('volumeInfo', { name: 'old' }));
+      expect(sheet).toMatch(/former name.* web, reserved for a client at n1 that has lost its connection/);
+      await guest.write();
+    }
+    await guest.stop('SIGKILL');
+    await create(cluster);
+  });
+
+  daemonTest('stays while a front holds the connection, and is free if the guest stops meanwhile', async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    await cluster.terminate('n1');
+    await cluster.startFront('n1');
+    await cluster.up();
+    await create(cluster);
+    const guest = await startIdleGuest(cluster, 'web');
+    await rename(cluster, 'web', 'old');
+    await cluster.killControl('n1');
+    await cluster.up();
+    await expect(create(cluster)).rejects.toThrow('reserved');
+    await guest.write();
+    await cluster.terminate('n1');
+    await guest.stop('SIGKILL');
+    await cluster.up();
+    await create(cluster);
+  });
+
+  daemonTest('goes to an import or a restore only with --force, which leaves the guest attached', async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    const [image, target] = [join(temporaryDirectory(), 'disk.raw'), temporaryDirectory()];
+    writeFileSync(image, Buffer.alloc(1 << 20, 1));
+    await create(cluster);
+    await cluster.json('backup', 'create', 'web', '--to', target);
+    for (const command of [
+      ['volume', 'import', image, 'web'],
+      ['backup', 'restore', 'latest:web', 'web', '--from', target],
+    ]) {
+      const guest = await startIdleGuest(cluster, 'web');
+      await rename(cluster, 'web', `before-${command[1]}`);
+      await expect(cluster.json(...command)).rejects.toThrow('reserved');
+      await cluster.json(...command, '--force');
+      await guest.write();
+    }
+    const byId = await NbdClient.connect(cluster.uri(`id:${(await cluster.info('web')).id}`, 'n1'));
+    expect(await rename(cluster, 'web', 'last')).not.toHaveProperty('warnings');
+    await byId.close();
+  });
+
+  daemonTest('is reserved for a guest of version 0.5.0 once the upgrade is finished', async () => {
+    const cluster = await startCluster({ launcher: join(await earlierVersion(5), 'bin/archipelago.js') });
+    await create(cluster);
+    const guest = await startIdleGuest(cluster, 'web');
+    cluster.launcher = LAUNCHER;
+    const upgrade = async (node: string) => {
+      await cluster.terminate(node);
+      await cluster.up();
+    };
+    await upgrade('n2');
+    expect((await rename(cluster, 'web', 'old', 'n2')).warnings).toEqual([expect.stringContaining('whichever')]);
+    await rename(cluster, 'old', 'web', 'n2');
+    for (const node of ['n1', 'n3']) await upgrade(node);
+    await guest.write();
+    await cluster.json('cluster', 'upgrade', '--finish');
+    await rename(cluster, 'web', 'old');
+    await expect(create(cluster)).rejects.toThrow('reserved');
+  });
+});
