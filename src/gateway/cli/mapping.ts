@@ -6,7 +6,7 @@ import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystemName } from '../../integrations/host-device/file-system-names.ts';
 import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../integrations/host-device/host-devices.ts';
-import type { HostDeviceDriver } from '../../integrations/host-device/record.ts';
+import { type HostDeviceDriver, isOfOtherCluster } from '../../integrations/host-device/record.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
@@ -88,11 +88,11 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
     summary: 'List the volumes mapped on this host',
     examples: ['volume mapped', 'volume mapped --json'],
     async run(call) {
-      const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
       const withCurrentName = async (mapped: MappedDevice) => {
         // If no node responds, fall back to the name at the time of mapping.
-        const volume = await findVolume(withLookupTimeout(call), `id:${mapped.id}`).catch(() => null);
-        return { ...mapped, name: volume?.name ?? mapped.name };
+        const volume = await findVolumeOf(withLookupTimeout(call), mapped).catch(() => null);
+        const { clusterId: _, ...fields } = mapped;
+        return { ...fields, name: volume?.name ?? mapped.name };
       };
       const devices = await Promise.all((await (await hostDevices(call)).list()).map(withCurrentName));
       return { json: devices, text: deviceTable(devices) };
@@ -145,14 +145,21 @@ async function identify(
   const recorded = mapped.filter(({ name }) => name === wanted);
   try {
     const volume = await findVolume(api, wanted);
-    if (volume !== null && mapped.some(({ id }) => id === volume.id)) return volume;
-    for (const each of recorded) if ((await findVolume(api, `id:${each.id}`)) === null) return each;
-    return volume ?? undefined;
+    const device = mapped.find(({ id }) => id === volume?.id);
+    if (device !== undefined && (await findVolumeOf(api, device)) !== null) return volume!;
+    for (const each of recorded) if ((await findVolumeOf(api, each)) === null) return each;
+    return device === undefined ? (volume ?? undefined) : undefined;
   } catch (error) {
     if (recorded.length <= 1) return recorded[0];
     const message = `several devices were mapped as '${wanted}', and no node is available to resolve the name`;
     throw new ArchipelagoError('unavailable', message, { cause: error, hint: 'specify the device path instead' });
   }
+}
+
+/** Returns null if the volume was removed, or if it was one of another cluster. */
+async function findVolumeOf(api: AdminRequest, device: MappedDevice): Promise<{ name: string } | null> {
+  const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
+  return isOfOtherCluster(device, (await api('identity')).clusterId) ? null : findVolume(api, `id:${device.id}`);
 }
 
 function withLookupTimeout({ client }: Pick<CommandContext<object>, 'client'>): AdminRequest {
@@ -168,7 +175,7 @@ async function hostDevices(
   return openHostDevices({ api, clock, ...options });
 }
 
-function deviceTable(devices: readonly MappedDevice[]): string {
+function deviceTable(devices: readonly Omit<MappedDevice, 'clusterId'>[]): string {
   if (devices.length === 0) return 'No volume is mapped. Map one with `archipelago volume map NAME`.';
   const rows = devices.map(({ name, device, driver, readOnly, mounts, kept }) => [
     name,

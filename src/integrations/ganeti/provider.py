@@ -673,6 +673,7 @@ def attach_volume():
     record = device_of(own)
     # What is there for reading only may be right, as for a snapshot, or not: that is told when it is mapped again.
     known = record is not None and record["server"] == server and record["readOnly"] == "no"
+    known = known and record.get("clusterId") in (None, field(without_labels(text), "clusterId"))
     device = record["device"] if known else new_device(own)
     if not device:
         device = placeholder_device() if record_action("attach")[0] in COPIES else ""

@@ -1,3 +1,4 @@
+import type { Output } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
@@ -5,7 +6,14 @@ import { startHelper } from './device-helper.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { attachReadOnlyView, detachReadOnlyView } from './read-only-view.ts';
-import { type DeviceRecord, type HostDeviceDriver, isHelperRunning, readRecord, readRecords } from './record.ts';
+import {
+  type DeviceRecord,
+  type HostDeviceDriver,
+  isHelperRunning,
+  isOfOtherCluster,
+  readRecord,
+  readRecords,
+} from './record.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 import { mountsOf, userOf } from './users.ts';
 
@@ -19,6 +27,8 @@ const END_TIMEOUT_MS = 30_000;
 
 export interface MappedDevice {
   readonly id: string;
+  /** Null if the device was mapped below feature level 6. */
+  readonly clusterId: string | null;
   /** The volume's name at the time of mapping. */
   readonly name: string;
   readonly device: string;
@@ -51,11 +61,14 @@ export interface HostDevices {
   readonly directory: string;
   /**
    * Maps a volume. Repeated and concurrent calls return the same device. Fails with `in-use` while a device from an
-   * earlier open is in use.
+   * earlier open, or of a previous cluster, is in use.
    */
   attach(volume: AttachRequest): Promise<{ device: string; driver: HostDeviceDriver }>;
-  /** Unmaps a volume; does nothing if it is not mapped. Fails with `in-use` while the device is in use. */
-  detach(id: string): Promise<void>;
+  /**
+   * Unmaps a volume; does nothing if it is not mapped, or if the device is not of the cluster `clusterId`. Fails with
+   * `in-use` while the device is in use.
+   */
+  detach(id: string, clusterId?: string): Promise<void>;
   /** Detaches and removes the temporary clone of a volume, if it has one. */
   detachStandIn(id: string): Promise<void>;
   /** Returns a second, read-only device for an attached volume. It is detached with the volume. */
@@ -90,13 +103,17 @@ class HelperDevices implements HostDevices {
   async attach(volume: AttachRequest): Promise<{ device: string; driver: HostDeviceDriver }> {
     const { clock } = this.options;
     const deadline = clock.nowMs() + START_TIMEOUT_MS;
-    const values = await this.valuesFor(volume);
+    // Address the volume by id: when the helper reconnects, the name may belong to another volume.
+    const location = await this.options.api('volumeUri', { name: `id:${volume.id}` });
     await makePrivateDirectory(this.directory);
     for (;;) {
       const known = await readRecord(this.directory, volume.id);
+      // A new helper finds the device of a dead one by its export name, which must therefore stay as it is.
+      const values = this.valuesFor(volume, location, known?.clusterId === null ? undefined : location.clusterId);
       if (known !== null) {
         refuseOtherNode(known, values);
-        if (volume.opening !== undefined && volume.opening !== known.opening) {
+        const isOfEarlierOpen = volume.opening !== undefined && volume.opening !== known.opening;
+        if (isOfEarlierOpen || isOfOtherCluster(known, location.clusterId)) {
           await this.detach(volume.id);
           continue;
         }
@@ -112,9 +129,10 @@ class HelperDevices implements HostDevices {
     }
   }
 
-  async detach(id: string): Promise<void> {
+  async detach(id: string, clusterId?: string): Promise<void> {
     const { clock } = this.options;
     const record = await readRecord(this.directory, id);
+    if (record !== null && isOfOtherCluster(record, clusterId)) return;
     await this.detachStandIn(id);
     if (record === null) return;
     await detachReadOnlyView(this.directory, id, record.device);
@@ -152,11 +170,12 @@ class HelperDevices implements HostDevices {
     const listed = records.filter(({ standsInFor }) => !records.some(({ id }) => id === standsInFor));
     return Promise.all(
       listed.map(async (record) => {
-        const { id, name, device, driver, readOnly } = record;
+        const { id, clusterId, name, device, driver, readOnly } = record;
         const parts = [record, ...records.filter(({ standsInFor }) => standsInFor === id)];
         const mounts = (await Promise.all(parts.map((part) => mountsOf(part.device)))).flat();
         return {
           id,
+          clusterId,
           name,
           device,
           driver,
@@ -168,15 +187,11 @@ class HelperDevices implements HostDevices {
     );
   }
 
-  private async valuesFor({
-    id,
-    name,
-    readOnly,
-    opening,
-    standsInFor,
-  }: AttachRequest): Promise<Record<string, string>> {
-    // Address the volume by id: when the helper reconnects, the name may belong to another volume.
-    const { uri, reconnectSeconds = 300 } = await this.options.api('volumeUri', { name: `id:${id}` });
+  private valuesFor(
+    { id, name, readOnly, opening, standsInFor }: AttachRequest,
+    { uri, reconnectSeconds = 300 }: Output<'volumeUri'>,
+    clusterId: string | undefined,
+  ): Record<string, string> {
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
     return {
@@ -185,7 +200,8 @@ class HelperDevices implements HostDevices {
       readOnly: readOnly ? 'yes' : 'no',
       directory: this.directory,
       server,
-      export: `device/${target.exportName}${opening === undefined ? '' : `/${opening}`}`,
+      export: ['device', target.exportName, opening, clusterId].join('/').replace(/\/+$/, ''),
+      ...(clusterId !== undefined && { clusterId }),
       ...(opening !== undefined && { opening: String(opening) }),
       ...(standsInFor !== undefined && { standsInFor }),
       waitSeconds: String(reconnectSeconds),

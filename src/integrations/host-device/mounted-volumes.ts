@@ -12,7 +12,7 @@ import type { HostDevices, MappedDevice } from './host-devices.ts';
 import { releaseMountLock, takeMountLock } from './mount-locks.ts';
 import { mountAt, realPath, unmount } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
-import { readIfPresent, readRecord } from './record.ts';
+import { isOfOtherCluster, readIfPresent, readRecord } from './record.ts';
 import { findVolume } from './temporary-volumes.ts';
 
 /** A cluster without a quorum must not delay an unmap for long. */
@@ -38,6 +38,12 @@ export async function mountMapped(
   if ((await mountAt(request.path)) === null) await mkdir(request.path, { recursive: true });
   const path = await realPath(request.path);
   const before = (await devices.list()).find((each) => each.id === id);
+  if (before !== undefined && isOfOtherCluster(before, (await api('identity')).clusterId)) {
+    const message = `${before.device} has the id of '${name}', but belongs to '${before.name}' of another cluster`;
+    throw new ArchipelagoError('conflict', message, {
+      hint: `run \`archipelago volume unmap ${before.device}\` first`,
+    });
+  }
   await refuseUsed(devices, path, request, before);
   const lock = readOnly ? null : await takeMountLock(api, volume, (before?.mounts.length ?? 0) > 0);
   try {

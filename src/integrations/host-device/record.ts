@@ -15,6 +15,8 @@ export interface DeviceRecord {
   /** See `AttachRequest`. */
   readonly opening: number | null;
   readonly standsInFor: string | null;
+  /** Null if the device was mapped below feature level 6. */
+  readonly clusterId: string | null;
   readonly driver: HostDeviceDriver;
   /** Path of the block device. */
   readonly device: string;
@@ -60,6 +62,7 @@ function parseRecord(text: string, path: string): DeviceRecord {
     readOnly: value('readOnly') === 'yes',
     opening: values.has('opening') ? Number(value('opening')) : null,
     standsInFor: values.get('standsInFor') ?? null,
+    clusterId: values.has('clusterId') ? value('clusterId') : null,
     driver: value('driver') as HostDeviceDriver,
     device: value('device'),
     server: value('server'),
@@ -84,4 +87,9 @@ export function readIfPresent(path: string): Promise<string | null> {
     if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   });
+}
+
+/** Volume ids are unique only within a cluster. An unknown cluster id matches any other. */
+export function isOfOtherCluster(device: Pick<DeviceRecord, 'clusterId'>, clusterId: string | undefined): boolean {
+  return device.clusterId !== null && clusterId !== undefined && device.clusterId !== clusterId;
 }

@@ -1,0 +1,68 @@
+/** The volume ids of a reinstalled cluster start again, behind the same socket. */
+
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, vi } from 'vitest';
+import { LAUNCHER } from '../../../chaos/process/programs.ts';
+import { readRecord } from '../../../src/integrations/host-device/record.ts';
+import { earlierVersion } from '../../support/released.ts';
+import { requireTools } from '../../support/tools.ts';
+import { qemuIo, temporaryDirectory } from '../support/clients.ts';
+import { type StartOptions, startCluster } from '../support/cluster.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { atTestEnd, run } from '../support/processes.ts';
+
+async function startWithDevice(options: StartOptions = {}) {
+  vi.stubEnv('ARCHIPELAGO_MAPPED', join(temporaryDirectory(), 'mapped'));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const cluster = await startCluster({ nodes: 1, store: 'file', ...options });
+  const { id } = await cluster.createVolume('lost', '8M');
+  atTestEnd(() => cluster.json('volume', 'unmap', `id:${id}`));
+  const map = async (name: string) => (await cluster.json<{ device: string }>('volume', 'map', name)).device;
+  return { cluster, id, map, device: await map('lost') };
+}
+
+const write = (device: string) => run('qemu-io', ['-f', 'raw', '-n', '-c', 'write -f -P 7 0 4M', device]);
+
+requireTools(['root', 'perl', 'losetup', 'qemu-io'])('a host device', () => {
+  daemonTest('does not reconnect to the volume that has its id in a reinstalled cluster', async () => {
+    const { cluster, id, map, device } = await startWithDevice();
+    await write(device);
+    const { helperPid } = (await readRecord(process.env['ARCHIPELAGO_MAPPED']!, id))!;
+    // The helper would give up if it reconnected before the new volume exists.
+    process.kill(helperPid, 'SIGSTOP');
+    try {
+      await cluster.down();
+      rmSync(cluster.directory, { recursive: true });
+      await cluster.up('--nodes', '1');
+      expect(await cluster.createVolume('second', '8M')).toMatchObject({ id });
+    } finally {
+      process.kill(helperPid, 'SIGCONT');
+    }
+    await expect(write(device)).rejects.toThrow();
+    await qemuIo(cluster.uri('second', 'n1'), 'read -P 0 0 4M');
+    expect(await cluster.json('volume', 'mapped')).toMatchObject([{ name: 'lost' }]);
+    await expect(cluster.json('volume', 'map', 'second', '--mount', temporaryDirectory())).rejects.toThrow(
+      'another cluster',
+    );
+
+    const replacement = await map('second');
+    await write(replacement);
+    await qemuIo(cluster.uri('second', 'n1'), 'read -P 7 0 4M');
+    await run('blkdiscard', [replacement]);
+    expect(await cluster.info('second')).toMatchObject({ allocatedBytes: 0 });
+  });
+
+  daemonTest('of version 0.5.0 keeps working after the upgrade', async () => {
+    const launcher = join(await earlierVersion(5), 'bin/archipelago.js');
+    const { cluster, map, device } = await startWithDevice({ launcher });
+    await cluster.down();
+    cluster.launcher = LAUNCHER;
+    await cluster.up();
+    await cluster.json('cluster', 'upgrade', '--finish');
+    await cluster.killData('n1');
+    await write(device);
+    expect(await map('lost')).toBe(device);
+    await qemuIo(cluster.uri('lost', 'n1'), 'read -P 7 0 4M');
+  });
+});
