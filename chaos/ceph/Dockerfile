@@ -6,8 +6,8 @@ RUN apt-get update && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /opt/archipelago
 COPY package.json package-lock.json .npmrc ./
-# The Node among the optional packages would be a second one.
-RUN npm ci --omit=dev --omit=optional --ignore-scripts && npm cache clean --force
+# The base image has Node, which is an optional dependency. `--omit=optional` would also omit esbuild's program.
+RUN npm pkg delete optionalDependencies && npm ci --omit=dev --ignore-scripts && npm cache clean --force
 COPY bin bin
 COPY chaos chaos
 COPY scripts scripts
