@@ -13,6 +13,21 @@ const SEVERAL_NODES: readonly number[] = [
   ACCESS_MODE.multiNodeMultiWriter,
 ];
 
+export const KUBERNETES_ACCESS_MODES = {
+  [ACCESS_MODE.singleNodeWriter]: 'ReadWriteOnce',
+  [ACCESS_MODE.singleNodeReaderOnly]: 'ReadWriteOnce',
+  [ACCESS_MODE.singleNodeMultiWriter]: 'ReadWriteOnce',
+  [ACCESS_MODE.singleNodeSingleWriter]: 'ReadWriteOncePod',
+  [ACCESS_MODE.multiNodeReaderOnly]: 'ReadOnlyMany',
+  [ACCESS_MODE.multiNodeSingleWriter]: 'ReadWriteMany',
+  [ACCESS_MODE.multiNodeMultiWriter]: 'ReadWriteMany',
+} as const;
+
+/** Returns the Kubernetes access mode of a supported capability. */
+export function accessModeOf({ accessMode }: VolumeCapability) {
+  return KUBERNETES_ACCESS_MODES[accessMode?.mode as keyof typeof KUBERNETES_ACCESS_MODES];
+}
+
 export function isForReading({ accessMode }: VolumeCapability): boolean {
   return READERS.includes(accessMode?.mode ?? 0);
 }
@@ -44,4 +59,15 @@ export function checkCapability(capability: VolumeCapability | null): VolumeCapa
   const problem = capabilityProblem(capability);
   if (problem !== null) throw new StatusError(status.INVALID_ARGUMENT, `unsupported volume capability: ${problem}`);
   return capability;
+}
+
+/** The attacher must reduce a claim's access modes to one, and never attaches a volume for which it cannot. */
+export function checkAccessModes(capabilities: readonly VolumeCapability[]): void {
+  const modes = new Set(capabilities.map(accessModeOf));
+  if (modes.has('ReadWriteOnce') && modes.has('ReadOnlyMany') && !modes.has('ReadWriteMany'))
+    throw new StatusError(
+      status.INVALID_ARGUMENT,
+      'Kubernetes cannot attach a claim with both ReadWriteOnce and ReadOnlyMany; ' +
+        'write to a ReadWriteOnce claim, and clone it into a ReadOnlyMany claim',
+    );
 }

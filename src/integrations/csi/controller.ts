@@ -11,7 +11,14 @@ import type { AdminRequest } from '../../api/client.ts';
 import { requireFeature } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
-import { capabilityProblem, checkCapability, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
+import {
+  capabilityProblem,
+  checkAccessModes,
+  checkCapability,
+  fileSystemOf,
+  isForReading,
+  isForSeveralNodes,
+} from './capabilities.ts';
 import { cloneClassOrigin } from './class-origin.ts';
 import {
   ACCOUNT_LABEL,
@@ -22,6 +29,7 @@ import {
   type NewClone,
 } from './cloning.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
+import { claimLabels, snapshotLabels } from './labels.ts';
 import { list } from './lists.ts';
 import {
   type CapacityRange,
@@ -34,15 +42,11 @@ import {
 import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
-import { find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
+import { clusterIn, find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
 
 const DEFAULT_SIZE_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
 const MIN_XFS_BYTES = 300 * 2 ** 20;
-const MAX_LABEL_LENGTH = 255;
-/** Claim parameters that the provisioner passes with `--extra-create-metadata`. */
-const CLAIM = { namespace: 'csi.storage.k8s.io/pvc/namespace', name: 'csi.storage.k8s.io/pvc/name' };
-const CLAIM_LABEL = 'kubernetes/claim';
 /** CreateVolume created this volume, and has not returned it yet. */
 const UNFINISHED_LABEL = 'kubernetes/unfinished';
 
@@ -60,6 +64,7 @@ function volumeMethods(
     async CreateVolume({ name, capacityRange, volumeCapabilities, parameters, volumeContentSource: contentSource }) {
       requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
+      checkAccessModes(volumeCapabilities);
       const { account, limits, labels, origin } = parseParameters(parameters);
       // Kubernetes never deletes a volume whose creation was refused.
       if (limits !== null) requireFeature((await api('clusterStatus')).level, 'ioLimits', 'an I/O limit');
@@ -71,8 +76,7 @@ function volumeMethods(
           ? await provision(api, { name, account }, capacityRange, contentSource, minBytes)
           : await cloneClassOrigin(api, origin, { name, account }, capacityRange);
       const volume = { ...(await volumesOf(api))(created), contentSource };
-      const [namespace, claim] = [parameters[CLAIM.namespace], parameters[CLAIM.name]];
-      if (namespace && claim) labels[CLAIM_LABEL] = `${namespace}/${claim}`.slice(0, MAX_LABEL_LENGTH);
+      Object.assign(labels, claimLabels(parameters, volumeCapabilities));
       if (Object.keys(labels).length > 0) await api('labelVolume', { name: `id:${created.id}`, body: labels });
       if (forReaders) {
         const prepare = () => prepareForReaders(api, devices, volume.volumeId, forReaders);
@@ -101,7 +105,8 @@ function volumeMethods(
       const { id, size } = await get(api, volumeId, 'volume');
       const wanted = sizeIn(capacityRange, size, size);
       if (wanted > size) await api('resizeVolume', { name: `id:${id}`, body: { size: wanted } });
-      return { capacityBytes: wanted, nodeExpansionRequired: !volumeCapability?.block };
+      const isComplete = volumeCapability && (volumeCapability.block || isForReading(volumeCapability));
+      return { capacityBytes: wanted, nodeExpansionRequired: !isComplete };
     },
 
     async ValidateVolumeCapabilities({ volumeId, volumeCapabilities, volumeContext, parameters }) {
@@ -171,6 +176,9 @@ function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishV
     /** Returns once the node is fenced and can no longer write. An empty `nodeId` unpublishes from all nodes. */
     async ControllerUnpublishVolume({ volumeId, nodeId }) {
       requireFields({ volumeId });
+      // A lost cluster's volume is published to no node of this one. After an error the attacher would retry with the
+      // handle of the replacement PersistentVolume, and so fence the new pod.
+      if (clusterIn(volumeId) !== (await api('identity')).clusterId) return {};
       const volume = await find(api, volumeId, 'volume');
       if (volume === null) return {};
       for (const node of volume.hold.nodes) {
@@ -184,10 +192,11 @@ function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishV
 
 function snapshotMethods(api: AdminRequest): Pick<Controller, 'CreateSnapshot' | 'DeleteSnapshot' | 'ListSnapshots'> {
   return {
-    async CreateSnapshot({ sourceVolumeId, name }) {
+    async CreateSnapshot({ sourceVolumeId, name, parameters }) {
       requireFields({ sourceVolumeId, name });
-      const { id } = await get(api, sourceVolumeId, 'volume');
-      const snapshot = await api('snapshotVolume', { name: `id:${id}`, query: { ifMissing: true }, body: { name } });
+      const snapshot = await takeSnapshot(api, sourceVolumeId, name);
+      const labels = snapshotLabels(parameters);
+      if (labels !== null) await api('labelVolume', { name: `id:${snapshot.id}`, body: labels });
       return { snapshot: (await snapshotsOf(api))(snapshot) };
     },
 
@@ -211,6 +220,17 @@ function snapshotMethods(api: AdminRequest): Pick<Controller, 'CreateSnapshot' |
       return { entries: found.map((each) => ({ snapshot: shown(each) })), nextToken };
     },
   };
+}
+
+/** A retry finds the snapshot of the first call even if its source has been deleted since. */
+async function takeSnapshot(api: AdminRequest, sourceVolumeId: string, name: string): Promise<VolumeView> {
+  const source = await find(api, sourceVolumeId, 'volume');
+  if (source !== null)
+    return api('snapshotVolume', { name: `id:${source.id}`, query: { ifMissing: true }, body: { name } });
+  const sourceId = await numberOf(api, sourceVolumeId);
+  const earlier = sourceId === null ? null : await findVolume(api, name);
+  if (earlier?.kind === 'snapshot' && earlier.originId === sourceId) return earlier;
+  throw new StatusError(status.NOT_FOUND, `there is no volume ${sourceVolumeId}`);
 }
 
 function listMethods(api: AdminRequest): Pick<Controller, 'ListVolumes' | 'GetCapacity' | 'ControllerGetCapabilities'> {

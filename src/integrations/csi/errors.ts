@@ -45,7 +45,7 @@ export function failureOf(error: unknown, doing: string): Failure {
   return { code: STATUSES[code], details: hint === null ? message : `${message} (${hint})` };
 }
 
-/** After any other status the provisioner assumes that no volume exists, and never deletes one. */
+/** After any other status the provisioner and kubelet assume that the call had no effect, and never undo it. */
 const IN_PROGRESS: readonly status[] = [status.CANCELLED, status.DEADLINE_EXCEEDED, status.UNAVAILABLE, status.ABORTED];
 
 export function isFinal(error: unknown): boolean {

@@ -164,7 +164,7 @@ export const SERVICES = {
       message('ControllerGetCapabilitiesResponse', { capabilities: [1, list(capability)] }),
     ),
     CreateSnapshot: call(
-      message('CreateSnapshotRequest', { sourceVolumeId: [1, TEXT], name: [2, TEXT] }),
+      message('CreateSnapshotRequest', { sourceVolumeId: [1, TEXT], name: [2, TEXT], parameters: [4, TEXTS] }),
       message('CreateSnapshotResponse', { snapshot: [1, snapshot] }),
     ),
     DeleteSnapshot: call(

@@ -1,7 +1,7 @@
 /**
  * Monitors the readiness of the driver's node. The controller's sidecars call Probe only at startup, and then hold the
- * cluster-wide leader lease. They exit when their connection to the driver closes, so a controller whose node is down
- * must exit.
+ * cluster-wide leader leases. A controller whose node is down exits, so that each sidecar exits at its next call. Idle
+ * sidecars do not notice that: the liveness probes of kubernetes/driver.yaml stop them.
  */
 import { type Clock, pause } from '../../base/index.ts';
 

@@ -13,7 +13,7 @@ import type { HostDevices } from '../host-device/host-devices.ts';
 import { mountProblem, probeMount } from '../host-device/mount-health.ts';
 import { type Mount, mountAt, mounts, unmount } from '../host-device/mounts.ts';
 import { checkCapability, fileSystemOf, isForReading } from './capabilities.ts';
-import { requireFields, StatusError } from './errors.ts';
+import { isFinal, requireFields, StatusError } from './errors.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
 import { findOtherMount, publish, unpublish } from './target-mounts.ts';
 import { get, numberIn, topologyOf } from './volume-ids.ts';
@@ -27,6 +27,11 @@ export interface NodeServiceOptions {
   readonly clock: Clock;
 }
 
+interface Attachment {
+  readonly volume: VolumeInfoView;
+  readonly device: string;
+}
+
 type Node = Methods<'Node'>;
 
 export function nodeService(options: NodeServiceOptions): Node {
@@ -37,34 +42,56 @@ function stagingMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeS
   return {
     async NodeStageVolume({ volumeId, stagingTargetPath: path, volumeCapability }) {
       requireFields({ volumeId, 'the staging path': path });
-      await stage(api, devices, volumeId, path, checkCapability(volumeCapability));
+      const capability = checkCapability(volumeCapability);
+      const attachment = await attachForStaging(api, devices, volumeId, path, capability);
+      try {
+        await mountStaged(api, devices, attachment, path, capability);
+      } catch (error) {
+        // After a final error kubelet never unstages. A failure of the cleanup must not hide the cause from the pod.
+        if (isFinal(error) && (await findOtherMount(path)) === null)
+          await unstage(devices, volumeId, path).catch(() => undefined);
+        throw error;
+      }
       return {};
     },
 
     async NodeUnstageVolume({ volumeId, stagingTargetPath }) {
       requireFields({ volumeId, 'the staging path': stagingTargetPath });
-      await unmount(stagingTargetPath);
-      const id = numberIn(volumeId);
-      if (id !== null) await devices.detach(id);
+      await unstage(devices, volumeId, stagingTargetPath);
       return {};
     },
   };
 }
 
-async function stage(
+async function unstage(devices: HostDevices, volumeId: string, path: string): Promise<void> {
+  await unmount(path);
+  const id = numberIn(volumeId);
+  if (id !== null) await devices.detach(id);
+}
+
+function attachForStaging(
   api: AdminRequest,
   devices: HostDevices,
   volumeId: string,
   path: string,
   capability: VolumeCapability,
-): Promise<void> {
-  const { volume, device } = await attach(api, devices, volumeId, capability).catch(async (error: unknown) => {
+): Promise<Attachment> {
+  return attach(api, devices, volumeId, capability).catch(async (error: unknown) => {
     // The volume may still be staged from before this node was fenced, and the host's cached file system state is then
     // stale.
     if (ArchipelagoError.from(error, 'staging').code !== 'in-use') throw error;
     await unmount(path);
     return attach(api, devices, volumeId, capability);
   });
+}
+
+async function mountStaged(
+  api: AdminRequest,
+  devices: HostDevices,
+  { volume, device }: Attachment,
+  path: string,
+  capability: VolumeCapability,
+): Promise<void> {
   if (capability.mount === null) return;
   await unmountIfBroken(path);
   if ((await mountAt(path)) === null) await mkdir(path, { recursive: true, mode: 0o750 });
@@ -96,7 +123,7 @@ async function attach(
   devices: HostDevices,
   volumeId: string,
   capability: VolumeCapability,
-): Promise<{ volume: VolumeInfoView; device: string }> {
+): Promise<Attachment> {
   const volume = await get(api, volumeId, 'volume');
   const { id, name, hold } = volume;
   const node = (await api('identity')).name;
@@ -128,9 +155,9 @@ function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeP
         );
       }
       // When a pod is replaced on the same host, kubelet neither unstages nor stages the volume.
-      const { device } = await attach(api, devices, volumeId, capability);
-      if (staged.source !== device || (await probeMount(staged)) !== null)
-        await stage(api, devices, volumeId, stagingTargetPath, capability);
+      const attachment = await attach(api, devices, volumeId, capability);
+      if (staged.source !== attachment.device || (await probeMount(staged)) !== null)
+        await mountStaged(api, devices, attachment, stagingTargetPath, capability);
       await publish({ source: stagingTargetPath, kind: 'directory', path, readOnly, exclusive });
       return {};
     },
@@ -181,15 +208,16 @@ function volumeMethods({
           `volume '${name}' has ${size} bytes: the controller must expand it first`,
         );
       }
+      // The pod's own mount may be read-only. If all are, the file system grows at its next writable mount.
+      const writable = (await mounts()).findLast((each) => each.source === source && !each.options.includes('ro'));
+      if (!isDevice && writable === undefined) return { capacityBytes: size };
       const hasGrown = async () => (await sizeOf(device)) >= size;
       if (!(await retryUntil({ clock, timeoutMs: GROWN_TIMEOUT_MS, intervalMs: POLL_MS }, hasGrown)))
         throw new StatusError(
           status.UNAVAILABLE,
           `${device} has not yet grown to the ${size} bytes of volume '${name}'`,
         );
-      // The pod's own mount may be read-only.
-      const writable = (await mounts()).findLast((each) => each.source === source && each.options.includes('rw'));
-      if (!isDevice) await growFileSystem(device, writable?.path ?? path, fileSystem);
+      if (!isDevice && writable) await growFileSystem(device, writable.path, fileSystem);
       return { capacityBytes: size };
     },
 

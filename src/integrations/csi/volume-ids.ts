@@ -8,9 +8,11 @@ import type { AdminRequest } from '../../api/client.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
 
+export const TOPOLOGY_KEY = 'csi.archipelago/cluster';
+
 /** Returns the topology of a cluster's hosts. Kubernetes schedules pods with its volumes only on those. */
 export function topologyOf({ clusterId }: Pick<Output<'identity'>, 'clusterId'>): { segments: Record<string, string> } {
-  return { segments: { 'csi.archipelago/cluster': clusterId } };
+  return { segments: { [TOPOLOGY_KEY]: clusterId } };
 }
 
 const FORM = /^([0-9a-f]{32})-(\d+)$/;
@@ -24,13 +26,22 @@ export function numberIn(volumeId: string): string | null {
   return FORM.exec(volumeId)?.[2] ?? null;
 }
 
+/** Returns the cluster id in a CSI id, or null if this driver did not issue the id. */
+export function clusterIn(volumeId: string): string | null {
+  return FORM.exec(volumeId)?.[1] ?? null;
+}
+
 /** Like `numberIn`, but rejects an id of another cluster. */
 export async function numberOf(api: AdminRequest, volumeId: string): Promise<string | null> {
   const [, cluster, number] = FORM.exec(volumeId) ?? [];
   if (number === undefined) return null;
   const { clusterId } = await api('identity');
   if (clusterId === cluster) return number;
-  throw new StatusError(status.FAILED_PRECONDITION, `${volumeId} belongs to another cluster; this one is ${clusterId}`);
+  throw new StatusError(
+    status.FAILED_PRECONDITION,
+    `${volumeId} belongs to another cluster; this one is ${clusterId} ` +
+      '(after a site restore, see `archipelago kubernetes replacements --help`)',
+  );
 }
 
 /** Looks up a volume or snapshot. Returns null if it does not exist. */

@@ -162,8 +162,11 @@ describe('CreateVolume', () => {
       'csi.storage.k8s.io/pvc/namespace': 'shop',
       'csi.storage.k8s.io/pvc/name': name,
     });
-    expect(await labels('claimed', claim('db'))).toEqual({ 'kubernetes/claim': 'shop/db' });
-    expect(await labels('long claim', claim('x'.repeat(253)))).toEqual({
+    expect(await labels('claimed', claim('db'))).toEqual({
+      'kubernetes/claim': 'shop/db',
+      'kubernetes/usage': 'filesystem:ReadWriteOnce',
+    });
+    expect(await labels('long claim', claim('x'.repeat(253)))).toMatchObject({
       'kubernetes/claim': `shop/${'x'.repeat(250)}`,
     });
     expect(await labels('half a claim', claim(''))).toEqual({});
@@ -220,6 +223,15 @@ describe('an id', () => {
     );
     for (const malformed of [`x${own}`, `${own}x`]) await fails(publish(malformed), status.NOT_FOUND);
     expect((await csi.info(own)).hold.nodes).toEqual([]);
+  });
+
+  it('of a lost cluster is detached without an effect on the volume with the same number', async () => {
+    const own = await createId('replacement');
+    await publish(own);
+    const { hold } = await csi.info(own);
+    for (const nodeId of ['n1', ''])
+      await csi.controller.ControllerUnpublishVolume({ volumeId: own.replace(csi.clusterId, FOREIGN_CLUSTER), nodeId });
+    expect((await csi.info(own)).hold).toEqual(hold);
   });
 
   it('of a snapshot is not a volume, and the reverse', async () => {
@@ -323,6 +335,22 @@ describe('publishing', () => {
   });
 });
 
+it('refuses access modes that the attacher cannot combine', async () => {
+  const volumeCapabilities = [block(MODE.singleNodeMultiWriter), block(MODE.multiReader)];
+  await fails(create('combined', { volumeCapabilities }), status.INVALID_ARGUMENT, 'ReadWriteOnce and ReadOnlyMany');
+  expect(await names('combined')).toEqual([]);
+  await create('combined', { volumeCapabilities: [...volumeCapabilities, block(MODE.multiWriter)] });
+});
+
+it('returns the snapshot of a deleted volume to a retry, and to no other call', async () => {
+  const volumeId = await createId('short-lived');
+  const first = await snapshot(volumeId, 'outliving');
+  await csi.controller.DeleteVolume({ volumeId });
+  expect(await snapshot(volumeId, 'outliving')).toEqual(first);
+  await fails(snapshot(missingId(), 'outliving'), status.NOT_FOUND);
+  await fails(snapshot(volumeId, 'too-late'), status.NOT_FOUND);
+});
+
 describe('ControllerExpandVolume', () => {
   it('grows a volume to a multiple of 512 bytes, and never shrinks it', async () => {
     const volumeId = await createId('growing');
@@ -331,6 +359,7 @@ describe('ControllerExpandVolume', () => {
     const capacityBytes = 2 * MIB + 512;
     expect(await expand(range(2 * MIB + 1))).toEqual({ capacityBytes, nodeExpansionRequired: true });
     expect(await expand(range(MIB), block())).toEqual({ capacityBytes, nodeExpansionRequired: false });
+    expect(await expand(range(MIB), fileSystem(MODE.multiReader))).toMatchObject({ nodeExpansionRequired: false });
     await fails(expand(range(MIB, MIB)), status.OUT_OF_RANGE);
     expect((await csi.info(volumeId)).size).toBe(capacityBytes);
     await fails(

@@ -192,6 +192,21 @@ describe('staging', () => {
     expect(host.mounts[0]).not.toBe(stale);
   });
 
+  it('is undone after a final error, unless a pod uses the volume', async () => {
+    const { stage, publish, unpublish, id, stagingTargetPath } = await published();
+    host.mountVolume.mockRejectedValueOnce(new ArchipelagoError('unavailable', 'no quorum'));
+    await fails(stage(), status.UNAVAILABLE);
+    await stage();
+    await publish('pod');
+    host.mountVolume.mockRejectedValue(new ArchipelagoError('io-error', 'bad option'));
+    await fails(stage(), status.INTERNAL);
+    expect([mounted(), host.detach.mock.calls]).toEqual([[stagingTargetPath, at('pod')], []]);
+    await unpublish('pod');
+    host.detach.mockRejectedValueOnce(new ArchipelagoError('in-use', 'udev has it open'));
+    for (let attempt = 0; attempt < 2; attempt++) await fails(stage(), status.INTERNAL, 'bad option');
+    expect([mounted(), host.detach.mock.calls.map(([each]) => each)]).toEqual([[], [id, id]]);
+  });
+
   it('is undone by unmounting, then detaching; an unknown id detaches nothing', async () => {
     const { stage, volumeId, id, stagingTargetPath } = await published();
     await stage();
@@ -312,6 +327,13 @@ describe('a mounted volume', () => {
       [[device], [device]],
       [[device, at('pod'), 'xfs']],
     ]);
+  });
+
+  it('keeps its file system if all its mounts are read-only', async () => {
+    const { request } = await inPod(fileSystem());
+    host.mounts = host.mounts.map((each) => ({ ...each, options: ['ro'] }));
+    expect(await csi.node.NodeExpandVolume(request)).toEqual({ capacityBytes: MIB });
+    expect(host.growFileSystem).not.toHaveBeenCalled();
   });
 
   it('is not grown when the device keeps its old size', async () => {
