@@ -100,9 +100,9 @@ subjects:
     name: controller
     namespace: archipelago
 ---
-# The controller serves the whole cluster. Two pods on different hosts elect a leader. The driver exits when its host's
-# node has been down for 20 seconds; the sidecars then lose their connection, exit and give up the lease. A liveness
-# probe would do the same, but would restart the waiting driver with a backoff of minutes.
+# The controller serves the whole cluster. The sidecars of two pods on different hosts elect leaders. When a host's node
+# has been down for 20 seconds, its driver exits, and the liveness probes stop the sidecars, which would otherwise keep
+# their leases until their next call. The startup probes then let them wait for the node without further restarts.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -137,37 +137,63 @@ spec:
         - name: driver
           image: busybox:1.37
           command: [nsenter, --target=1, --mount, --net, --, /usr/bin/env, --chdir=/srv, archipelago, csi]
-          args: [--mode=controller, --endpoint=unix:///var/lib/kubelet/plugins/csi.archipelago/controller/csi.sock]
+          args: [--mode=controller, --endpoint=unix://$(KUBELET_DIRECTORY)/plugins/csi.archipelago/controller/csi.sock]
+          env:
+            - name: KUBELET_DIRECTORY
+              value: /var/lib/kubelet
           securityContext:
             privileged: true
         - name: provisioner
           image: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
-          args:
-            [
+          args: [
               --csi-address=/csi/csi.sock,
               --leader-election,
               --extra-create-metadata,
               --default-fstype=ext4,
               --timeout=60s,
+              # Reports a claim with a VolumeAttributesClass as unsupported, and creates no volume for it.
+              --feature-gates=VolumeAttributesClass=true,
             ]
+          startupProbe: &startup
+            httpGet: { path: /healthz, port: 9808 }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 1000000
+          livenessProbe: &liveness
+            httpGet: { path: /healthz, port: 9808 }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 5
           volumeMounts:
             - name: socket
               mountPath: /csi
         - name: attacher
           image: registry.k8s.io/sig-storage/csi-attacher:v4.10.0
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=60s]
+          startupProbe: *startup
+          livenessProbe: *liveness
           volumeMounts:
             - name: socket
               mountPath: /csi
         - name: resizer
           image: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=60s]
+          startupProbe: *startup
+          livenessProbe: *liveness
           volumeMounts:
             - name: socket
               mountPath: /csi
         - name: snapshotter
           image: registry.k8s.io/sig-storage/csi-snapshotter:v8.4.0
-          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=60s]
+          args: [--csi-address=/csi/csi.sock, --leader-election, --extra-create-metadata, --timeout=60s]
+          startupProbe: *startup
+          livenessProbe: *liveness
+          volumeMounts:
+            - name: socket
+              mountPath: /csi
+        - name: health
+          image: registry.k8s.io/sig-storage/livenessprobe:v2.17.0
+          args: [--csi-address=/csi/csi.sock, "--http-endpoint=:9808", --probe-timeout=5s]
           volumeMounts:
             - name: socket
               mountPath: /csi
@@ -203,13 +229,20 @@ spec:
         - name: driver
           image: busybox:1.37
           command: [nsenter, --target=1, --mount, --net, --, /usr/bin/env, --chdir=/srv, archipelago, csi]
-          args: [--mode=node, --endpoint=unix:///var/lib/kubelet/plugins/csi.archipelago/csi.sock]
+          args: [--mode=node, --endpoint=unix://$(KUBELET_DIRECTORY)/plugins/csi.archipelago/csi.sock]
+          env:
+            - name: KUBELET_DIRECTORY
+              value: /var/lib/kubelet
           securityContext:
             privileged: true
         - name: registrar
           image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.15.0
           args:
-            [--csi-address=/csi/csi.sock, --kubelet-registration-path=/var/lib/kubelet/plugins/csi.archipelago/csi.sock]
+            - --csi-address=/csi/csi.sock
+            - --kubelet-registration-path=$(KUBELET_DIRECTORY)/plugins/csi.archipelago/csi.sock
+          env:
+            - name: KUBELET_DIRECTORY
+              value: /var/lib/kubelet
           volumeMounts:
             - name: socket
               mountPath: /csi

@@ -84,7 +84,7 @@ function addProgram({ root, scratch, tree, version }: Build): string[] {
 function addHostIntegration({ root, tree }: Build): void {
   for (const file of filesOf(root, 'systemd/*')) tree.copy(`lib/systemd/system/${basename(file)}`, join(root, file));
   for (const file of filesOf(root, 'udev/*')) tree.copy(`lib/udev/rules.d/${basename(file)}`, join(root, file));
-  for (const file of filesOf(root, 'kubernetes/*')) tree.copy(`usr/share/archipelago/${file}`, join(root, file));
+  for (const file of filesOf(root, 'kubernetes/**')) tree.copy(`usr/share/archipelago/${file}`, join(root, file));
   for (const file of ['alerts.yml', 'grafana.json'])
     tree.copy(`usr/share/archipelago/${file}`, join(root, 'docs', file));
   tree.write('usr/share/bash-completion/completions/archipelago', cliOutput(root, 'completion', 'bash'));
