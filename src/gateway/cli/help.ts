@@ -10,7 +10,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     'Monitor:': ['status', 'health', 'doctor', 'top', 'events', 'job'],
     'Maintain the cluster:': ['cluster', 'node', 'gc', 'scrub'],
     'Control access:': ['token', 'whoami', 'access'],
-    'Connect platforms:': ['ganeti', 'csi'],
+    'Connect platforms:': ['ganeti', 'csi', 'kubernetes'],
   },
   volume: {
     'Create and remove:': ['create', 'clone', 'import', 'export', 'rm'],

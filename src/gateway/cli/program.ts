@@ -20,6 +20,7 @@ import { addHealthCommands } from './health.ts';
 import { assignHelpGroups, HELP_CONFIGURATION } from './help.ts';
 import { addLimitCommand } from './io-limits.ts';
 import { addJobCommands } from './jobs.ts';
+import { addKubernetesCommands } from './kubernetes.ts';
 import { addGroup, type CliSession, jsonOption, nodeOptions, pathOf, subcommandOf } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
 import { addMemberCommands } from './members.ts';
@@ -127,6 +128,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addShareCommands(program, session);
   addGanetiCommands(program, session);
   addCsiCommand(program, session, version);
+  addKubernetesCommands(program, session);
   addCompletion(program, session);
   program.addHelpText(
     'after',

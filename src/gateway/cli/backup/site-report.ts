@@ -20,6 +20,7 @@ export function siteRestoreReport(restore: SiteRestore, account: string | undefi
     visible(`From ${source} of cluster ${clusterId}:`),
     itemTable(restore),
     handles.length === 0 ? '' : table(['VOLUME', 'CLAIM', 'OLD HANDLE', 'NEW HANDLE'], handles),
+    handles.length === 0 ? '' : 'To give Kubernetes the new handles, see: archipelago kubernetes replacements --help',
     lines(notes(restore)),
     lines(conclusion(restore, account)),
   ]

@@ -1,0 +1,113 @@
+/**
+ * Replaces the resources of a Kubernetes cluster that has survived the site. A handle is matched by the identity that
+ * the restore recorded, which neither a rename nor a label changes.
+ */
+import { ArchipelagoError, plural } from '../../../base/index.ts';
+import { DRIVER_NAME } from '../identity.ts';
+import type { Inventory, InventoryItem } from './inventory.ts';
+import { nodeAffinityOf, Replacements } from './replacements.ts';
+import { formatQuantity, parseQuantity, type Resource, type ResourceOf } from './resources.ts';
+
+type PersistentVolume = ResourceOf<'PersistentVolume'>;
+type Content = ResourceOf<'VolumeSnapshotContent'>;
+
+export function replaceResources({ clusterId, items }: Inventory, resources: readonly Resource[]): Replacements {
+  const result = new Replacements();
+  const current = new Set(items.map(({ handle }) => handle));
+  const restored = Map.groupBy(items, ({ oldHandle }) => oldHandle);
+  const findRestored = ({ kind, metadata: { name } }: PersistentVolume | Content, handle: string | undefined) => {
+    if (handle === undefined || current.has(handle)) return null;
+    const copies = restored.get(handle) ?? [];
+    if (copies.length === 1) return copies[0]!;
+    const reason =
+      copies.length === 0
+        ? `${handle} has not been restored; restore it under its old name, if it has a backup`
+        : `${handle} was restored as ${copies.map((copy) => `'${copy.name}'`).join(' and ')}; remove all but one`;
+    result.omit(kind, name, reason);
+    return null;
+  };
+
+  for (const old of resources.filter((each) => each.kind === 'PersistentVolume')) {
+    const volume = old.spec.csi?.driver === DRIVER_NAME && findRestored(old, old.spec.csi.volumeHandle);
+    if (volume) replaceVolume(result, old, volume, clusterId);
+  }
+  refuseAttached(resources, new Set(result.items.map(({ metadata }) => metadata.name)));
+
+  const owners = new Map(
+    resources
+      .filter((each) => each.kind === 'VolumeSnapshot')
+      .map((each) => [each.status?.boundVolumeSnapshotContentName, each]),
+  );
+  for (const old of resources.filter((each) => each.kind === 'VolumeSnapshotContent')) {
+    const handle = old.spec.source.snapshotHandle ?? old.status?.snapshotHandle;
+    const snapshot = old.spec.driver === DRIVER_NAME && findRestored(old, handle);
+    if (snapshot) replaceSnapshot(result, old, owners.get(old.metadata.name), snapshot);
+  }
+  return result;
+}
+
+function replaceVolume(result: Replacements, old: PersistentVolume, volume: InventoryItem, clusterId: string): void {
+  const { kind, metadata, spec, status } = old;
+  if (spec.claimRef === undefined) {
+    result.omit(kind, metadata.name, 'a claim of any namespace could bind it; set its claimRef');
+    return;
+  }
+  const isReleased = status?.phase === 'Released' || status?.phase === 'Failed';
+  if (isReleased && spec.persistentVolumeReclaimPolicy === 'Delete')
+    result.warnings.push(
+      `${kind} '${metadata.name}' has lost its claim; it gets the policy Retain, which keeps the restored volume`,
+    );
+  const capacityBytes = parseQuantity(spec.capacity?.['storage'] ?? '');
+  if (capacityBytes > volume.sizeBytes)
+    result.warnings.push(
+      `volume '${volume.name}' was restored with ${formatQuantity(volume.sizeBytes)}, but its ${kind} has ` +
+        `${formatQuantity(capacityBytes)}; grow it with \`archipelago volume resize\``,
+    );
+  // The claimRef keeps its uid: a bound claim accepts only a volume that has it.
+  result.add(kind, metadata, {
+    ...spec,
+    csi: { ...spec.csi, volumeHandle: volume.handle },
+    nodeAffinity: nodeAffinityOf(clusterId, spec.nodeAffinity?.required.nodeSelectorTerms),
+    ...(isReleased && { persistentVolumeReclaimPolicy: 'Retain' }),
+  });
+}
+
+/** The attacher reads the handle from the PersistentVolume, so a late detach would fence the new pod. */
+function refuseAttached(resources: readonly Resource[], replaced: ReadonlySet<string | undefined>): void {
+  const [first, ...others] = resources
+    .filter((each) => each.kind === 'VolumeAttachment')
+    .filter(({ spec }) => replaced.has(spec.source.persistentVolumeName));
+  if (first === undefined) return;
+  const { source, nodeName } = first.spec;
+  const more = others.length === 0 ? '' : ` (and ${plural(others.length, 'more attachment')})`;
+  throw new ArchipelagoError(
+    'in-use',
+    `PersistentVolume '${source.persistentVolumeName}' is still attached to ${nodeName}${more}`,
+    {
+      hint: 'stop the pods, and repeat the command when `kubectl get volumeattachments` no longer lists their volumes',
+    },
+  );
+}
+
+/**
+ * Only a pre-provisioned content can name a snapshot handle, and the snapshot controller binds it only to a
+ * VolumeSnapshot that names the content. So both are replaced. The VolumeSnapshot comes first, because the controller
+ * would take a new snapshot if the content were deleted before it.
+ */
+function replaceSnapshot(
+  result: Replacements,
+  { kind, metadata, spec }: Content,
+  owner: ResourceOf<'VolumeSnapshot'> | undefined,
+  { handle }: InventoryItem,
+): void {
+  const { namespace, name, uid } = spec.volumeSnapshotRef;
+  if (owner !== undefined)
+    result.add(owner.kind, owner.metadata, { ...owner.spec, source: { volumeSnapshotContentName: metadata.name } });
+  else if (uid !== undefined)
+    result.warnings.push(
+      `the input lacks VolumeSnapshot ${namespace}/${name} of ${kind} '${metadata.name}'; ` +
+        'if it still exists, repeat the command with the volumesnapshots of all namespaces',
+    );
+  const volumeSnapshotRef = owner === undefined ? spec.volumeSnapshotRef : { namespace, name };
+  result.add(kind, metadata, { ...spec, source: { snapshotHandle: handle }, volumeSnapshotRef });
+}
