@@ -55,6 +55,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/kubernetes.md': {
     Installation: KUBERNETES,
+    'Another kubelet directory or registry': KUBERNETES,
     'Creating a volume': KUBERNETES,
     'After a site restore': KUBERNETES,
     'When a host fails': { notRun: 'the Kubernetes cluster of the tests has one host' },

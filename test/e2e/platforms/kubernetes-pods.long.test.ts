@@ -11,6 +11,7 @@ import { buildPackage, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import type { Host } from '../support/host.ts';
 import { HOST_TOOLS, Hosts } from '../support/hosts.ts';
 import { addKubernetesHost, CONVERGE_TIMEOUT_MS, converge, KUBELET_SYSCTLS } from '../support/kubernetes/cluster.ts';
+import { dynamicSnapshot, SNAPSHOT_DEFINITIONS } from '../support/kubernetes/snapshots.ts';
 import { eventually, sleep } from '../support/wait.ts';
 
 const VOLUMES = ['ext4', 'xfs', 'block'] as const;
@@ -139,7 +140,7 @@ async function restartEverything(host: Host): Promise<void> {
   await host.run('systemctl start kubelet');
   await expectProgress(host);
 
-  // A longer outage of the node ends the controller, and with it the sidecars that would hold the lease.
+  // A longer outage of the node ends the controller, and the probes stop the idle sidecars that would hold the leases.
   const before = await controllerContainers(host);
   await host.run('systemctl stop archipelago-front@n1');
   await converge(async () => {
@@ -185,8 +186,8 @@ const INSTALLATIONS = {
       archipelago cluster init --listen ${host.address} --store-directory /srv/store`);
     return { host, directory: '/usr/share/archipelago' };
   },
-  npm: async (hosts: Hosts) => {
-    const host = await addKubernetesHost(hosts, { npm: true, directory: '/srv' });
+  npm: async (hosts: Hosts, kubeletDirectory?: string) => {
+    const host = await addKubernetesHost(hosts, { npm: true, directory: '/srv' }, kubeletDirectory);
     const directory = '/usr/local/lib/node_modules/archipelago';
     await host.run(`
       cp ${directory}/systemd/*.service /etc/systemd/system
@@ -196,22 +197,30 @@ const INSTALLATIONS = {
   },
 };
 
-const commandsOf = (section: string) => blocksOf('docs/guides/kubernetes.md', 'sh', section).join('');
+const GUIDE = 'docs/guides/kubernetes.md';
+const commandsOf = (section: string) => blocksOf(GUIDE, 'sh', section).join('');
 const readSysctls = () => Object.keys(KUBELET_SYSCTLS).map((name) => readFileSync(`/proc/sys/${name}`, 'utf8'));
 
-async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Promise<void> {
-  const sysctls = readSysctls();
-  const { host, directory } = await install(await Hosts.create());
+async function startWriters({ host, directory }: Installation): Promise<void> {
   await host.run(`
-    ${commandsOf('Installation').replace('/usr/share/archipelago', directory)}
+    cd ${directory}/kubernetes
     sed 's/name: archipelago/name: xfs/; s/fstype: ext4/fstype: xfs/' storage-class.yaml | kubectl apply -f -`);
   await apply(
     host,
     VOLUMES.flatMap((volume) => [claimOf(volume), podOf('writer', volume, WRITE)]),
   );
   await expectProgress(host);
+}
+
+async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Promise<void> {
+  const sysctls = readSysctls();
+  const { host, directory } = await install(await Hosts.create());
+  await host.run(commandsOf('Installation').replace('/usr/share/archipelago', directory));
+  await startWriters({ host, directory });
   for (const type of ['ext4', 'xfs'])
-    expect(await host.run(`kubectl exec writer-${type} -- grep ' /data ' /proc/mounts`)).toContain(` /data ${type} rw`);
+    expect(await host.run(`kubectl exec writer-${type} -- grep ' /data ' /proc/mounts`)).toMatch(
+      new RegExp(` /data ${type} rw.*,discard`),
+    );
 
   await restartEverything(host);
   expect(await phasesOf(host, 'writer')).toEqual(Array(3).fill('Running'));
@@ -237,28 +246,92 @@ async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Pr
   expect(readSysctls()).toEqual(sysctls);
 }
 
-async function loseAndRestoreSite(): Promise<void> {
-  const { host, directory } = await INSTALLATIONS.npm(await Hosts.create());
-  await host.run(commandsOf('Installation').replace('/usr/share/archipelago', directory));
-  const runPod = async (role: string, script: string) => {
-    await apply(host, [podOf(role, 'ext4', script)]);
-    await converge(async () => expect(await phasesOf(host, role)).toEqual(['Succeeded']));
-    await host.run('kubectl delete pods --all');
-    await converge(async () => expect(await host.run('archipelago volume mapped --json')).toBe('[]'));
-  };
-  await apply(host, [claimOf('ext4')]);
-  await runPod('writer', 'put 1');
+async function installWithOverlay(): Promise<Installation> {
+  const section = 'Another kubelet directory or registry';
+  const { host, directory } = await INSTALLATIONS.npm(await Hosts.create(), '/var/lib/k0s/kubelet');
   await host.run(`
-    archipelago backup create --all --to /srv/backups
+    ctr --namespace k8s.io images tag docker.io/library/busybox:1.37 registry.example.org/busybox:1.37
+    kubectl label node host1 archipelago=node
+    mkdir overlay; cd overlay
+    cat >kustomization.yaml <<'END'\n${blocksOf(GUIDE, 'yaml', section)[0]}END
+    ${commandsOf(section).replace('/usr/share/archipelago', directory)}`);
+  const rendered = await host.run('kubectl kustomize overlay');
+  expect(rendered).not.toMatch(/\/var\/lib\/kubelet|image: busybox/);
+  await apply(host, SNAPSHOT_DEFINITIONS);
+  // The Kustomize files must not break the plain ways to apply the directory.
+  await converge(() => host.run(`kubectl apply --dry-run=client --recursive -f ${directory}/kubernetes`));
+  return { host, directory };
+}
+
+async function handleOf(host: Host, name: string): Promise<string> {
+  const [clusterId] = /(?<=clusterId = ")\w+/.exec(await host.run('cat /srv/archipelago-data/n1/node.toml'))!;
+  return `${clusterId}-${JSON.parse(await host.run(`archipelago volume info ${name} --json`)).id}`;
+}
+
+const volumeOf = (host: Host, claim: string) => host.run(`kubectl get pvc ${claim} -o jsonpath={.spec.volumeName}`);
+
+/** Creates a claim that would fit the volumes, and expects that it gets a new one. */
+async function expectReserved(host: Host, name: string): Promise<void> {
+  await apply(host, [{ ...claimOf('block'), metadata: { name } }]);
+  await converge(async () => expect(await volumeOf(host, name)).not.toBe(''));
+  expect(await volumeOf(host, name)).toBe(await host.run(`kubectl get pvc ${name} -o jsonpath=pvc-{.metadata.uid}`));
+}
+
+async function loseAndRestoreSite(): Promise<void> {
+  const [register, print, replace, rebuild] = blocksOf(GUIDE, 'sh', 'After a site restore');
+  const { host, directory } = await installWithOverlay();
+  await startWriters({ host, directory });
+  const source = await volumeOf(host, 'ext4');
+  await host.run(`archipelago volume snapshot ${source} snapshot-1`);
+  await apply(host, dynamicSnapshot(await handleOf(host, source), await handleOf(host, 'snapshot-1')));
+  const lasts = await lastRecords(host);
+  await host.run('archipelago backup create --all --to /srv/backups');
+  expect(await phasesOf(host, 'writer')).toEqual(Array(3).fill('Running'));
+  // The writers end at their first I/O error. These pods keep the volumes attached after that.
+  await apply(
+    host,
+    VOLUMES.map((volume) => podOf('idler', volume, 'trap exit TERM; exec 3</data; sleep 1d & wait')),
+  );
+  await converge(async () => expect(await phasesOf(host, 'idler')).toEqual(Array(3).fill('Running')));
+  await host.run(`
     systemctl stop archipelago-front@n1 archipelago@n1; rm -r /srv/archipelago-data
     archipelago up --nodes 1 --detach; archipelago down; systemctl start archipelago@n1`);
   await converge(() => host.run('archipelago volume ls'));
-  const { volumes } = JSON.parse(await host.run('archipelago backup restore --all --from /srv/backups --json'));
-  const volume = volumes.find(({ name }: { name: string }) => name.startsWith('pvc-'));
-  await host.run(
-    `pv=${volume.name} old=${volume.oldHandle} new=${volume.newHandle}\n${commandsOf('After a site restore')}`,
+  await host.run('archipelago backup restore --all --from /srv/backups');
+  await expect(host.run(print!)).rejects.toThrow('is still attached to host1');
+
+  await host.run(`kubectl delete pods --all --timeout=5m\n${register}`);
+  await converge(() => host.run(print!));
+  await host.run(replace!);
+  await verify(host, lasts, () => 'put 1');
+  expect(await host.run('kubectl get volumesnapshotcontents -o jsonpath={..source.snapshotHandle}')).toBe(
+    await handleOf(host, 'snapshot-1'),
   );
-  await runPod('reader', 'get 1');
+
+  // Kubernetes loses its resources too.
+  await host.run('kubectl delete pods --all');
+  await converge(async () => expect(await host.run('kubectl get volumeattachments --output=name')).toBe(''));
+  await host.run(`
+    kubectl patch $(kubectl get pv -o name) -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
+    kubectl delete pvc,pv,volumesnapshots,volumesnapshotcontents --all
+    ${rebuild}`);
+  await expectReserved(host, 'other');
+  await apply(host, VOLUMES.map(claimOf));
+  await verify(host, lasts, () => 'put 1');
+  await useExistingVolume(host);
+}
+
+async function useExistingVolume(host: Host): Promise<void> {
+  await host.run('archipelago volume create web --size 40G');
+  const handle = await handleOf(host, 'web');
+  const [volume, claim] = blocksOf(GUIDE, 'yaml', 'Using an existing volume')[0]!
+    .replace('4f2a…-42', handle)
+    .replace('4f2a…', handle.split('-')[0]!)
+    .split('---\n');
+  await host.run(`kubectl create -f - <<'END'\n${volume}END`);
+  await expectReserved(host, 'earlier');
+  await host.run(`kubectl create -f - <<'END'\n${claim}END`);
+  await host.run('kubectl wait --for=jsonpath={.status.phase}=Bound --timeout=5m pvc/web');
 }
 
 requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'kubernetes-packages'])('pods on ext4, XFS and block volumes', () => {
@@ -268,5 +341,5 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'kubernetes-packages'])('pods on 
     );
   }
 
-  it('find their data after a site restore', { timeout: 30 * 60_000 }, loseAndRestoreSite);
+  it('find their data after the site was lost under them', { timeout: 30 * 60_000 }, loseAndRestoreSite);
 });

@@ -1,12 +1,14 @@
 /** Checks the manifests against the Kubernetes API types, and against the driver that they start. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Deployment } from 'kubernetes-types/apps/v1.d.ts';
 import type { CSIDriver } from 'kubernetes-types/storage/v1.d.ts';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { LAUNCHER, runToEnd } from '../../../chaos/process/programs.ts';
 import { DRIVER_NAME } from '../../../src/integrations/csi/identity.ts';
+import { blocksOf } from '../../support/manual.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const DIRECTORY = join(ROOT, 'kubernetes');
@@ -50,9 +52,12 @@ async function problemsOf(resources: readonly Resource[]): Promise<string> {
   return (await runToEnd(join(ROOT, 'node_modules/.bin/tsc'), [...options, program], { directory })).stdout;
 }
 
-const resources = readdirSync(DIRECTORY).flatMap((file) =>
-  parseAllDocuments(readFileSync(join(DIRECTORY, file), 'utf8')).map((document) => document.toJS() as Resource),
-);
+/** The files that `kubectl apply --recursive -f` reads. */
+const resources = globSync('**/*.{yaml,yml,json}', { cwd: DIRECTORY })
+  .sort()
+  .flatMap((file) =>
+    parseAllDocuments(readFileSync(join(DIRECTORY, file), 'utf8')).map((document) => document.toJS() as Resource),
+  );
 /** Custom resources have no built-in Kubernetes types. */
 const known = resources.filter(({ kind }) => kind !== 'VolumeSnapshotClass');
 
@@ -93,4 +98,24 @@ it('let the controller be updated without a spare host, and admit privileged pod
   });
   const labels = { 'pod-security.kubernetes.io/enforce': 'privileged' };
   expect(resources.find(({ kind }) => kind === 'Namespace')).toMatchObject({ metadata: { labels } });
+});
+
+it('stop each sidecar that holds a lease when its node is down, and report a VolumeAttributesClass', () => {
+  const { containers } = (resources.find(({ kind }) => kind === 'Deployment') as Deployment).spec!.template.spec!;
+  const probe = { httpGet: { port: 9808 } };
+  expect(containers.filter(({ args }) => args!.includes('--leader-election'))).toMatchObject(
+    Array(4).fill({ startupProbe: probe, livenessProbe: probe }),
+  );
+  const argumentsOf = (container: string) => containers.find(({ name }) => name === container)!.args;
+  expect(argumentsOf('health')).toContain('--http-endpoint=:9808');
+  expect(argumentsOf('provisioner')).toContain('--feature-gates=VolumeAttributesClass=true');
+});
+
+it('pass trims on and reserve an existing volume for its claim, in the guide too', () => {
+  const examples = blocksOf('docs/guides/kubernetes.md', 'yaml').flatMap((text) =>
+    parseAllDocuments(text).map((document) => document.toJS() as Resource),
+  );
+  const all = Object.groupBy([...resources, ...examples], ({ kind }) => kind);
+  expect(all['StorageClass']).toMatchObject(Array(2).fill({ mountOptions: ['discard'] }));
+  expect(all['PersistentVolume']).toMatchObject([{ spec: { claimRef: { namespace: 'default', name: 'web' } } }]);
 });

@@ -110,7 +110,11 @@ export function converge<Value>(expectation: () => Promise<Value>): Promise<Valu
 }
 
 /** Resolves when the host is a ready Kubernetes node, and `kubectl` works on it. */
-export async function addKubernetesHost(hosts: Hosts, options: HostOptions): Promise<Host> {
+export async function addKubernetesHost(
+  hosts: Hosts,
+  options: HostOptions,
+  kubeletDirectory = '/var/lib/kubelet',
+): Promise<Host> {
   const images = hosts.directory('images');
   const nspawn = [
     `--bind-ro=${KUBERNETES_PACKAGES}:/opt/kubernetes`,
@@ -121,7 +125,7 @@ export async function addKubernetesHost(hosts: Hosts, options: HostOptions): Pro
     '--capability=CAP_NET_ADMIN',
   ];
   const host = await hosts.add({ ...options, nspawn, cgroups: 'all' });
-  for (const [path, text] of Object.entries(configurationFiles())) {
+  for (const [path, text] of Object.entries(configurationFiles(kubeletDirectory))) {
     mkdirSync(dirname(host.path(path)), { recursive: true });
     writeFileSync(host.path(path), text);
   }
@@ -150,8 +154,9 @@ export async function addKubernetesHost(hosts: Hosts, options: HostOptions): Pro
   return host;
 }
 
-function configurationFiles(): Record<string, string> {
-  const units = Object.entries(COMPONENTS).map(([name, options]) => [
+function configurationFiles(kubeletDirectory: string): Record<string, string> {
+  const kubelet = [...COMPONENTS.kubelet, `--root-dir=${kubeletDirectory}`];
+  const units = Object.entries({ ...COMPONENTS, kubelet }).map(([name, options]) => [
     `/etc/systemd/system/${name}.service`,
     '[Unit]\nRequires=kubernetes-host.service\nAfter=kubernetes-host.service etcd.service containerd.service\n' +
       `[Service]\nExecStart=/opt/kubernetes/bin/${name} ${options.join(' ')}\nRestart=always\nRestartSec=3\n` +

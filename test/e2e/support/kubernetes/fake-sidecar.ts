@@ -1,20 +1,26 @@
 /**
  * Stands in for a CSI sidecar: Debian and conda-forge have none. `node fake-sidecar.ts ROLE OPTIONS...` runs in the
  * sidecar's container, with the options, mounts and service account of kubernetes/driver.yaml. Like the real ones, the
- * provisioner and the attacher wait for Probe at their start and exit when the driver's connection ends. They elect no
+ * provisioner and the attacher wait for Probe at their start, retry each failure for ever with a growing delay and with
+ * the resources of that moment, and notice the end of the driver's connection only at their next call. They elect no
  * leader.
  */
 import { readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Client, connectivityState, credentials, type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from 'kubernetes-types/core/v1.d.ts';
+import type { ObjectMeta } from 'kubernetes-types/meta/v1.d.ts';
 import type { CSINode, StorageClass, VolumeAttachment } from 'kubernetes-types/storage/v1.d.ts';
 import { ACCESS_MODE, type VolumeCapability } from '../../../../src/integrations/csi/messages.ts';
 import { FLAG, list, message, TEXT } from '../../../../src/integrations/csi/protobuf.ts';
 import { callsOf } from '../../../integrations/csi/calls.ts';
 
 const POLL_MS = 1_000;
+const FIRST_RETRY_MS = 1_000;
+const MAX_RETRY_MS = 5 * 60_000;
+const NODE_ID = 'csi.alpha.kubernetes.io/node-id';
 const STORAGE = 'apis/storage.k8s.io/v1';
 const MODES: Readonly<Record<string, number>> = {
   ReadWriteOnce: ACCESS_MODE.singleNodeMultiWriter,
@@ -27,7 +33,6 @@ const client = new Client(`unix:${options['csi-address']}`, credentials.createIn
   'grpc.max_reconnect_backoff_ms': POLL_MS,
 });
 const identity = callsOf(client, 'Identity');
-const controller = callsOf(client, 'Controller');
 
 async function api<Value>(method: string, path: string, body?: object): Promise<Value> {
   const token = readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token', 'utf8');
@@ -44,50 +49,79 @@ async function api<Value>(method: string, path: string, body?: object): Promise<
   return (await response.json()) as Value;
 }
 
-/** Polls a collection for ever. A failure is logged, and the next round tries again. */
-async function reconcile<Item>(path: string, handle: (item: Item) => Promise<void>): Promise<never> {
+/** Polls a collection for ever. Each item has its own backoff and runs by itself, as in the real work queues. */
+async function reconcile<Item extends { metadata?: ObjectMeta }>(
+  path: string,
+  handle: (item: Item) => Promise<void>,
+): Promise<never> {
+  const busy = new Set<string>();
+  const delaysMs = new Map<string, number>();
+  const attempt = async (key: string, item: Item) => {
+    busy.add(key);
+    try {
+      await handle(item);
+      delaysMs.delete(key);
+    } catch (error) {
+      const delayMs = delaysMs.get(key) ?? FIRST_RETRY_MS;
+      console.error(`${item.metadata!.name}: retrying in ${delayMs} ms: ${error}`);
+      delaysMs.set(key, Math.min(2 * delayMs, MAX_RETRY_MS));
+      await setTimeout(delayMs);
+    }
+    busy.delete(key);
+  };
   for (; ; await setTimeout(POLL_MS)) {
+    // The list may predate the result of an attempt that ends while it is fetched.
+    const skipped = new Set(busy);
     const { items } = await api<{ items: Item[] }>('GET', path).catch((error: unknown) => {
       console.error(error);
       return { items: [] };
     });
-    for (const item of items) await handle(item).catch(console.error);
+    for (const item of items) if (!skipped.has(item.metadata!.uid!)) void attempt(item.metadata!.uid!, item);
   }
 }
 
+/** The socket may not exist. */
+const isReady = async () => (await identity.Probe().catch(() => null))?.ready?.value === true;
+
 async function waitForDriver(): Promise<string> {
-  // The socket may not exist yet.
-  while (!(await identity.Probe().catch(() => null))?.ready?.value) await setTimeout(POLL_MS);
+  while (!(await isReady())) await setTimeout(POLL_MS);
   return (await identity.GetPluginInfo()).name;
 }
 
-function exitOnConnectionLoss(): void {
-  client.getChannel().watchConnectivityState(connectivityState.READY, Number.POSITIVE_INFINITY, () => process.exit(1));
+function controller() {
+  if (client.getChannel().getConnectivityState(false) !== connectivityState.READY) process.exit(1);
+  return callsOf(client, 'Controller');
+}
+
+function serveHealth(): void {
+  const port = Number(String(options['http-endpoint']).slice(1));
+  createServer(async (_, response) => response.writeHead((await isReady()) ? 200 : 500).end()).listen(port);
 }
 
 function capabilityOf(
   { volumeMode, accessModes }: Pick<PersistentVolumeSpec, 'volumeMode' | 'accessModes'>,
   fsType = '',
+  mountFlags: string[] = [],
 ): VolumeCapability {
   const accessMode = { mode: MODES[accessModes![0]!]! };
   return volumeMode === 'Block'
     ? { accessMode, block: {}, mount: null }
-    : { accessMode, block: null, mount: { fsType, mountFlags: [] } };
+    : { accessMode, block: null, mount: { fsType, mountFlags } };
 }
 
 async function provision(driver: string, { metadata, spec }: PersistentVolumeClaim): Promise<void> {
   if (spec!.volumeName || metadata!.annotations?.['volume.kubernetes.io/storage-provisioner'] !== driver) return;
-  const { parameters, reclaimPolicy } = await api<StorageClass>(
+  const { parameters, reclaimPolicy, mountOptions } = await api<StorageClass>(
     'GET',
     `${STORAGE}/storageclasses/${spec!.storageClassName}`,
   );
   const fsType = parameters?.['csi.storage.k8s.io/fstype'];
   const [, count, unit] = /^(\d+)([MG])i$/.exec(spec!.resources!.requests!['storage']!)!;
   const name = `pvc-${metadata!.uid}`;
-  const { volume } = await controller.CreateVolume({
+  const { volume } = await controller().CreateVolume({
     name,
     capacityRange: { requiredBytes: Number(count) * 2 ** (unit === 'G' ? 30 : 20), limitBytes: 0 },
-    volumeCapabilities: [capabilityOf(spec!, fsType)],
+    volumeCapabilities: [capabilityOf(spec!, fsType, mountOptions)],
     parameters: {
       'csi.storage.k8s.io/pvc/namespace': metadata!.namespace!,
       'csi.storage.k8s.io/pvc/name': metadata!.name!,
@@ -103,6 +137,7 @@ async function provision(driver: string, { metadata, spec }: PersistentVolumeCla
       volumeMode: spec!.volumeMode,
       storageClassName: spec!.storageClassName,
       persistentVolumeReclaimPolicy: reclaimPolicy,
+      mountOptions,
       capacity: { storage: String(volume!.capacityBytes) },
       claimRef: { namespace: metadata!.namespace, name: metadata!.name, uid: metadata!.uid },
       nodeAffinity: { required: { nodeSelectorTerms } },
@@ -113,7 +148,7 @@ async function provision(driver: string, { metadata, spec }: PersistentVolumeCla
 
 async function reclaim({ metadata, spec, status }: PersistentVolume): Promise<void> {
   if (status?.phase !== 'Released' || spec!.persistentVolumeReclaimPolicy !== 'Delete') return;
-  await controller.DeleteVolume({ volumeId: spec!.csi!.volumeHandle });
+  await controller().DeleteVolume({ volumeId: spec!.csi!.volumeHandle });
   await api('DELETE', `api/v1/persistentvolumes/${metadata!.name}`);
 }
 
@@ -123,14 +158,18 @@ async function attach(driver: string, { metadata, spec, status }: VolumeAttachme
   const volume = (await api<PersistentVolume>('GET', `api/v1/persistentvolumes/${spec.source.persistentVolumeName}`))
     .spec!;
   const { drivers } = (await api<CSINode>('GET', `${STORAGE}/csinodes/${spec.nodeName}`)).spec;
-  const target = { volumeId: volume.csi!.volumeHandle, nodeId: drivers.find(({ name }) => name === driver)!.nodeID };
+  const nodeId = drivers?.find(({ name }) => name === driver)?.nodeID ?? metadata!.annotations?.[NODE_ID];
+  if (nodeId === undefined) throw new Error(`the driver is not registered on ${spec.nodeName}`);
+  const target = { volumeId: volume.csi!.volumeHandle, nodeId };
   if (metadata!.deletionTimestamp) {
-    await controller.ControllerUnpublishVolume(target);
+    await controller().ControllerUnpublishVolume(target);
     await api('PATCH', path, { metadata: { finalizers: null } });
     return;
   }
-  await api('PATCH', path, { metadata: { finalizers: ['external-attacher/csi-archipelago'] } });
-  await controller.ControllerPublishVolume({ ...target, volumeCapability: capabilityOf(volume, volume.csi!.fsType) });
+  await api('PATCH', path, {
+    metadata: { finalizers: ['external-attacher/csi-archipelago'], annotations: { [NODE_ID]: nodeId } },
+  });
+  await controller().ControllerPublishVolume({ ...target, volumeCapability: capabilityOf(volume, volume.csi!.fsType) });
   await api('PATCH', `${path}/status`, { status: { attached: true } });
 }
 
@@ -171,12 +210,10 @@ function register(name: string): void {
 process.once('SIGTERM', () => process.exit(0));
 const driver = await waitForDriver();
 if (positionals[0] === 'csi-node-driver-registrar') register(driver);
+else if (positionals[0] === 'livenessprobe') serveHealth();
+else if (positionals[0] === 'csi-attacher')
+  await reconcile<VolumeAttachment>(`${STORAGE}/volumeattachments`, (each) => attach(driver, each));
 else {
-  exitOnConnectionLoss();
-  if (positionals[0] === 'csi-attacher')
-    await reconcile<VolumeAttachment>(`${STORAGE}/volumeattachments`, (each) => attach(driver, each));
-  else {
-    void reconcile('api/v1/persistentvolumes', reclaim);
-    await reconcile<PersistentVolumeClaim>('api/v1/persistentvolumeclaims', (each) => provision(driver, each));
-  }
+  void reconcile('api/v1/persistentvolumes', reclaim);
+  await reconcile<PersistentVolumeClaim>('api/v1/persistentvolumeclaims', (each) => provision(driver, each));
 }

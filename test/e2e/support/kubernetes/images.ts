@@ -17,7 +17,7 @@ const SIDECAR_FILES = [
   ),
 ];
 /** The other sidecars are idle. */
-const SIDECAR_ROLES = /csi-(?:provisioner|attacher|node-driver-registrar)/;
+const SIDECAR_ROLES = /csi-(?:provisioner|attacher|node-driver-registrar)|livenessprobe/;
 const IDLE = ['sh', '-c', 'trap exit TERM; sleep 365d & wait', 'idle'];
 const ENVIRONMENT = [
   'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
