@@ -16,7 +16,7 @@ import { checkCapability, fileSystemOf, isForReading } from './capabilities.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
 import { findOtherMount, publish, unpublish } from './target-mounts.ts';
-import { get, numberIn, topologyOf } from './volume-ids.ts';
+import { clusterIn, get, numberIn, topologyOf } from './volume-ids.ts';
 
 const GROWN_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
@@ -47,9 +47,10 @@ function stagingMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeS
       try {
         await mountStaged(api, devices, attachment, path, capability);
       } catch (error) {
-        // After a final error kubelet never unstages. A failure of the cleanup must not hide the cause from the pod.
-        if (isFinal(error) && (await findOtherMount(path)) === null)
-          await unstage(devices, volumeId, path).catch(() => undefined);
+        // After a final error kubelet never unstages.
+        if (!isFinal(error) || (await findOtherMount(path)) !== null) throw error;
+        // A failure of the cleanup must not hide the cause from the pod's events.
+        await unstage(devices, volumeId, path).catch(() => undefined);
         throw error;
       }
       return {};
@@ -65,8 +66,9 @@ function stagingMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeS
 
 async function unstage(devices: HostDevices, volumeId: string, path: string): Promise<void> {
   await unmount(path);
-  const id = numberIn(volumeId);
-  if (id !== null) await devices.detach(id);
+  // A volume of this cluster may have the number of a lost cluster's handle.
+  const [id, clusterId] = [numberIn(volumeId), clusterIn(volumeId)];
+  if (id !== null && clusterId !== null) await devices.detach(id, clusterId);
 }
 
 function attachForStaging(

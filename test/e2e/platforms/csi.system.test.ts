@@ -79,6 +79,8 @@ requireTools(['root', 'perl', 'losetup', 'mkfs.ext4', 'resize2fs', 'blkid', 'fsc
     await driver.node.NodeUnpublishVolume(oldPod);
     await driver.node.NodeUnstageVolume(oldPod);
     await driver.controller.ControllerUnpublishVolume(oldPod);
+    const sameNumber = oldPod.volumeId.replace(/\d+$/, pod.volumeId.split('-')[1]!);
+    await driver.node.NodeUnstageVolume({ ...oldPod, volumeId: sameNumber });
     expect(await driver.devices.list()).toHaveLength(1);
     expect(readFileSync(pod.file, 'utf8')).toBe(data);
     writeFileSync(pod.file, 'not fenced', { flush: true });

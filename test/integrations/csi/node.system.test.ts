@@ -213,7 +213,7 @@ describe('staging', () => {
     host.detach.mockImplementation(async () => void expect(mounted()).toEqual([]));
     for (const each of [volumeId, volumeId, 'unknown'])
       await csi.node.NodeUnstageVolume({ volumeId: each, stagingTargetPath });
-    expect(host.detach.mock.calls).toEqual([[id], [id]]);
+    expect(host.detach.mock.calls).toEqual(Array(2).fill([id, csi.clusterId]));
   });
 });
 
