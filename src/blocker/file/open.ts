@@ -30,14 +30,17 @@ async function openPinned(options: FileStoreOptions, pin: PinnedDirectory): Prom
   const reserve = options.reserve === undefined ? null : new Reserve(pin.path, clock, log);
   const isNfs = await isOnNfs(pin.path);
   const system = pinnedFiles(isNfs ? nfsFiles : systemFiles, pin);
-  // No client relies on a status record, so a node can also record its stop in a displaced store.
   const files = options.files ?? filesFor('log', system, reserve, sharedDirectory);
   // Garbage collection can do without the registry backup, which may be large.
   const backupFiles = options.files ?? filesFor('page', completingInPlace(system, pin), reserve, sharedDirectory);
   return Object.assign(await openVolumes(options, pin, reserve, isNfs), {
     pin,
     readStatusRecord: (node: string) => readStatusRecord(files, directory, node),
-    writeStatusRecord: (node: string, record: Uint8Array) => writeStatusRecord(files, directory, node, record),
+    async writeStatusRecord(node: string, record: Uint8Array) {
+      // This write is the node's test of its store, so it fails with the cause instead of waiting.
+      await pin.expectInPlace();
+      await writeStatusRecord(files, directory, node, record);
+    },
     incarnation: () => readIncarnation(files, directory, clusterId),
     beginIncarnation: (incarnation: number) => writeIncarnation(files, directory, clusterId, incarnation),
     backups: backupPartsIn(backupFiles, directory),

@@ -54,7 +54,7 @@ describe.each([
     }).map(([name, write]) => write.then(() => name));
     expectBytes(await readOf(store.immutableObject(generationOf(2), 0), 0, OLD.length), OLD);
     expect((await collect(store.listLogs())).flat()).toContain(1);
-    await expect(store.pin?.expectInPlace()).rejects.toThrow(`${path} ${cause}`);
+    await expect(store.writeStatusRecord('n1', pattern(3, 256))).rejects.toThrow(`${path} ${cause}`);
     expect(await Promise.race([...writes, sleep(100, 'none')])).toBe('none');
     expect(list()).toEqual(before);
 

@@ -157,11 +157,12 @@ suite('a write-back failure', () => {
   });
 
   it('is reported on a file system that has replaced a detached one', async () => {
-    const running = await open();
+    const errorDescriptor = openSync(disk.path, 'r');
     const detached = disk;
     disk = new OvercommittedDisk(`${directory}/xfs-backing`, `${directory}/xfs`, 'xfs');
     spawnSync('mount', ['--bind', disk.path, detached.path]);
     try {
+      const running = await open({ directory: `${detached.path}/store`, errorDescriptor });
       const its = await prepared(await open(), 1);
       disk.fill();
       await write(its, 1);

@@ -100,6 +100,7 @@ suite('the store', () => {
     await eventually('the data process is replaced', () => writer.disconnects > 0);
     await eventually('the gateway is replaced', () => cluster.filesPid('n1') !== gateway);
     await writer.progress(50);
+    // The new gateway may not listen yet.
     const upload = () => account.status('PUT', 'box/new', new Uint8Array(100_000).fill(1)).catch(() => null);
     await eventually('uploads continue', async () => (await upload()) === 201);
     await writer.stop();
