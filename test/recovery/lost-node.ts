@@ -14,6 +14,7 @@ import { Run } from '../../chaos/sim/model/run.ts';
 import { submit } from '../../chaos/sim/ownership/io.ts';
 import type { AdminRequest } from '../../src/api/client.ts';
 import type { Command } from '../../src/registry/index.ts';
+import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { takeSnapshot } from '../../src/services/volumes/handlers.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE } from '../../src/volume/index.ts';
 import { NOON } from '../registry/harness.ts';
@@ -21,7 +22,7 @@ import { NOON } from '../registry/harness.ts';
 export const GEOMETRY = { sizeBytes: 1 << 22, blockSizeBytes: 1 << 22 };
 export const DATA = new Uint8Array(4096).fill(7);
 
-export async function setUp(level = 5) {
+export async function setUp(level: number = LATEST_LEVEL) {
   const cluster = new Cluster({ collectsByItself: false });
   const run = new Run(cluster);
   const node = cluster.newName();

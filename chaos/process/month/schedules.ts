@@ -4,7 +4,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { expectSame, isExplained, poll, STEADY_NODE } from './commands.ts';
-import { FINISH_DAY } from './context.ts';
 import { DATABASE } from './guests/database.ts';
 import { type Disk, recordStates, type States } from './guests/disk.ts';
 import { type Fleet, type FleetContext, SNAPSHOTS, WITH_BACKUPS, WITH_SNAPSHOTS } from './guests/fleet.ts';
@@ -45,7 +44,6 @@ export class Schedules {
     await request('createSchedule', { body: { ...diskBackups, labels: WITH_BACKUPS, cron, keep: plan.keptBackups } });
   }
 
-  /** Needs feature level 5. */
   async createSiteSchedule(): Promise<void> {
     const { request, plan, siteBackups } = this.month;
     const key = randomBytes(32);
@@ -149,7 +147,7 @@ export class Schedules {
 
   /** Returns the start of the run. One that a fault has failed is repeated once, as it would be within a real day. */
   private async run(name: string, repaired: Promise<void>): Promise<string> {
-    const { day, count, violation, faults, diskBackups } = this.month;
+    const { count, violation, faults, diskBackups } = this.month;
     const startedMs = performance.now();
     const previous = this.lastStarts.get(name);
     const first = await this.attempt(name, false);
@@ -161,9 +159,7 @@ export class Schedules {
     if (unexplained.length > 0 && !lacksTarget) violation('schedule', `${name} failed: ${JSON.stringify(unexplained)}`);
     await repaired;
     count('repeatedRuns');
-    // Below level 5, only a new run is possible, which displaces an older one.
-    if (day < FINISH_DAY && name === SNAPSHOTS) this.snapshots.length = 0;
-    const second = await this.attempt(name, day >= FINISH_DAY);
+    const second = await this.attempt(name, true);
     if (!second.ok) violation('schedule', `${name} failed without a fault: ${JSON.stringify(second.failures)}`);
     return second.startedAt;
   }

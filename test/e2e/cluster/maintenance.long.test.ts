@@ -1,4 +1,4 @@
-/** Drains and maintenance with real daemons and a verifying writer, first beside the previous version. */
+/** Drains and maintenance with real daemons and a verifying writer, first beside 0.4.0, which records neither. */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';

@@ -8,6 +8,7 @@ import { HEALTH_CODES } from '../../../src/api/health-codes.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { cli } from '../../gateway/cli/run.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.ts';
+import { earlierVersion } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts';
@@ -21,6 +22,7 @@ import {
   PARTIAL_UPGRADE,
   previousLauncher,
   UNFINISHED_UPGRADE,
+  UPGRADE_WITHOUT_PROBES,
 } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
 import { failedWriteBack, KILLED_OSD, MISSING_MANAGER, STORE_FAULTS } from '../support/health/store-faults.ts';
@@ -115,10 +117,16 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
     testFaults([failedWriteBack(() => disk)], cluster);
   });
 
-  describe('of version 0.4.0', () => {
+  describe('of the previous version', () => {
     const start = async (nodes: number) => startCluster({ ...SINGLE, nodes, launcher: await previousLauncher() });
     testFaults([PARTIAL_UPGRADE], () => start(3));
     testFaults([UNFINISHED_UPGRADE], () => start(1));
+  });
+
+  describe('of version 0.4.0', () => {
+    const start = async (nodes: number) =>
+      startCluster({ ...SINGLE, nodes, launcher: `${await earlierVersion(4)}/bin/archipelago.js` });
+    testFaults([UPGRADE_WITHOUT_PROBES], () => start(3));
 
     it('are assessed by the CLI, where a missing check is only a note', async () => {
       const cluster = await start(1);

@@ -1,16 +1,15 @@
-/** This version and 0.4.0 take turns on one backup target. */
+/** This version and a release take turns on one backup target. */
 import { globSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, it } from 'vitest';
 import { createBackup } from '../../../src/backup/create.ts';
-import { earlierVersion } from '../../support/released.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../support/released.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
-import { daemonTest } from '../support/daemon-test.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
 
-daemonTest('shares a backup target with 0.4.0', async () => {
-  const released = join(await earlierVersion(4), 'bin', basename(LAUNCHER));
+it.each([4, PREVIOUS_LEVEL] as const)('shares a backup target with the release of level %i', async (level) => {
+  const released = join(await earlierVersion(level), 'bin', basename(LAUNCHER));
   const cluster = await startCluster({ nodes: 1 });
   const { path, context, fill, write, hash } = backupsAt(cluster.admin('n1'));
   const environment = { ARCHIPELAGO_SOCKET: cluster.node('n1').adminSocket };
@@ -45,7 +44,7 @@ daemonTest('shares a backup target with 0.4.0', async () => {
   expect(inherited).toMatchObject({ base: scattered.id });
   await expectRestore(newer, inherited.id);
 
-  // 0.4.0 removes the base and prunes the new uploads just before the pending manifest arrives.
+  // The release removes the base and prunes the new uploads just before the pending manifest arrives.
   await write('disk', 0, 4096);
   const { target } = context;
   const overtaken: typeof target.write = async (key, content) => {

@@ -89,11 +89,11 @@ daemonTest('nodes of 0.2.0 interoperate with this version', async () => {
   for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
 });
 
-daemonTest('nodes of 0.3.0 interoperate with this version, and can roll back until the upgrade is finished', () =>
-  expectUpgradeAndRollback(3),
+it.each([3, 4] as const)('nodes of level %i interoperate with this version, and can roll back', (level) =>
+  expectUpgradeAndRollback(level),
 );
 
 // The previous version is repeated here, because this tier draws a fresh seed.
-it.each([1, 2, 3, 4] as const)('the version of level %i applies random registry logs as this one does', (level) =>
+it.each([1, 2, 3, 4, 5] as const)('the version of level %i applies random registry logs as this one does', (level) =>
   expectEqualRegistries(level, level),
 );

@@ -5,10 +5,11 @@ import { cpSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } 
 import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { expect, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { type FileService, requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
 import { VERSION } from '../../../src/daemon/version.ts';
-import { earlierVersion } from '../../support/released.ts';
+import { versionOf } from '../../../src/registry/levels.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
@@ -77,9 +78,12 @@ async function expectDocumentLimit({ storageUrls, token }: FileService): Promise
 }
 
 requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () => {
-  daemonTest('of version 0.4.0 keeps serving, and asks for a restart to run jobs', async () => {
+  const forEachRelease = it.each([4, PREVIOUS_LEVEL] as const);
+
+  forEachRelease('of level %i keeps serving, and asks for a restart to run jobs', async (level) => {
+    const version = versionOf(level);
     await mockS3Endpoint();
-    const { cluster, home } = await startInstalled(await earlierVersion(4));
+    const { cluster, home } = await startInstalled(await earlierVersion(level));
     const target = temporaryDirectory();
     await cluster.json('volume', 'label', 'disk', 'backup=yes');
     const schedule = ['--label', 'backup=yes', '--cron', '@yearly', '--keep', '1', '--to', target];
@@ -89,9 +93,9 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
     // The old data process opens its first object index, and the old gateway starts its digest threads.
     const service = await serveObjects(cluster, 'box');
     await expectRoundTrip(service, 'old-processes');
-    expect(await cluster.admin('n1').call('GET', '/v1/openapi.json')).toMatchObject({ info: { version: '0.4.0' } });
+    expect(await cluster.admin('n1').call('GET', '/v1/openapi.json')).toMatchObject({ info: { version } });
 
-    const restart = `node n1 runs version 0.4.0, but version ${VERSION} is installed; restart the node`;
+    const restart = `node n1 runs version ${version}, but version ${VERSION} is installed; restart the node`;
     const jobs = ['scrub run', 'volume hash monday', 'volume du', 'schedule run nightly'];
     for (const command of jobs) await expectFailure(cluster, command, restart);
     // Within a node, only the backup process loads the S3 client.
@@ -121,8 +125,8 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
     await qemuIo(cluster.uri('disk', 'n1'), 'read -P 0x11 0 1M', 'read -P 0x22 1M 1M');
   });
 
-  daemonTest('of version 0.4.0 asks for a restart to adopt', async () => {
-    const { cluster, home } = await startInstalled(await earlierVersion(4));
+  forEachRelease('of level %i asks for a restart to adopt', async (level) => {
+    const { cluster, home } = await startInstalled(await earlierVersion(level));
     await cluster.down();
     await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
     await cluster.up();

@@ -15,6 +15,7 @@ import {
   ObjectService,
   type ObjectServiceOptions,
 } from '../../../src/objects/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
 
@@ -102,7 +103,7 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
   } = parts;
   // The owner has the level that the gateway saw last.
   let isAtLevel4 = parts.supports === undefined;
-  const level = () => (isAtLevel4 ? (parts.level?.() ?? 5) : 3);
+  const level = () => (isAtLevel4 ? (parts.level?.() ?? LATEST_LEVEL) : 3);
   const rules = { level, limits: parts.limits };
   const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, ...rules });
   const data = new ObjectData({

@@ -12,6 +12,7 @@ import { type DamageCommand, DamageRecord } from '../../../src/objects/damage/re
 import type { ObjectService, StoredObject } from '../../../src/objects/index.ts';
 import { Scrub, type ScrubOptions } from '../../../src/objects/scrub/scrub.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { SCRUB_START } from '../../../src/registry/scrub.ts';
 import { type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld, signedIn } from '../../gateway/swift/world.ts';
@@ -62,7 +63,7 @@ export class StoreFixture {
     };
   }
 
-  static async create(level = 5): Promise<StoreFixture> {
+  static async create(level: number = LATEST_LEVEL): Promise<StoreFixture> {
     const fixture = new StoreFixture(level);
     await fixture.request('PUT', '');
     return fixture;
