@@ -8,6 +8,8 @@ export default defineConfig({
   plugins: reloads ? [] : [sharedProcess],
   test: {
     include: process.env['MUTANT_TESTS']?.split(' ') ?? [],
+    // The `longOnly` tests of these files detect mutants too.
+    env: { ARCHIPELAGO_TEST_TIER: 'long' },
     setupFiles: ['./test/support/setup.ts', ...(reloads ? [] : ['./scripts/mutants/setup.ts'])],
     // Stryker times each run and reports timeouts separately. A timeout of Vitest on a busy machine
     // would count as a failed assertion.

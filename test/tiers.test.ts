@@ -23,7 +23,11 @@ it('CI has a scenario for each feature folder of test/e2e, and for each platform
   const inCi = [...SYSTEM, ...SYSTEM_ON_CEPH].filter((file) => /^ *(it|daemonTest)[.(]/m.test(read(file)));
   const folders = new Set(globSync('test/e2e/*/*.test.ts', { cwd: ROOT }).map((file) => `${dirname(file)}/`));
   folders.delete('test/e2e/soak/');
-  const named = ['manual/readme', 'manual/guides', 'platforms/ganeti', 'platforms/qemu', 'platforms/vlmc'];
+  const named = [
+    'manual/readme',
+    'manual/guides',
+    ...['csi', 'ganeti', 'qemu', 'vlmc'].map((name) => `platforms/${name}`),
+  ];
   const prefixes = [...folders, ...named.map((name) => `test/e2e/${name}`)];
   expect(prefixes.filter((prefix) => !inCi.some((file) => file.startsWith(prefix)))).toEqual([]);
 });

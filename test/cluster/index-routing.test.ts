@@ -13,6 +13,7 @@ import { type Caller, fromJson, toJson } from '../../src/rpc/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../net/hosts.ts';
 import { CONTAINER, OwnerCluster } from '../objects/owner-cluster.ts';
 import { settle } from '../objects/support.ts';
+import { longOnly } from '../support/long-only.ts';
 
 const LOOK = { ...CONTAINER, name: null };
 
@@ -95,7 +96,7 @@ describe('a drained node', () => {
   });
 });
 
-it.each([false, true])(
+longOnly(it.each([false, true]))(
   'a forwarded listing is complete when its records exceed the largest response (reverse: %s)',
   async (reverse) => {
     const { nodes } = await threeNodes();

@@ -5,6 +5,7 @@ import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { SpaceMeter } from '../../src/blocker/index.ts';
 import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
 import type { SpaceScanOptions } from '../../src/mapper/usage/scan.ts';
+import { runsInTier } from '../support/long-only.ts';
 import { SEED } from '../support/seed.ts';
 import { aged, partial } from './core/support.ts';
 import { GcFixture } from './gc/fixture.ts';
@@ -187,7 +188,7 @@ describe('a space scan', () => {
       await model.collect();
       expect(before - bytesOf(await fixture.stored())).toBe(usageOf(report, removed)!.exclusiveBytes);
     });
-    await fc.assert(property, { seed: SEED, numRuns: 50 });
+    await fc.assert(property, { seed: SEED, numRuns: runsInTier(50) });
   });
 
   /** Enough for the maps, but only for half of the items. */

@@ -7,6 +7,7 @@ import { NbdClient } from '../../src/nbd/client.ts';
 import * as nbd from '../../src/nbd/protocol.ts';
 import { RamVolume } from '../gateway/nbd/ram-device.ts';
 import { noise, scratchDirectory, serve, uint32, until } from '../gateway/nbd/support.ts';
+import { longOnly } from '../support/long-only.ts';
 
 const MIB = 1024 * 1024;
 const GREETING = Buffer.concat([Buffer.from('NBDMAGICIHAVEOPT'), Buffer.from([0, 3])]);
@@ -183,7 +184,7 @@ it('a missing listener and an aborted signal give clear errors', async () => {
   complete();
 });
 
-it("requests above the server's maximum size are split", async () => {
+longOnly(it)("requests above the server's maximum size are split", async () => {
   const volume = new RamVolume(80 * MIB);
   const { uri } = await serve({ v: volume });
   const client = await NbdClient.connect(uri('v'));

@@ -7,6 +7,7 @@ import { SCHEDULE_OPERATIONS } from '../../../chaos/sim/model/operations/schedul
 import { execute } from '../../../chaos/sim/model/plan.ts';
 import { Prng } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { runsInTier } from '../../support/long-only.ts';
 import { seedRange } from '../seeds.ts';
 
 const BY_NAME = new Map([...OPERATIONS, ...SCHEDULE_OPERATIONS, ...VOLUME_BACKUPS].map((each) => [each.name, each]));
@@ -31,7 +32,7 @@ it.each([
     names: ['create', 'write', 'backup create', 'cluster backup', 'write', 'backup create', 'gc run', 'all nodes lost'],
   },
 ])('the model agrees when $title', async ({ level, names }) => {
-  for (const seed of seedRange(1, 30)) {
+  for (const seed of seedRange(1, runsInTier(30))) {
     const random = new Prng(seed).fork();
     const steps = names.map((name) => ({ operation: BY_NAME.get(name)!, seed: random.next32() }));
     const settings = { level, nodes: 2, isStoreExact: seed % 2 === 0, collectsByItself: false, lagSeed: seed };

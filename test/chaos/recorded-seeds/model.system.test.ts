@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { BUGS } from '../../../chaos/sim/model/bugs.ts';
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
 import { runSeed } from '../../../chaos/sim/scenario.ts';
-import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, runClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
   ...['write', 'snapshot', 'clone', 'revert', 'grow', 'shrink', 'rename', 'label', 'remove'],
@@ -64,8 +64,9 @@ const EVENTS = [
 
 it('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
   // Few runs restore without a file, accept a doubtful volume, or lose users.
-  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 82, 88]);
-  expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 65, 82]);
+  const rare = { ...(await runClean(MODEL, 28, 4)).counts, ...(await runClean(MODEL, 88, 4)).counts };
+  expect(EVENTS.filter((event) => !counts.has(event) && !(event in rare))).toEqual([]);
 });
 
 it('a volume that was found by its log does not read as empty once that log is gone', async () => {

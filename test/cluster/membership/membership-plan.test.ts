@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type MembershipView, nextMembers } from '../../../src/cluster/membership/membership-plan.ts';
+import { runsInTier } from '../../support/long-only.ts';
 
 const names = (text: string) => text.split(' ').filter((name) => name !== '');
 const bare = (name: string) => name.replace(/[*!?~]/g, '');
@@ -137,7 +138,7 @@ describe('any view', () => {
         // Any further step only adds voters, after their number was reduced to remove one.
         if (after !== null) expect(after.voters.length).toBeGreaterThan(wanted.voters.length);
       }),
-      { numRuns: 2000 },
+      { numRuns: runsInTier(2000) },
     );
   });
 });

@@ -78,7 +78,7 @@ suite('garbage collection', () => {
     expect(stored(cluster())).toEqual(before);
   });
 
-  it('runs concurrently with writes and with the creation and removal of snapshots', async () => {
+  longOnly(it)('runs concurrently with writes and with the creation and removal of snapshots', async () => {
     await cluster().createVolume('busy', '64M', 'n1');
     const fio = fioVerify({ uri: cluster().uri('busy', 'n1'), seconds: 20, size: '48m' });
     await eventually('fio writes', async () => (await cluster().info('busy')).allocatedBytes > 8 * 1024 ** 2);

@@ -13,6 +13,7 @@ import {
   createChecksum,
 } from '../../../src/gateway/s3/body/checksums.ts';
 import { ChunkDecoder } from '../../../src/gateway/s3/body/chunk-decoder.ts';
+import { runsInTier } from '../../support/long-only.ts';
 import { codeOf, Signing, type Unsigned } from './signing.ts';
 
 const SIGNED = 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD';
@@ -66,7 +67,7 @@ describe('checksums', () => {
           expect(combineCrcs(algorithm, values)).toBe(expected);
         },
       ),
-      { seed: 1, numRuns: 150 },
+      { seed: 1, numRuns: runsInTier(150) },
     ));
 
   it('combines the CRCs of parts above 4 GiB', () => {
@@ -152,7 +153,7 @@ describe('an aws-chunked body', () => {
           parts.push(framed.subarray(at, at + sizes[parts.length % sizes.length]!));
         expect(await receive(request, ...parts)).toEqual(expected);
       }),
-      { seed: 2, numRuns: 150 },
+      { seed: 2, numRuns: runsInTier(150) },
     ));
 
   it('is refused if it is truncated, and never yields other data after a flipped bit', () =>
@@ -167,7 +168,7 @@ describe('an aws-chunked body', () => {
           expect(await receive(request, flipped)).toBeOneOf([expect.any(String), expected]);
         }
       }),
-      { seed: 3, numRuns: 80 },
+      { seed: 3, numRuns: runsInTier(80) },
     ));
 
   it('is refused with reordered chunks, without signatures, or with a replaced trailer', async () => {

@@ -5,6 +5,7 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
 import { DUMMY_HASH, hashKey, newKey, verifyKey } from '../../../src/objects/auth/keys.ts';
 import { signToken } from '../../../src/objects/auth/tokens.ts';
+import { longOnly } from '../../support/long-only.ts';
 import type { RequestHeaders } from './client.ts';
 import { TOKEN_SECRET, Users } from './users.ts';
 import { newWorld } from './world.ts';
@@ -133,7 +134,7 @@ describe('a token', () => {
     expect(lookups).toHaveBeenCalledTimes(2);
   });
 
-  it('leaves the cache when 10,000 other valid tokens are used, but not because of invalid ones', async () => {
+  longOnly(it)('leaves the cache after 10,000 other valid tokens, but not after invalid ones', async () => {
     const lookups = vi.spyOn(users, 'user');
     const isCached = async () => {
       lookups.mockClear();

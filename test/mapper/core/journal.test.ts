@@ -4,6 +4,7 @@ import { concatBytes, crc32, type Epoch, type VolumeId, viewOf } from '../../../
 import { frameSeed, type JournalTail } from '../../../src/mapper/core/journal.ts';
 import { decodeSegments, type Replay } from '../../../src/mapper/core/replay.ts';
 import type { MapChange } from '../../../src/mapper/core/types.ts';
+import { runsInTier } from '../../support/long-only.ts';
 import {
   anyChange,
   cut,
@@ -440,7 +441,7 @@ describe('a random journal', () => {
         const other = readPrefix(written, found, 'boot-b');
         if (other !== null && !inLast) expect(other.changes.length).toBeLessThanOrEqual(written.marked);
       }),
-      { numRuns: 500 },
+      { numRuns: runsInTier(500) },
     );
   });
 
@@ -479,7 +480,7 @@ describe('a random journal', () => {
         const again = read([...found, next.found], 'boot-c');
         expect(again.changes).toEqual([...written.changes.slice(0, written.marked), plain(1, 77)]);
       }),
-      { numRuns: 500 },
+      { numRuns: runsInTier(500) },
     );
   });
 
@@ -523,7 +524,7 @@ describe('a random journal', () => {
         const next = new Segment(nextSegment, tail, { bootId: 'boot-b' }).append([plain(1, 77)]);
         expect(readSelfContained([...found, next.found], 'boot-c').changes).toEqual([...changes, plain(1, 77)]);
       }),
-      { numRuns: 500 },
+      { numRuns: runsInTier(500) },
     );
   });
 });

@@ -9,6 +9,7 @@ import type { BlockEntry } from '../../../src/mapper/core/entry.ts';
 import { decodePage } from '../../../src/mapper/core/page.ts';
 import { entryChange } from '../../../src/mapper/core/types.ts';
 import { PageWalk } from '../../../src/mapper/core/walk.ts';
+import { runsInTier } from '../../support/long-only.ts';
 import { SEED } from '../../support/seed.ts';
 import {
   absent,
@@ -151,7 +152,7 @@ it('has the entries, references and differences of a map that is never split', (
       if (evicts) expect(split.map.evict(0)).toBe(0);
     }
   });
-  fc.assert(property, { seed: SEED, numRuns: 150 });
+  fc.assert(property, { seed: SEED, numRuns: runsInTier(150) });
 });
 
 describe('a page with a valid checksum is corrupt', () => {

@@ -6,6 +6,7 @@ import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { type DiffRange, diffMaps } from '../../../src/mapper/core/diff.ts';
 import { SUB_BLOCKS, sourceAt } from '../../../src/mapper/core/entry.ts';
 import { PageWalk } from '../../../src/mapper/core/walk.ts';
+import { runsInTier } from '../../support/long-only.ts';
 import {
   absent,
   aged,
@@ -153,7 +154,7 @@ describe('a diff', () => {
           }
         }
       }),
-      { numRuns: 60 },
+      { numRuns: runsInTier(60) },
     );
   });
 
@@ -209,7 +210,7 @@ describe('a walk', () => {
         expect(objects).toEqual(expected);
         for (const { root } of built) if (root !== null) expect(walked.has(root.generation, root.sequence)).toBe(true);
       }),
-      { numRuns: 60 },
+      { numRuns: runsInTier(60) },
     );
   });
 

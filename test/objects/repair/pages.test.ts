@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { startJob } from '../../../src/api/job.ts';
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { CONTAINER, MAINTENANCE_MS } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';
 import { DamagedIndex, isReportedLost, nameOf, objectKeyOf, PUBLIC } from './damaged-index.ts';
@@ -35,7 +36,7 @@ it('leaves a sound index and its owner alone, and removes the mark of a recovery
   ]);
 });
 
-it('loses exactly the objects below each page, be it a leaf, an inner page or the root', async () => {
+longOnly(it)('loses exactly the objects below each page, be it a leaf, an inner page or the root', async () => {
   const pages = (await DamagedIndex.create(DEEP)).pages();
   expect(pages[0]!.level).toBe(2);
   for (const place of pages.keys()) {

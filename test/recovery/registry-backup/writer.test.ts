@@ -18,6 +18,7 @@ import { invalidateSets, readCopies, removeSets } from '../../../src/recovery/re
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { creation, epoch, RegistryHarness } from '../../registry/harness.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const NOTHING = new Uint8Array(0);
@@ -393,7 +394,7 @@ it('removes the backups of earlier incarnations only once its own includes the a
   expect(await sets()).toBe(1);
 });
 
-it('is always a consistent past state under random faults, and never regresses', async () => {
+longOnly(it)('is always a consistent past state under random faults, and never regresses', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const chance = new Prng(seed);
     const group = new Group();

@@ -6,6 +6,7 @@ import type { ImageSink } from '../../../src/images/copy.ts';
 import { limitedSink, type UnpackLimit } from '../../../src/images/limits.ts';
 import { unpackLimits } from '../../../src/services/disk-objects/unpack-limits.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { type AccountCluster, newAccountCluster } from '../accounts/account-cluster.ts';
 
 const MIB = 2 ** 20;
@@ -57,7 +58,7 @@ it('unpacking stops when a compressed image file outgrows the requested size', a
   });
 });
 
-it('a clone survives a concurrent smaller one, and is charged until the object is deleted', async () => {
+longOnly(it)('a clone survives a concurrent smaller one, and is charged until the object is deleted', async () => {
   const file = await upload('disk.raw.gz', Buffer.concat([compressed(1, 4), compressed(0, 4), compressed(1, 4)]));
   const clones = await Promise.allSettled(
     [MIB, 12 * MIB].map((size) => cluster.admin.request('cloneFile', { body: { file, name: `vm${size}`, size } })),

@@ -5,6 +5,7 @@ import type { EventView, StreamMessage } from '../../../src/api/events.ts';
 import type { Command } from '../../../src/registry/index.ts';
 import { logIndexOf } from '../../../src/services/events/history.ts';
 import { creation, epoch, id, life } from '../../registry/harness.ts';
+import { runsInTier } from '../../support/long-only.ts';
 import { LogCluster } from './log-cluster.ts';
 
 const NODES = ['a', 'b', 'c'];
@@ -72,7 +73,7 @@ describe('a client that moves between nodes', () => {
       const { received, visible } = await run(plan, 1000, false);
       expect(sentences(received)).toEqual(created(...visible.map((index) => `v${index}`)));
     });
-    await fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: runsInTier(60) });
   });
 
   it('gets a reset for every gap, when histories overflow and all nodes restart', async () => {
@@ -89,7 +90,7 @@ describe('a client that moves between nodes', () => {
       }
       expect(visible.filter((index) => index > position)).toEqual([]);
     });
-    await fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: runsInTier(60) });
     expect(resets).toBeGreaterThan(0);
   });
 });

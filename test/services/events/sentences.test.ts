@@ -10,6 +10,7 @@ import { SCRUB_START } from '../../../src/registry/scrub.ts';
 import { EventRecorder } from '../../../src/services/events/recorder.ts';
 import { commandFor, intents } from '../../registry/arbitrary.ts';
 import { creation, epoch, GIB, hashOf, id, life, NOON, RegistryHarness } from '../../registry/harness.ts';
+import { runsInTier } from '../../support/long-only.ts';
 
 /** `take` returns the events since its last call. The recorder only logs its failures, so logging one fails the test. */
 function recordEvents(registry: Registry) {
@@ -143,7 +144,7 @@ describe('the events', () => {
         expect(JSON.stringify(event)).not.toMatch(/[0-9a-f]{32}|hash|\/files|undefined|\[object/i);
       }
     });
-    fc.assert(property, { numRuns: 120 });
+    fc.assert(property, { numRuns: runsInTier(120) });
     expect(seen.size).toBeGreaterThan(20);
   });
 });

@@ -6,6 +6,7 @@ import { flush, read, write } from '../../../chaos/sim/ownership/io.ts';
 import type { AdminRequest } from '../../../src/api/client.ts';
 import { TOMBSTONE_MS } from '../../../src/objects/index/tombstones.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 const INTERVAL_MS = 60_000;
 const BLOCK_BYTES = 4 << 20;
@@ -84,7 +85,7 @@ it('a checkpoint frees the pages that it supersedes', async () => {
   expect(registry.collection().totals.freedObjects).toBeGreaterThan(freedObjects);
 });
 
-it('a deleted object is freed when its tombstone has expired', async () => {
+longOnly(it)('a deleted object is freed when its tombstone has expired', async () => {
   const { time, node, settle } = await setUp();
   await time.until(node.gateway.request('PUT', '/photos'));
   await time.until(node.gateway.request('PUT', '/photos/cat', {}, DATA));

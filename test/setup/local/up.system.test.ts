@@ -11,6 +11,7 @@ import { groupMembers, identityOf, readPidFile } from '../../../src/daemon/proce
 import { inspect, stopDaemons } from '../../../src/setup/local/daemons.ts';
 import { down } from '../../../src/setup/local/down.ts';
 import { type UpRequest, up } from '../../../src/setup/local/up.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { waitFor } from '../../support/wait.ts';
 import { fakeExecutable } from './fakes.ts';
 
@@ -166,14 +167,14 @@ describe('the first up', () => {
     await start(places);
   });
 
-  it('uses the defaults for omitted Ceph options', async () => {
+  longOnly(it)('uses the defaults for omitted Ceph options', async () => {
     await start({ store: 'rados', nodes: 1, ceph: { ...noCeph, conf: '/c' } });
     expect(readFileSync(join(directory, 'n1', 'node.toml'), 'utf8')).toMatch(
       /\[store\]\nkind = "rados"\ncephConf = "\/c"\n\n/,
     );
   });
 
-  it('repeats an interrupted setup, but never over the data of a node', async () => {
+  longOnly(it)('repeats an interrupted setup, but never over the data of a node', async () => {
     mkdirSync(join(directory, 'n1'));
     put('n1', 'node.toml', 'half of a fi');
     await start({ nodes: 1 });
@@ -232,7 +233,7 @@ describe('up on an existing directory', () => {
     expect(pids().every(isAlive)).toBe(true);
   });
 
-  it('waits for the ports of a killed node, and names a port that another program uses', async () => {
+  longOnly(it)('waits for the ports of a killed node, and names a port that another program uses', async () => {
     await start({ nodes: 1 });
     const [pid] = pids();
     const [, , host, , port] = cluster().nodes[0]!.listen.split('/');
@@ -254,7 +255,7 @@ describe('up on an existing directory', () => {
     holder.close();
   });
 
-  it('does not mistake another process with the same pid for a node', async () => {
+  longOnly(it)('does not mistake another process with the same pid for a node', async () => {
     await start({ nodes: 1 });
     await stop();
     put('n1', 'node.pid', JSON.stringify({ ...identityOf(process.pid)!, startTime: '1' }));
@@ -263,7 +264,7 @@ describe('up on an existing directory', () => {
     expect(pids()).not.toContain(process.pid);
   });
 
-  it('waits for the remaining processes of a killed node', async () => {
+  longOnly(it)('waits for the remaining processes of a killed node', async () => {
     await start({ nodes: 1 });
     await stop();
     put('n1', 'child');
@@ -279,7 +280,7 @@ describe('up on an existing directory', () => {
     expect(notes).toEqual([]);
   });
 
-  it('skips removed nodes, and reports one that detects its removal during the start', async () => {
+  longOnly(it)('skips removed nodes, and reports one that detects its removal during the start', async () => {
     await start();
     await stop();
     put('n1', 'removed');
@@ -299,7 +300,7 @@ describe('up on an existing directory', () => {
     await expect(start()).rejects.toMatchObject({ code: 'not-found' });
   });
 
-  it('starts and stops nodes that joined later', async () => {
+  longOnly(it)('starts and stops nodes that joined later', async () => {
     await start({ nodes: 1 });
     const path = join(directory, 'archipelago.json');
     cpSync(join(directory, 'n1'), join(directory, 'web'), {
@@ -324,7 +325,7 @@ describe('up on an existing directory', () => {
     expect((await stop()).map(({ name }) => name)).toEqual(['n1', 'web']);
   });
 
-  it('refuses a directory from a newer program, and a damaged one', async () => {
+  longOnly(it)('refuses a directory from a newer program, and a damaged one', async () => {
     await start({ nodes: 1 });
     await stop();
     const path = join(directory, 'archipelago.json');
@@ -335,7 +336,7 @@ describe('up on an existing directory', () => {
     await expect(start()).rejects.toMatchObject({ code: 'corrupt' });
   });
 
-  it('names the file and the key when a node.toml is invalid', async () => {
+  longOnly(it)('names the file and the key when a node.toml is invalid', async () => {
     await start();
     await stop();
     const file = join(directory, 'n2', 'node.toml');
@@ -347,7 +348,7 @@ describe('up on an existing directory', () => {
     expect(existsSync(join(directory, 'n1', 'node.pid'))).toBe(false);
   });
 
-  it('shows httpUrl if one is configured', async () => {
+  longOnly(it)('shows httpUrl if one is configured', async () => {
     await start({ nodes: 1 });
     await stop();
     edit(join(directory, 'n1', 'node.toml'), /$/, '\n[http]\nlisten = "127.0.0.1:0"\ntokenFile = "token"\n');
@@ -355,7 +356,7 @@ describe('up on an existing directory', () => {
   });
 });
 
-describe('an up that fails', () => {
+longOnly(describe)('an up that fails', () => {
   it('shows the log tail of a node that does not start, and stops the others', async () => {
     await start();
     await stop();
@@ -424,7 +425,7 @@ describe('down', () => {
     expect(await stop()).toEqual([]);
   });
 
-  it('kills a node that does not stop in time, and reports it', async () => {
+  longOnly(it)('kills a node that does not stop in time, and reports it', async () => {
     await start({ nodes: 1 });
     await stop();
     put('n1', 'stubborn');
