@@ -45,7 +45,8 @@ const ifMissingOption = () =>
 const accountOption = () => new Option('--account <name>', "account that may download the volume's snapshots");
 
 export function addVolumeCommands(volume: Command, session: CliSession): void {
-  addCreateCommands(volume, session);
+  addCreateCommand(volume, session);
+  addCloneCommand(volume, session);
   addSnapshotCommand(volume, session);
   addListCommand(volume, session);
   addInspectCommands(volume, session);
@@ -56,7 +57,7 @@ export function addVolumeCommands(volume: Command, session: CliSession): void {
   addDisconnect(volume, session);
 }
 
-function addCreateCommands(volume: Command, session: CliSession): void {
+function addCreateCommand(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; blockSize?: string; account?: string } & CreateOptions>(volume, session, {
     usage: 'create <name>',
     summary: 'Create an empty volume',
@@ -90,6 +91,9 @@ function addCreateCommands(volume: Command, session: CliSession): void {
       return { json: await ensureLabels(api, created, body.labels), text: volumeLine(createdVerb(options), created) };
     },
   });
+}
+
+function addCloneCommand(volume: Command, session: CliSession): void {
   addLeaf<{ size?: string; format?: 'auto' | 'raw'; account?: string } & CreateOptions>(volume, session, {
     usage: 'clone <snapshot> <name>',
     summary: 'Create a copy-on-write clone of a snapshot or stored object',

@@ -7,7 +7,7 @@ import { reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { listClients } from './clients.ts';
 import { proposeKeeping } from './keeping.ts';
 import { viewVolume } from './lists.ts';
-import { giveName, nodesAwaiting, stopStaleLookups } from './reserved-names.ts';
+import { giveName, nodesAwaiting, stopStaleLookups, waitUntilFree } from './reserved-names.ts';
 
 export async function renameVolume(
   cluster: ClusterAccess,
@@ -31,7 +31,10 @@ export async function renameAndWarn(
 ): Promise<Output<'renameVolume'>> {
   const { record, oldName } = await giveName(cluster, body, () => renameVolume(cluster, name, body.name, signal));
   const [view, warning] = await Promise.all([viewVolume(cluster, record), describeClients(cluster, record, oldName)]);
-  return warning === null ? view : { ...view, warnings: [warning] };
+  if (warning !== null) return { ...view, warnings: [warning] };
+  // Without a client, the old name must lead nowhere once the rename has returned.
+  await waitUntilFree(cluster, oldName);
+  return view;
 }
 
 /** Returns null if no client uses the old name. */

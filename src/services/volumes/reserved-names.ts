@@ -23,7 +23,7 @@ export async function giveName<Result>(
     const id = registry.byReservedName(name)?.id;
     if (force && id !== undefined)
       await stopStaleLookups(cluster, await cluster.propose({ type: 'releaseName', id, name }));
-    else if (!(await waitForDetach(cluster, () => registry.byReservedName(name) === null))) throw error;
+    else if (!(await waitUntilFree(cluster, name))) throw error;
     return command();
   }
 }
@@ -43,6 +43,11 @@ export async function refuseReservedNames(cluster: ClusterAccess, record: Volume
   if (await waitForDetach(cluster, () => reserved().length === 0)) return;
   const message = `a client may still reconnect to volume '${record.name}' by its former name '${reserved()[0]}'`;
   throw new ArchipelagoError('in-use', message, { hint: 'stop the guest, then run `archipelago volume disconnect`' });
+}
+
+/** Gives the departure of a client time to be recorded. Returns false if the name stays reserved. */
+export function waitUntilFree(cluster: ClusterAccess, name: string): Promise<boolean> {
+  return waitForDetach(cluster, () => cluster.registry.byReservedName(name) === null);
 }
 
 function waitForDetach({ clock }: ClusterAccess, hasDetached: () => boolean): Promise<boolean> {

@@ -1,18 +1,19 @@
 /** The space of the files that a guest deletes returns to the store. */
-import { expect } from 'vitest';
+import { expect, it } from 'vitest';
 import { prepareLinux } from '../../../chaos/process/qemu/linux.ts';
 import { GuestShell } from '../../../chaos/process/qemu/shell.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
-import { daemonTest } from '../support/daemon-test.ts';
 import { atTestEnd } from '../support/processes.ts';
 import { startMeasuredCluster } from '../support/store-bytes.ts';
 
 const FILE_MIB = 64;
+/** The guest is emulated. */
+const TIMEOUT_MS = 20 * 60_000;
 const STORE = process.env['ARCHIPELAGO_TEST_STORE'] === 'rados' ? 'rados' : 'file';
 
 requireTools(['qemu-system-x86_64', 'mke2fs'])('a Linux guest with the definition of `volume uri`', () => {
-  daemonTest('frees 90 % of its deleted files with fstrim, and keeps the others', async () => {
+  it('frees 90 % of its deleted files with fstrim, and keeps the others', { timeout: TIMEOUT_MS }, async () => {
     const { cluster, storeBytes } = await startMeasuredCluster(STORE);
     await cluster.createVolume('template', '64M');
     await cluster.json('volume', 'snapshot', 'template', 'template@v1');
@@ -25,7 +26,8 @@ requireTools(['qemu-system-x86_64', 'mke2fs'])('a Linux guest with the definitio
     await guest.run('dd if=/dev/urandom of=/part bs=1M count=1');
     const content = `cat $(yes /part | head -n ${FILE_MIB})`;
     for (const file of ['a', 'b', 'c', 'd']) await guest.run(`${content} > ${file} && sync`);
-    const checksum = await guest.run(`${content} | md5sum`);
+    // The ends of a file are next to the trimmed ranges.
+    const checksum = await guest.run('cat /part /part | md5sum');
 
     async function expectFreed(...files: string[]) {
       const before = await collect();
@@ -36,7 +38,8 @@ requireTools(['qemu-system-x86_64', 'mke2fs'])('a Linux guest with the definitio
     }
     await expectFreed('a', 'c');
     await guest.run('echo 3 > /proc/sys/vm/drop_caches');
-    for (const file of ['b', 'd']) expect(await guest.run(`md5sum < ${file}`)).toBe(checksum);
+    const readEnds = `for at in 0 ${FILE_MIB - 1}; do dd if=$file bs=1M skip=$at count=1 2> /dev/null; done`;
+    for (const file of ['b', 'd']) expect(await guest.run(`file=${file}; ${readEnds} | md5sum`)).toBe(checksum);
     await expectFreed('b', 'd');
   });
 });

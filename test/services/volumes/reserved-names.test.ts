@@ -100,6 +100,21 @@ test('the name follows a live migration, and a command waits for a guest that is
   await time.until(Promise.all([creating, target.startLeaving()]));
 });
 
+test('a rename returns only when a client that has just left is off the record', async () => {
+  const { guest, clock, commit, livenessOf, rename, isReserved } = await withGuest();
+  await guest.leave();
+  const note = (attached: boolean) =>
+    commit({
+      type: 'noteWriters',
+      ...livenessOf('n3'),
+      notes: [{ id: DISK, name: 'disk', attached, bootId: null, event: null }],
+    });
+  note(true);
+  clock.setTimer(1000, () => note(false));
+  expect(await rename('disk', 'old')).not.toHaveProperty('warnings');
+  expect(isReserved()).toBe(false);
+});
+
 test('the old name needs a grant, and clients by id or without write access reserve nothing', async () => {
   const { guest, commit, rename, attach, isReserved } = await withGuest();
   await rename('disk', 'old');
