@@ -169,6 +169,23 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
     },
   );
 
+  daemonTest('discards and zeroes shared blocks, also through another node', async () => {
+    const cluster = await startCluster();
+    await cluster.createVolume('disk', '12M', 'n1');
+    const content = pattern(1, 3 * BLOCK_BYTES);
+    const local = await NbdClient.connect(cluster.uri('disk', 'n1'));
+    await local.write(0, content);
+    await cluster.json('volume', 'snapshot', 'disk', 'before');
+    const remote = await NbdClient.connect(cluster.uri('disk', 'n2'));
+    await fill();
+    await remote.zero(MIB, MIB);
+    // The end is not aligned, so the last block would need a copy.
+    await remote.trim(3 * MIB, 6 * MIB + 512);
+    await expectCode(remote.zero(3 * MIB, 6 * MIB + 512), 'no-space');
+    expectBytes(await local.read(0, content.length), content.fill(0, MIB, 2 * MIB).fill(0, 3 * MIB, 8 * MIB));
+    await Promise.all([local.close(), remote.close()]);
+  });
+
   daemonTest(
     'refuses uploads before the quota of a pool, reports the pool as full, and frees space by deletion',
     async () => {

@@ -1,9 +1,12 @@
 /** The driver `rados` against a real Ceph. */
 import { beforeAll, expect, it, vi } from 'vitest';
 import { type CephCluster, createErasureCodedPool } from '../../../chaos/ceph/cluster.ts';
+import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { type PoolReport, RadosInspector } from '../../../src/blocker/index.ts';
-import type { NativeBinding } from '../../../src/blocker/rados/binding.ts';
+import { type NativeBinding, WRITE_FULL, ZERO } from '../../../src/blocker/rados/binding.ts';
+import { RadosClient } from '../../../src/blocker/rados/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import type { Device } from '../../../src/volume/index.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
 import {
   done,
@@ -16,6 +19,7 @@ import {
   volumeId,
 } from '../../contract/store-support.ts';
 import { requireTools } from '../../support/tools.ts';
+import { BLOCK, openMap, serve } from '../../volume/serving/copy-on-write-support.ts';
 import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from '../support/ceph.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 import { newPlace, openAt } from '../support/rados.ts';
@@ -99,6 +103,32 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
       done((waiter) => object.write(0, pattern(1, 512), waiter)),
       'stale-epoch',
     );
+  });
+
+  it('lets a volume write or zero a whole block whose object is lost', async () => {
+    const { first: store, end } = await open();
+    atTestEnd(end);
+    const served = serve(store, await openMap(store, 1));
+    const device = served as unknown as Device;
+    await write(device, 0, 1, BLOCK);
+    for (const value of [2, 0]) {
+      await store.remove('object', served.pages.entryOf(0)!.sources);
+      await expectCode(write(device, 0, value, BLOCK / 2), 'corrupt');
+      await write(device, 0, value, BLOCK);
+      expect(await read(device, 0, BLOCK)).toBe(value);
+    }
+  });
+
+  it('restores a block without a truncation, which can corrupt erasure-coded objects in Ceph 20', async () => {
+    const { object, second } = await createObject();
+    const steps: number[] = [];
+    const { submit } = RadosClient.prototype;
+    const spy = vi.spyOn(RadosClient.prototype, 'submit').mockImplementation(function (this: RadosClient, operation) {
+      steps.push(operation.steps);
+      submit.call(this, operation);
+    });
+    await second.restoreBlock(object, pattern(1, 12_288).fill(0, 4096, 8192)).finally(() => spy.mockRestore());
+    expect(steps).toEqual([WRITE_FULL, ZERO]);
   });
 
   it("sends a stream through its own client, and limits it beside another volume's small reads", async () => {
