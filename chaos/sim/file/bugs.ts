@@ -210,7 +210,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'damaged-copy-used',
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
-    seed: 30,
+    seed: 84,
     level: 4,
     caughtBy: 'corrupt',
     calls(calls) {

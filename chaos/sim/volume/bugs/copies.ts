@@ -12,7 +12,7 @@ export const COPY_BUGS: readonly Bug[] = [
   {
     name: 'record-names-copy-in-flight',
     mistake: 'a record includes the units of copies whose data is not complete',
-    seed: 1,
+    seed: 10,
     caughtBy: 'acknowledged-survives-death',
     hooks: alterRecords((entry, block, unitBytes) => {
       const units = copiesOf(block).map(({ startBytes, endBytes }) => ({

@@ -31,7 +31,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'header-before-its-pages',
     mistake: 'the header is written before its pages are durable',
-    seed: 1,
+    seed: 12,
     caughtBy: 'corrupt',
     hooks: {
       map(map) {
@@ -63,7 +63,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-syncs-journal-only',
     mistake: 'a flush syncs the journal and not the data',
-    seed: 1,
+    seed: 11,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

@@ -74,7 +74,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'failover-goes-on-naming',
     mistake: 'a failover keeps the previous naming generation',
-    seed: 3,
+    seed: 20,
     caughtBy: 'snapshots-never-change',
     history: 'A submits v1 to a new name; takeover; B writes v2 to the same name, acknowledged; v1 lands',
     hooks: {
@@ -88,7 +88,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
-    seed: 270,
+    seed: 30,
     level: 4,
     caughtBy: 'snapshots-never-change',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",

@@ -66,7 +66,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
-    seed: 38,
+    seed: 16,
     level: 4,
     caughtBy: 'no-live-object-freed',
     hooks: {
