@@ -9,7 +9,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { ArchipelagoError, isSystemError, SECTOR_BYTES } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, MIN_BLOCK_BYTES, SECTOR_BYTES } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import type { FileSystemName } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';
@@ -54,7 +54,9 @@ export async function format(
     await withClient(api, volume.id, async (client) => {
       await eraseInterruptedAttempt(api, target, client, file);
       await cleanUpFormatting(api, devices, volume);
-      const template = await api('createVolume', { body: { name: templateName(volume), size: client.sizeBytes } });
+      const size = client.sizeBytes;
+      const body = { name: templateName(volume), size, blockSize: templateBlockBytes(size) };
+      const template = await api('createVolume', { body });
       try {
         await makeFileSystem(devices, template, fileSystem);
         // An NBD client may have written while mkfs ran.
@@ -87,6 +89,11 @@ export async function cleanUpFormatting(
 
 function templateName({ id }: Pick<VolumeView, 'id'>): string {
   return `archipelago-format-${id}`;
+}
+
+/** mkfs scatters small writes, and the copy reads each block that has one. A volume has at most 2^32 blocks. */
+function templateBlockBytes(sizeBytes: number): number {
+  return Math.max(MIN_BLOCK_BYTES, 2 ** (Math.floor(Math.log2(sizeBytes)) - 31));
 }
 
 async function eraseInterruptedAttempt(
@@ -165,6 +172,8 @@ async function makeFileSystem(
   if (fileSystem === 'xfs') await run('mkfs.xfs', '-K', '-f', device);
   else await run('mkfs.ext4', '-F', '-m', '0', '-E', 'nodiscard,lazy_itable_init=1,lazy_journal_init=1', device);
   await run('sync', device);
+  // After a failed copy the template must stay, but not its device.
+  await devices.detach(id);
 }
 
 async function copy(template: NbdClient, file: FileHandle): Promise<void> {

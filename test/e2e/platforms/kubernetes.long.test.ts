@@ -1,12 +1,16 @@
 /**
  * Calls the CSI driver as Kubernetes does, with real daemons, devices and file systems. Each driver represents a host.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
-import { expect } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
+import { AdminClient } from '../../../src/api/client.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { ACCESS_MODE, type ContentSource, type VolumeCapability } from '../../../src/integrations/csi/messages.ts';
 import { PREPARING } from '../../../src/integrations/csi/readers.ts';
+import { format } from '../../../src/integrations/host-device/formatting.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -14,6 +18,7 @@ import { Driver } from '../support/csi.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { FileWriter } from '../support/files.ts';
 import { run } from '../support/processes.ts';
+import { eventually } from '../support/wait.ts';
 
 const MIB = 2 ** 20;
 /** The number of files written between two steps. */
@@ -354,6 +359,42 @@ requireTools(tools)('volumes for Kubernetes', () => {
       withFlags('ro'),
     );
     await reader.start();
+    await reader.grow(600 * MIB);
     await reader.stop();
+  });
+
+  daemonTest('leave no device after a bad mount option, and return the space of deleted files', async () => {
+    const n1 = await Driver.start(shared(), 'n1', temporaryDirectory());
+    const volumeId = await create(n1, 'pvc-9', 512 * MIB);
+    const podWith = (flag: string) =>
+      new Pod(n1, n1, 'n1', volumeId, { ...ONE_NODE, mount: { fsType: 'ext4', mountFlags: [flag] } });
+    await expect(podWith('discrad').start()).rejects.toEqual(refused(status.INTERNAL, 'discrad'));
+    expect(await n1.devices.list()).toEqual([]);
+    const pod = podWith('discard');
+    await pod.start();
+    writeFileSync(join(pod.directory, 'file'), Buffer.alloc(64 * MIB, 1), { flush: true });
+    const allocatedBytes = async () => (await shared().info('pvc-9')).allocatedBytes!;
+    const before = await allocatedBytes();
+    rmSync(join(pod.directory, 'file'));
+    await run('sync', ['--file-system', pod.directory]);
+    await eventually('the blocks are unmapped', async () => (await allocatedBytes()) <= before - 48 * MIB);
+    await pod.stop();
+  });
+
+  daemonTest('are formatted without reading much more than mkfs wrote', async () => {
+    const { devices } = await Driver.start(shared(), 'n1', temporaryDirectory());
+    await shared().createVolume('large', '256G');
+    const volume = await shared().info('large');
+    const { device } = await devices.attach({ id: volume.id, name: 'large', readOnly: false });
+    const read = vi.spyOn(NbdClient.prototype, 'read');
+    onTestFinished(() => read.mockRestore());
+    await format(
+      new AdminClient(shared().node('n1').adminSocket, systemClock).request,
+      devices,
+      { volume, device },
+      'ext4',
+    );
+    expect(read.mock.calls.reduce((sum, [, lengthBytes]) => sum + lengthBytes, 0)).toBeLessThan(32 * MIB);
+    await run('fsck', ['-fn', device]);
   });
 });
