@@ -141,7 +141,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 309,
+    seed: 195,
     level: 4,
     caughtBy: 'acknowledged-survives-death',
     hooks: {

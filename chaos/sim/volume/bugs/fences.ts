@@ -97,7 +97,7 @@ export const FENCE_BUGS: readonly Bug[] = [
   {
     name: 'io-does-not-wait-for-claim',
     mistake: 'I/O does not wait until its block is fenced',
-    seed: 34,
+    seed: 75,
     level: 4,
     caughtBy: 'acknowledged-survives-death',
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",

@@ -28,7 +28,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'cools-with-change-in-flight',
     mistake: 'a region cools by time alone',
-    seed: 33,
+    seed: 345,
     level: 4,
     caughtBy: 'reads-are-current',
     history: "A's write stalls; its region cools; takeover; B reads it without fencing; the write lands",
@@ -41,7 +41,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
-    seed: 326,
+    seed: 334,
     level: 4,
     caughtBy: 'acknowledged-survives-death',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
