@@ -19,6 +19,7 @@ import { NbdRequest } from './request.ts';
 const MAX_THROTTLED_BYTES = 4 << 20;
 /** Below this, a connection ignores the shared limit, which the requests of stalled volumes may have used up. */
 const GUARANTEED_BYTES = 1 << 20;
+const WRITE_COMMANDS = (1 << nbd.CMD_WRITE) | (1 << nbd.CMD_WRITE_ZEROES) | (1 << nbd.CMD_TRIM);
 
 /** The allowed flags, indexed by command. Every supported command accepts FUA, so 0 marks an unsupported one. */
 const ALLOWED_FLAGS: readonly number[] = [
@@ -85,7 +86,8 @@ export class Transmission {
   /** True once the client has sent NBD_CMD_DISC or violated the protocol. Nothing more is read. */
   ended = false;
   hasSentDisconnect = false;
-  hasWritten = false;
+  /** Has the bit `1 << command` for each type of request that the client has sent. */
+  private sentCommands = 0;
   /**
    * True if no client is left to reply to: the connection is gone, or the client has closed its side, as happens when
    * it is killed.
@@ -156,6 +158,14 @@ export class Transmission {
     const heldBytes = isOver ? 0 : this.heldBytes - (this.device.isThrottled ? this.bytesInFlight : 0);
     this.shared.heldBytes += heldBytes - this.sharedBytes;
     this.sharedBytes = heldBytes;
+  }
+
+  /**
+   * A connection with nothing but flushes completes the writes of an earlier one: QEMU reconnects for that when it
+   * exits. A flush after reads does not count, because `qemu-io` sends one too.
+   */
+  get hasWritten(): boolean {
+    return (this.sentCommands & WRITE_COMMANDS) !== 0 || this.sentCommands === 1 << nbd.CMD_FLUSH;
   }
 
   /** The number of requests that have been submitted to the device. */
@@ -268,7 +278,7 @@ export class Transmission {
       this.hasSentDisconnect = true;
       return false;
     }
-    if (command === nbd.CMD_WRITE) this.hasWritten = true;
+    this.sentCommands |= 1 << command;
     const request = this.acquire();
     request.command = command;
     request.flags = flags;

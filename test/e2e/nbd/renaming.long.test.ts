@@ -7,7 +7,7 @@ import { volumeSheet } from '../../../src/gateway/cli/views.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { earlierVersion } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
-import { temporaryDirectory } from '../support/clients.ts';
+import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { startIdleGuest } from '../support/idle-guest.ts';
@@ -37,6 +37,19 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () =
       await guest.write();
     }
     await guest.stop('SIGKILL');
+    await create(cluster);
+  });
+
+  daemonTest('outlasts a reader after a restart, and is free when the idle guest exits', async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    await create(cluster);
+    const guest = await startIdleGuest(cluster, 'web');
+    await cluster.terminate('n1');
+    await cluster.up();
+    await rename(cluster, 'web', 'old');
+    await qemuIo(cluster.uri('web', 'n1'), 'read 0 4k');
+    await expect(create(cluster)).rejects.toThrow('reserved');
+    await guest.stop();
     await create(cluster);
   });
 

@@ -42,6 +42,20 @@ it('distinguishes a client that has left from one that it has disconnected', asy
   ]);
 });
 
+it.each([
+  [['zero'], true],
+  [['read', 'trim'], true],
+  [['flush'], true],
+  [['read', 'flush'], false],
+] as const)('counts the requests %j as those of a writer: %s', async (requests, hasWritten) => {
+  const { uri, departures } = await serveDisk();
+  const client = await NbdClient.connect(uri('disk'));
+  for (const request of requests) await client[request](0, 4096);
+  await client.close();
+  await until(() => departures.length === 1);
+  expect(departures).toEqual([{ isVoluntary: true, hasWritten }]);
+});
+
 it('refuses a client whose name was lost before the registry had recorded it', async () => {
   const { uri, ids, writers, departures } = await serveDisk();
   writers.whenRecorded = async () => ids.clear();
