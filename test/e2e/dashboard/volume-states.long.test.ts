@@ -104,6 +104,16 @@ requireTools(['chromium'])('the volume pages', () => {
     await expectAccessible(page);
   });
 
+  daemonTest('do not disconnect the guest of a renamed volume for a removal that would fail', async () => {
+    const { id } = await create('former');
+    const guest = await attach(cluster(), 'former', 'n1');
+    await admin().request('renameVolume', { name: 'former', body: { name: 'renamed' } });
+    const page = await open(`#/volumes/${id}`);
+    await chooseFromMenu(page, 'Remove');
+    await sees(page, 'Stop the guest first');
+    await guest.write(0, BLOCK);
+  });
+
   daemonTest('send one request for a double submit, and keep a label that is set meanwhile', async () => {
     const { id } = await create('twice', { a: '1', b: '2' });
     const page = await open(`#/volumes/${id}`);

@@ -25,6 +25,11 @@ export async function removeVolume({ id }: Target): Promise<void> {
   refuseProtected(volume);
   if (volume.hold.mode === 'locked')
     throw new ApiError('in-use', `volume '${volume.name}' is locked by ${volume.hold.holder}`, 'break the lock first');
+  const former = volume.formerNames?.find(({ reserved }) => reserved);
+  if (former !== undefined && clients > 0) {
+    const message = `a client uses volume '${volume.name}' by its former name '${former.name}'`;
+    throw new ApiError('in-use', message, 'stop the guest first');
+  }
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
   const addresses = attached.length > 0 ? ` at ${formatList(attached.map(clientName))}` : '';
   const effect = await removalEffect(
