@@ -135,12 +135,9 @@ async function restartEverything(host: Host): Promise<void> {
   await host.run('systemctl kill --signal=KILL archipelago-front@n1 archipelago@n1');
   await expectProgress(host);
 
-  await host.run('systemctl stop kubelet');
-  await expectProgress(host);
-  await host.run('systemctl start kubelet');
-  await expectProgress(host);
-
   // A longer outage of the node ends the controller, and the probes stop the idle sidecars that would hold the leases.
+  // kubelet runs a liveness probe only after the startup probe has passed.
+  await converge(async () => expect((await controllerContainers(host))['attacher']?.started).toBe(true));
   const before = await controllerContainers(host);
   await host.run('systemctl stop archipelago-front@n1');
   await converge(async () => {
@@ -149,6 +146,11 @@ async function restartEverything(host: Host): Promise<void> {
     expect(attacher?.restartCount).toBeGreaterThan(before['attacher']!.restartCount);
   });
   await host.run('systemctl start archipelago@n1');
+  await expectProgress(host);
+
+  await host.run('systemctl stop kubelet');
+  await expectProgress(host);
+  await host.run('systemctl start kubelet');
   await expectProgress(host);
 }
 
