@@ -196,9 +196,9 @@ export const BUGS: readonly FileBug[] = [
     name: 'unsynced-object-closed',
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
-    seed: 735,
+    seed: 1659,
     level: 4,
-    caughtBy: 'flushed-survives-power-loss',
+    caughtBy: 'snapshots-never-change',
     hooks: {
       map(map) {
         const store = map.store as FileVolumeStore;
