@@ -64,8 +64,9 @@ const EVENTS = [
 
 it('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
   // Few runs restore without a file, accept a doubtful volume, or lose users.
-  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 65, 82]);
-  const rare = { ...(await runClean(MODEL, 28, 4)).counts, ...(await runClean(MODEL, 88, 4)).counts };
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 82, 88]);
+  // Doubtful volumes are rarer still at the latest levels.
+  const rare = (await runClean(MODEL, 21, 3)).counts;
   expect(EVENTS.filter((event) => !counts.has(event) && !(event in rare))).toEqual([]);
 });
 
