@@ -31,6 +31,9 @@ const FAULTS: Readonly<Record<string, string>> = {
   damaged: 'damaged',
 };
 
+/** A node that is restarted while its store is swapped would continue in the copy. */
+const REPAIR_PROCESS =
+  "Find the cause in the node's log. Restart the node only if its original store is in place and working.";
 const REPAIR_INDEX = 'Run `archipelago objects check`, and then `archipelago objects repair`.';
 const DOUBTFUL_INDEX: HealthProblem = {
   code: 'object-index-failing',
@@ -159,7 +162,7 @@ function checkProcesses(cluster: ClusterView): RuleResults {
   return [
     problemOf('data-process-failing', 'node', probesOf(cluster, 'dataProcess').filter(isFaulty), (nodes) => ({
       message: `The data process fails on ${where(nodes)}. Client I/O is stalled there.${causeOf(nodes)}`,
-      hint: "Check the store, find the cause in the node's log, and restart the node.",
+      hint: REPAIR_PROCESS,
     })),
     problemOf('front-failing', 'node', fronts.filter(isFaulty), (nodes) => ({
       message: `The front fails on ${where(nodes)}. NBD clients cannot connect there.`,
@@ -187,8 +190,7 @@ function checkObjectIndex({ objectIndex, quorum }: ClusterView): HealthProblem |
   return {
     code: 'object-index-failing',
     message: `The object index is ${FAULTS[state]}${node === null ? '' : ` on node ${node}`}. Object requests fail.`,
-    hint:
-      state === 'damaged' ? REPAIR_INDEX : "Check the store, find the cause in the node's log, and restart the node.",
+    hint: state === 'damaged' ? REPAIR_INDEX : REPAIR_PROCESS,
     affected: node === null ? [] : [{ kind: 'node', name: node }],
     keys: () => [`${node} ${state}`],
   };

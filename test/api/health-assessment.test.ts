@@ -225,6 +225,13 @@ it.each<[string, Partial<HealthFacts>]>([
   expect(assess(facts)).toEqual({ status: 'ok', checkedAt: day(0), findings: [] });
 });
 
+it.each([
+  ['data process', probes({ dataProcess: { ...PROBES.dataProcess, state: 'crash-looping' } })],
+  ['object index', view({ objectIndex: { state: 'hung', node: 'n1' } })],
+])('advises no restart on a swapped store for a failing %s', (_, facts) => {
+  expect(JSON.stringify(assess(facts).findings)).toContain('only if its original store is in place');
+});
+
 it('bounds the size of a finding', () => {
   const [finding] = assess(nodes(...Array.from({ length: 1005 }, (_, place) => ({ up: place < 5 })))).findings;
   expect(finding).toMatchObject({ count: 1000, message: expect.stringContaining('n10 and 995 more are down') });
