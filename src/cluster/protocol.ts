@@ -319,6 +319,8 @@ const PROCESS_METHODS = {
   /** With `keep`, attached clients continue at the next data process. */
   stopClients: method<{ keep: boolean }>(ESSENTIAL),
   close: method<None>(ESSENTIAL),
+  /** Replaces the drain and `close` while a directory is displaced. */
+  flushToExit: method<None>(ESSENTIAL),
 };
 
 /** The methods that a control process forwards to its data process. */

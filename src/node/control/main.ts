@@ -17,6 +17,7 @@ import { notifyWhenReady } from '../../daemon/service-manager.ts';
 import { refuseRemoved, refuseWithoutLog, warnOfUnreachableSockets } from '../../daemon/start-checks.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { localBasesOf, removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
+import { DRAIN_TIMEOUT_MS } from '../../services/nodes/drain.ts';
 import { CLIENTS_WITHIN_MS } from '../../services/nodes/status.ts';
 import { LogDiskWatch, testLogDisk } from '../../services/probes/log-disk.ts';
 import { Prober } from '../../services/probes/prober.ts';
@@ -102,7 +103,7 @@ function reload(node: Components): void {
   if (config.http.listen !== null && config.http.tokenFile !== null) tokenReader(config.http.tokenFile, log)();
 }
 
-/** No handover can complete then. The data process flushes its volumes when it exits. */
+/** No handover can complete then, so the volumes are only flushed. */
 async function hasDisplacedDirectory({ home, child }: Components): Promise<boolean> {
   // Without a response, the drain is attempted.
   const [probes] = await Promise.all([child.request('probe', {}, CLIENTS_WITHIN_MS).catch(() => null), home.check()]);
@@ -114,10 +115,8 @@ async function stop(node: Components): Promise<void> {
   const { child, home, log } = node;
   const { workers, draining } = node.services;
   // Work that waits for an owner or a quorum must not block the stop.
-  const lastStep = (step: Promise<unknown>, otherwise: string) =>
-    withTimeout(step, STOP_STEP_TIMEOUT_MS, systemClock).catch((error: unknown) =>
-      log.warn({ error: String(error) }, otherwise),
-    );
+  const lastStep = (step: Promise<unknown>, otherwise: string, timeoutMs = STOP_STEP_TIMEOUT_MS) =>
+    withTimeout(step, timeoutMs, systemClock).catch((error: unknown) => log.warn({ error: String(error) }, otherwise));
   node.objectGateway.stop();
   node.events.recorder.stop();
   workers.beginStop();
@@ -146,7 +145,8 @@ async function stop(node: Components): Promise<void> {
   await raftStopped;
   if (child.channel !== null) {
     await lastStep(node.admission.end(), 'the node status record does not show that this node has stopped');
-    if (!isDisplaced) await lastStep(child.request('close', {}), 'the data process did not close cleanly');
+    if (isDisplaced) await lastStep(child.request('flushToExit', {}), 'unflushed writes may be lost', DRAIN_TIMEOUT_MS);
+    else await lastStep(child.request('close', {}), 'the data process did not close cleanly');
   }
   await child.stop();
   node.front.close();

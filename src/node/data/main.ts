@@ -96,6 +96,7 @@ const handlers: Handlers<DataMethods> = {
   probe,
   figures: statistics,
   stopClients,
+  flushToExit,
   close,
 };
 const channel = new Channel<DataMethods, ControlMethods>(control, handlers, CONTROL_PROCESS, systemClock);
@@ -116,14 +117,20 @@ process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
 process.on('SIGHUP', () => undefined);
 
-async function leave({ kept, servers, index, net, nodeStore: { pin }, volumes }: DataProcess): Promise<void> {
+async function leave({ kept, nodeStore: { pin } }: DataProcess): Promise<void> {
   await Promise.all([kept.leave(), pin?.check()]);
-  if (pin?.problem == null) return;
-  // This exit may complete a lazy unmount, after which only flushed writes count (ADR 9). The writes that wait must
-  // complete before the flush, so every path to their clients is closed first.
+  if (pin?.problem != null) await flushToExit();
+}
+
+/**
+ * The exit may complete a lazy unmount or precede a reboot, after which only flushed writes count (ADR 9). The writes
+ * that wait for a displaced store must complete before the flush, so every path to their clients is closed first.
+ */
+async function flushToExit(): Promise<void> {
+  const { servers, index, net, nodeStore, volumes } = data();
   for (const server of servers) void server.close({ signal: AbortSignal.abort() });
   await Promise.all([index.stop(), net.stop()]);
-  pin.release();
+  nodeStore.pin?.release();
   await volumes.flushAll();
 }
 

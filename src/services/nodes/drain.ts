@@ -8,7 +8,7 @@ import type { ResultOf } from '../../rpc/index.ts';
 /** The number of handovers and releases in flight. Each mostly waits for disks and Raft. */
 const PARALLEL = 8;
 /** After this time, the remaining volumes are left for the next request. */
-const DRAIN_TIMEOUT_MS = 15_000;
+export const DRAIN_TIMEOUT_MS = 15_000;
 /** No handover starts this close to the deadline: it would finish between two requests, and neither would count it. */
 const HANDOVER_MS = 5000;
 

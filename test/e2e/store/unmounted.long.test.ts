@@ -9,7 +9,7 @@ import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { objectAccount } from '../support/object-account.ts';
-import { atTestEnd, run } from '../support/processes.ts';
+import { atTestEnd, run, runToEnd } from '../support/processes.ts';
 import { healthSays, remountUnderLoad, startOnRemovableDisk } from '../support/removable-disk.ts';
 import { eventually, sleep } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
@@ -64,6 +64,27 @@ suite('the store', () => {
     await writer.stop();
   });
 
+  it('waits for a slow disk if the node is stopped while it is unmounted', async () => {
+    const outer = join(temporaryDirectory(), 'outer');
+    await run('mke2fs', ['-q', '-t', 'ext4', `${outer}.image`, '1G']);
+    await run('mount', ['-o', 'loop,X-mount.mkdir', `${outer}.image`, outer]);
+    atTestEnd(() => runToEnd('umount', ['--lazy', outer]));
+    const { cluster, mount, unmount } = await startOnRemovableDisk(1, join(outer, 'disk'));
+    const writer = await startWriter(cluster);
+    await unmount();
+    writer.expectTheEnd();
+    await run('fsfreeze', ['--freeze', outer]);
+    const log = join(cluster.directory, 'n1', 'node.log');
+    const thawed = eventually('Raft has stopped', () => readFileSync(log).includes('does not show that this node'))
+      .then(() => sleep(6000))
+      .finally(() => run('fsfreeze', ['--unfreeze', outer]));
+    await Promise.all([cluster.down(), thawed]);
+    await mount();
+    await cluster.up();
+    await writer.verifyAndReattach();
+    await writer.stop();
+  });
+
   it('is not mistaken for a snapshot of its disk', async () => {
     const { cluster, path, mount, unmount } = await startOnRemovableDisk(1);
     await cluster.createVolume('disk', '8M');
@@ -109,6 +130,22 @@ suite('the store', () => {
 });
 
 suite("a node's directory", () => {
+  it('is not needed to flush the volumes at a stop', async () => {
+    const { cluster, mount, unmount } = await startOnRemovableDisk(1);
+    const writer = await startWriter(cluster);
+    const raft = join(cluster.directory, 'n1', 'raft');
+    renameSync(raft, `${raft}.away`);
+    writer.expectTheEnd();
+    await cluster.down();
+    renameSync(`${raft}.away`, raft);
+    // Like a reboot, a new mount keeps only flushed writes.
+    await unmount();
+    await mount();
+    await cluster.up();
+    await writer.verifyAndReattach();
+    await writer.stop();
+  });
+
   it.each(['an empty directory', 'a copy'])('commits nothing while %s has its place', async (substitute) => {
     const cluster = await startCluster({ store: 'file', nodes: 1 });
     const [home, away] = [join(cluster.directory, 'n1'), join(cluster.directory, 'away')];

@@ -9,7 +9,7 @@ import { run, runToEnd } from './processes.ts';
 import { eventually, sleep } from './wait.ts';
 import { Writer } from './writer.ts';
 
-export async function startOnRemovableDisk(nodes: number) {
+export async function startOnRemovableDisk(nodes: number, imageFile?: string) {
   let [device, path] = ['', ''];
   const mount = () => run('mount', [device, path]);
   const cluster = await startCluster({
@@ -18,8 +18,9 @@ export async function startOnRemovableDisk(nodes: number) {
     async prepare(directory, atEnd) {
       path = join(directory, 'store');
       mkdirSync(path);
-      await run('mke2fs', ['-q', '-t', 'ext4', `${directory}.image`, '8G']);
-      device = (await run('losetup', ['--find', '--show', `${directory}.image`])).trim();
+      const image = imageFile ?? `${directory}.image`;
+      await run('mke2fs', ['-q', '-t', 'ext4', image, '8G']);
+      device = (await run('losetup', ['--find', '--show', image])).trim();
       atEnd(() => run('losetup', ['--detach', device]));
       await mount();
       atEnd(() => runToEnd('umount', ['--lazy', path]));
