@@ -17,6 +17,15 @@ import { Writer } from '../support/writer.ts';
 const suite = requireTools(['root', 'mke2fs', 'losetup', 'fsfreeze', 'qemu-io', 'glusterfs']);
 const waits = (work: Promise<unknown>) => Promise.race([work.then(() => false), sleep(3000).then(() => true)]);
 
+async function whileFrozen<Result>(mountPoint: string, work: () => Promise<Result>): Promise<Result> {
+  await run('fsfreeze', ['--freeze', mountPoint]);
+  try {
+    return await work();
+  } finally {
+    await run('fsfreeze', ['--unfreeze', mountPoint]);
+  }
+}
+
 /** Most writes create a block, so that they depend on an unflushed journal record. */
 async function startWriter(cluster: Cluster): Promise<Writer> {
   await cluster.json('volume', 'create', 'disk', '--size', '256M', '--block-size', '64K');
@@ -73,12 +82,14 @@ suite('the store', () => {
     const writer = await startWriter(cluster);
     await unmount();
     writer.expectTheEnd();
-    await run('fsfreeze', ['--freeze', outer]);
     const log = join(cluster.directory, 'n1', 'node.log');
-    const thawed = eventually('Raft has stopped', () => readFileSync(log).includes('does not show that this node'))
-      .then(() => sleep(6000))
-      .finally(() => run('fsfreeze', ['--unfreeze', outer]));
-    await Promise.all([cluster.down(), thawed]);
+    const { stopping } = await whileFrozen(outer, async () => {
+      const stopping = cluster.down();
+      await eventually('Raft has stopped', () => readFileSync(log).includes('does not show that this node'));
+      await sleep(6000);
+      return { stopping };
+    });
+    await stopping;
     await mount();
     await cluster.up();
     await writer.verifyAndReattach();
@@ -89,8 +100,7 @@ suite('the store', () => {
     const { cluster, path, mount, unmount } = await startOnRemovableDisk(1);
     await cluster.createVolume('disk', '8M');
     const [uri, clone] = [cluster.uri('disk', 'n1'), `${cluster.directory}.clone`];
-    await run('fsfreeze', ['--freeze', path]);
-    await run('cp', [`${cluster.directory}.image`, clone]).finally(() => run('fsfreeze', ['--unfreeze', path]));
+    await whileFrozen(path, () => run('cp', [`${cluster.directory}.image`, clone]));
     await qemuIo(uri, 'write -P 1 0 4k');
     await unmount();
     await run('mount', ['-o', 'loop', clone, path]);
