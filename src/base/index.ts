@@ -81,6 +81,7 @@ export { Prng } from './prng.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
+export { refuseUnmounted, systemctl, unitProperties } from './systemctl.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML, plural } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';

@@ -1,9 +1,17 @@
-/** Requests to this host's systemd. */
+/** The systemd units of this host's nodes. */
 import { execFile } from 'node:child_process';
 import { copyFileSync, existsSync, readdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ArchipelagoError, frontUnitOf, hasSystemd, installation, UNIT_DIRECTORY, unitOf } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  frontUnitOf,
+  hasSystemd,
+  installation,
+  UNIT_DIRECTORY,
+  unitOf,
+  unitProperties,
+} from '../base/index.ts';
 import { isRoot } from './users.ts';
 
 /** The directories in which the units' `/usr/bin/env archipelago` searches. */
@@ -32,24 +40,6 @@ export function requireServiceHost(command: string, alternative: string): void {
   );
 }
 
-export async function systemctl(...args: readonly string[]): Promise<string> {
-  try {
-    return (await promisify(execFile)('systemctl', args)).stdout;
-  } catch (error) {
-    const reason = (error as { stderr?: string }).stderr?.trim() || String(error);
-    throw new ArchipelagoError('io-error', `\`systemctl ${args.join(' ')}\` failed: ${reason}`, { cause: error });
-  }
-}
-
-/** `unit` may also be a path, which selects its mount unit. */
-export async function unitProperties<Name extends string>(
-  unit: string,
-  ...names: Name[]
-): Promise<Record<Name, string>> {
-  const lines = (await systemctl('show', `--property=${names.join(',')}`, '--', unit)).trim().split('\n');
-  return Object.fromEntries(lines.map((line) => line.split(/=(.*)/, 2))) as Record<Name, string>;
-}
-
 /** The front is active whenever the node is, and also while the node restarts. */
 export async function isServiceRunning(node: string): Promise<boolean> {
   return (await unitProperties(frontUnitOf(node), 'ActiveState')).ActiveState === 'active';
@@ -61,19 +51,6 @@ export async function installUnits(node: string): Promise<void> {
   const source = join(installation().directory, 'systemd');
   for (const file of readdirSync(source).filter((name) => name.endsWith('.service')))
     copyFileSync(join(source, file), join(UNIT_DIRECTORY, file));
-}
-
-/** A store created under an unmounted mount point would be hidden once the unit mounts it. */
-export async function refuseUnmounted(directory: string): Promise<void> {
-  // Triggers an automount.
-  existsSync(`${directory}/.`);
-  for (let path = directory; path !== '/' && !path.startsWith('/dev/'); path = dirname(path)) {
-    const { LoadState, ActiveState } = await unitProperties(path, 'LoadState', 'ActiveState');
-    if (LoadState !== 'loaded' || ActiveState === 'active') continue;
-    throw new ArchipelagoError('unavailable', `${path} is a mount point of this host, but is not mounted`, {
-      hint: 'mount it, then repeat the command',
-    });
-  }
 }
 
 /** Returns the last lines that a node's two units have logged since the wall-clock time `sinceMs`. */

@@ -5,7 +5,16 @@
 import { type BigIntStats, constants } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isSystemError, missingText, pinOf, replacedText, withUnpinnedPaths } from '../../base/index.ts';
+import {
+  hasSystemd,
+  isSystemError,
+  missingText,
+  pinOf,
+  refuseUnmounted,
+  replacedText,
+  withUnpinnedPaths,
+} from '../../base/index.ts';
+import { hasCode } from './errors.ts';
 import { TransientError } from './retries.ts';
 import { TARGET_FILE } from './target-file.ts';
 
@@ -65,6 +74,15 @@ async function changeTimeOf(path: string): Promise<bigint | null> {
     if (isSystemError(error, 'ENOENT')) return null;
     throw error;
   }
+}
+
+/** Refuses a path below a mount point that systemd manages, such as one of /etc/fstab, while that is not mounted. */
+export async function refuseUnmountedTarget(path: string): Promise<void> {
+  if (!hasSystemd()) return;
+  await refuseUnmounted(path).catch((error: unknown) => {
+    // Without D-Bus, only root can query systemd. The cluster's records of the location still protect the target.
+    if (!hasCode(error, 'io-error')) throw error;
+  });
 }
 
 export function displaced(problem: string): TransientError {

@@ -3,7 +3,7 @@ import { constants, type Stats } from 'node:fs';
 import { lchown, lstat, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError, isOutOfSpace, isSystemError, syncDirectory } from '../../base/index.ts';
-import { DirectoryRoot, displaced } from './directory-root.ts';
+import { DirectoryRoot, displaced, refuseUnmountedTarget } from './directory-root.ts';
 import { fullTarget } from './errors.ts';
 import { CHUNKS, INCOMPLETE, MANIFESTS, randomId } from './format.ts';
 import { type Retrier, TransientError } from './retries.ts';
@@ -44,6 +44,7 @@ export class DirectoryTarget implements Transport {
   }
 
   async prepare(directories: readonly string[]): Promise<void> {
+    if (!this.hasFiles) await refuseUnmountedTarget(await this.canonicalName());
     if (!this.root.wasOpened) await this.retry(() => this.translate('creating', '', createDurably(this.name)));
     await this.refuseLostManifests();
     await this.guard('creating', '', async (root) => {

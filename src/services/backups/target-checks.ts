@@ -1,10 +1,11 @@
 /** Ensures that a node accesses the target that the admin meant. A path can mean another directory in each process. */
+
+import { refuseUnmountedTarget } from '../../backup/target/directory-root.ts';
 import { hasCode, KeyError } from '../../backup/target/errors.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import type { Target } from '../../backup/target/target.ts';
-import { ArchipelagoError, hasSystemd, isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { resolvedPath } from '../../daemon/layout.ts';
-import { refuseUnmounted } from '../../daemon/systemd.ts';
 import { mounts } from '../../integrations/host-device/mounts.ts';
 import type { TargetCall, TargetReference } from './methods.ts';
 
@@ -38,11 +39,7 @@ export async function checkLocation(text: string): Promise<void> {
     throw new ArchipelagoError('invalid-argument', `the sandbox of the systemd service hides ${path}`, {
       hint: 'use a directory below /mnt, /srv or /var/backups',
     });
-  if (!hasSystemd()) return;
-  await refuseUnmounted(path).catch((error: unknown) => {
-    // Without D-Bus, only root can query systemd. The id still protects the target of a schedule.
-    if (!hasCode(error, 'io-error')) throw error;
-  });
+  await refuseUnmountedTarget(path);
 }
 
 /** Names the node in an error. The usual hints about access assume the shell of a user, so it replaces them. */

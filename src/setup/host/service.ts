@@ -11,19 +11,15 @@ import {
   HOST_DIRECTORY,
   hostPaths,
   pause,
+  refuseUnmounted,
   serviceNodes,
+  systemctl,
   unitOf,
+  unitProperties,
 } from '../../base/index.ts';
 import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
 import { nodePaths } from '../../daemon/layout.ts';
-import {
-  installUnits,
-  isServiceRunning,
-  journalTail,
-  refuseUnmounted,
-  systemctl,
-  unitProperties,
-} from '../../daemon/systemd.ts';
+import { installUnits, isServiceRunning, journalTail } from '../../daemon/systemd.ts';
 import { giveDirectory, newNodeUser, nodeUser, type SystemUser } from '../../daemon/users.ts';
 import { isFree, listeners } from '../local/ports.ts';
 import { checkAccess } from './access.ts';

@@ -72,6 +72,8 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
         "echo '/var/disk /var/tmp/later none bind,noauto' >>/etc/fstab; systemctl daemon-reload",
     );
     expect(await init('/var/tmp/later/store')).toEqual(refused('unavailable', '/var/tmp/later is a mount point'));
+    await expect(host.run('archipelago backup init /var/tmp/later/backups')).rejects.toThrow('is not mounted');
+    expect(await host.run('ls -A /var/tmp/later')).toBe('');
     await host.run(
       'mount /var/tmp/later; umask 077; archipelago cluster init --listen 10.0.0.1 --store-directory /var/tmp/later',
     );
