@@ -114,7 +114,6 @@ async function recordSeeds(scenarios: readonly Scenario[], only: string | null):
       const { seed, others } = await searchSeed(
         scenario,
         bug,
-        level,
         Number(values.seed ?? 1),
         Number(values.seeds ?? RECORD_SEEDS),
       );
