@@ -1,5 +1,5 @@
 /** The directory of all volumes and snapshots in this process, and the devices that clients attach to. */
-import { ArchipelagoError, type Epoch, nextTurn, type PageRef, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, nextTurn, type PageRef, settleAll, type VolumeId } from '../base/index.ts';
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -205,9 +205,9 @@ export class Volumes implements DeviceDirectory {
     return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, reportedEpoch);
   }
 
-  /** Makes the completed writes of all volumes durable, as far as that is possible. */
+  /** Makes the completed writes of all volumes durable. One failure does not stop the other flushes. */
   async flushAll(): Promise<void> {
-    await Promise.allSettled(Array.from(this.open.values(), ({ served }) => served?.owned?.map.flush()));
+    await settleAll(Array.from(this.open.values(), ({ served }) => served?.owned?.map.flush() ?? null));
   }
 
   /** Admits all throttled requests, so that the stop of this process need not wait for their tokens. */
