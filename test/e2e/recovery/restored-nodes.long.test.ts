@@ -104,7 +104,7 @@ suite('of three nodes', () => {
     for (const name of names) await cluster.start(name);
     for (const name of names) {
       const log = join(cluster.directory, name, 'node.log');
-      await eventually(`${name} logs that it is retrying`, () => /ELOOP/.test(readFileSync(log, 'utf8')));
+      await eventually(`${name} logs that it is retrying`, () => /ELOOP.*be started/.test(readFileSync(log, 'utf8')));
     }
     expect(await cluster.leader('n1')).toBeNull();
     rmSync(store);
