@@ -14,7 +14,7 @@ import { isSystemError, systemErrorName } from './system-errors.ts';
 import { pause } from './waiting.ts';
 
 /** How long a successful check is valid. A check of a file server takes several round trips. */
-const LOCAL_VALID_MS = 2;
+const LOCAL_VALID_MS = 10;
 const REMOTE_VALID_MS = 20;
 const POLL_MS = 100;
 const DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY;
