@@ -206,6 +206,7 @@ describe('completion', () => {
         'share',
         'ganeti',
         'csi',
+        'kubernetes',
         'completion',
       ],
     ],
