@@ -327,7 +327,7 @@ export interface NodeStore extends BlockStore, StatusRecordStore {
   beginIncarnation(incarnation: number): Promise<void>;
   readonly backups: BackupParts;
   /** The directory of a `file` store. Writes wait while it is displaced. */
-  readonly pin?: PinnedDirectory;
+  readonly pin?: PinnedDirectory | undefined;
 }
 
 /** The part of a store's reserve that depends on the object index. */

@@ -13,8 +13,8 @@ import { pinnedFiles } from './system/pinned-files.ts';
 import { onServer } from './system/shared-files.ts';
 
 const place: LogPlace = workerData;
-const { pin = { name: place.directory, path: place.directory } } = place;
-const files = usingReserve(pinnedFiles(place.isNfs ? nfsFiles : systemFiles, pin), () => releasePiece(pin.path, 0));
+const system = pinnedFiles(place.isNfs ? nfsFiles : systemFiles, place.pin);
+const files = usingReserve(system, () => releasePiece(place.pin?.path ?? place.directory, 0));
 const parts: LogParts = {
   ...place,
   files: place.isShared ? onServer(files) : files,

@@ -25,10 +25,10 @@ export async function openFileStore(given: FileStoreOptions): Promise<NodeStore>
   }
 }
 
-async function openPinned(options: FileStoreOptions, pin: PinnedDirectory): Promise<NodeStore> {
+async function openPinned(options: FileStoreOptions, pin: PinnedDirectory | undefined): Promise<NodeStore> {
   const { directory, clusterId, clock, log = silentLog, sharedDirectory = false } = options;
-  const reserve = options.reserve === undefined ? null : new Reserve(pin.path, clock, log);
-  const isNfs = await isOnNfs(pin.path);
+  const reserve = options.reserve === undefined ? null : new Reserve(pin?.path ?? directory, clock, log);
+  const isNfs = pin !== undefined && (await isOnNfs(pin.path));
   const system = pinnedFiles(isNfs ? nfsFiles : systemFiles, pin);
   const files = options.files ?? filesFor('log', system, reserve, sharedDirectory);
   // Garbage collection can do without the registry backup, which may be large.
@@ -38,7 +38,7 @@ async function openPinned(options: FileStoreOptions, pin: PinnedDirectory): Prom
     readStatusRecord: (node: string) => readStatusRecord(files, directory, node),
     async writeStatusRecord(node: string, record: Uint8Array) {
       // This write is the node's test of its store, so it fails with the cause instead of waiting.
-      await pin.expectInPlace();
+      await pin?.expectInPlace();
       await writeStatusRecord(files, directory, node, record);
     },
     incarnation: () => readIncarnation(files, directory, clusterId),

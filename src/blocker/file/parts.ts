@@ -44,7 +44,7 @@ export interface SpaceParts {
 
 export interface FileStoreParts extends LogParts, SpaceParts {
   /** A simulated disk has none. */
-  readonly pin?: PinnedDirectory;
+  readonly pin?: PinnedDirectory | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly runLogTask: RunLogTask;

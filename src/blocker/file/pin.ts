@@ -39,14 +39,20 @@ export interface StorePlace extends Pick<PinOptions, 'clock' | 'log' | 'onRemoun
   readonly files?: FileSystem;
 }
 
-export async function pinStore(place: StorePlace): Promise<PinnedDirectory> {
+/** With `files`, it only prepares the directory: that may be on a simulated disk, which cannot be pinned. */
+export async function pinStore(place: StorePlace): Promise<PinnedDirectory | undefined> {
   const { directory, clusterId, identity, mustExist } = place;
+  if (place.files !== undefined) {
+    await createStoreDirectory(place.files, directory);
+    await prepareDirectory(place.files, directory, clusterId);
+    return undefined;
+  }
   const options = { ...place, landmark: BLOCKS, isRemote: place.sharedDirectory === true };
   if (identity !== undefined) return pinAgain(place, options, identity);
   if (mustExist) await checkFileStore(directory, clusterId);
-  else await createStoreDirectory(place.files ?? systemFiles, directory);
+  else await createStoreDirectory(systemFiles, directory);
   return PinnedDirectory.open(directory, options, async (pin) => {
-    const files = place.files ?? (await filesOf(pin));
+    const files = await filesOf(pin);
     // The mount may have gone since the first check.
     if (mustExist) await checkFileStore(directory, clusterId, files);
     await prepareDirectory(files, directory, clusterId);

@@ -118,7 +118,7 @@ export interface StoreHost {
   readonly files: FileSystem;
   readonly process: OwnerProcess;
   readonly isDead: (owner: OwnerProcess) => boolean;
-  readonly pin?: PinnedDirectory;
+  readonly pin?: PinnedDirectory | undefined;
   readonly isNfs?: boolean;
   readonly padsFiles?: boolean;
   readonly space?: SpaceParts;
@@ -127,7 +127,7 @@ export interface StoreHost {
 
 export async function openFileStore(
   options: FileStoreOptions,
-  pin: PinnedDirectory,
+  pin: PinnedDirectory | undefined,
   reserve: Reserve | null,
   isNfs: boolean,
 ): Promise<BlockStore> {
@@ -145,7 +145,7 @@ export async function openFileStore(
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
   const place = { directory, bootId, process, isShared, isAlone: sharedDirectory === false, isNfs };
-  const hasThread = (options.takeovers !== undefined || options.usesLogThread) && options.files === undefined;
+  const hasThread = (options.takeovers !== undefined || options.usesLogThread) && pin !== undefined;
   const thread = hasThread ? await LogThread.start({ ...place, pin: { name: pin.name, path: pin.path } }) : null;
   const mount = files.mountOf(directory);
   const closesUnsynced =
@@ -163,7 +163,7 @@ export async function openFileStore(
     process,
     isDead: (owner) => isDead(owner, process),
   };
-  const errorDescriptor = keepIfOnStore(options.errorDescriptor, pin);
+  const errorDescriptor = pin ? keepIfOnStore(options.errorDescriptor, pin) : options.errorDescriptor;
   const parts = assembleParts({ ...options, closesUnsynced, errorDescriptor }, host, thread);
   await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
     parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');

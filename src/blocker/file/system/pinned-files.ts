@@ -6,7 +6,8 @@ import type { FileSystem } from './file-system.ts';
  * The calls reach the directory that was opened, also while it is displaced. A recursive mkdir accepts an existing
  * directory, but creates no parent: a missing one is damage, which an empty one would hide.
  */
-export function pinnedFiles(files: FileSystem, pin: Pin): FileSystem {
+export function pinnedFiles(files: FileSystem, pin: Pin | undefined): FileSystem {
+  if (pin === undefined) return files;
   const at = (path: string) => pinnedPath(pin, path);
   const rethrow = (error: unknown): never => {
     throw withUnpinnedPaths(pin, error);
@@ -75,7 +76,8 @@ export function pinnedFiles(files: FileSystem, pin: Pin): FileSystem {
  * Writes and syncs complete only while the directory is in place. Synchronous writes cannot wait, so their callers must
  * check `isInPlace`.
  */
-export function completingInPlace(files: FileSystem, directory: PinnedDirectory): FileSystem {
+export function completingInPlace(files: FileSystem, directory: PinnedDirectory | undefined): FileSystem {
+  if (directory === undefined) return files;
   const held =
     (done: (error: NodeJS.ErrnoException | null, count: number) => void) =>
     (error: NodeJS.ErrnoException | null, count = 0) => {
