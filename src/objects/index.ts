@@ -157,6 +157,7 @@ export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export { countRequest } from './operations/rate-limit.ts';
 export * from './operations/sharing.ts';
+export type { RequestTrace, TracedResource } from './operations/trace.ts';
 export { ObjectError, type ObjectErrorReason, type VirtualContainers } from './operations/types.ts';
 export * from './operations/versions.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';

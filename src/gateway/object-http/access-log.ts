@@ -5,13 +5,12 @@
 import { open } from 'node:fs/promises';
 import { abbreviate, type Clock, escapeJsonControls, type Log } from '../../base/index.ts';
 import { split } from './exchange.ts';
+import { loggedName, MAX_PATH_LENGTH } from './logged-names.ts';
 import type { RequestRecord } from './monitor.ts';
 
 const FLUSH_MS = 100;
 /** The most characters that wait for the next write. One more batch of this size may be in flight. */
 const MAX_PENDING = 4 << 20;
-/** Any valid path fits, even if all of its bytes are percent-encoded. */
-const MAX_PATH_LENGTH = 4200;
 /** A proxy's `X-Forwarded-For` can hold any text. */
 const MAX_ADDRESS_LENGTH = 64;
 
@@ -37,7 +36,7 @@ export class AccessLog {
       this.droppedLines++;
       return;
     }
-    const { requestId, user, method, operation, status, aborted, receivedBytes, sentBytes } = record;
+    const { requestId, user, method, operation, status, aborted, receivedBytes, sentBytes, copy, deleted } = record;
     const line = JSON.stringify({
       time: new Date(this.clock.wallMs()).toISOString(),
       requestId,
@@ -51,6 +50,8 @@ export class AccessLog {
       receivedBytes,
       sentBytes,
       durationMs: Math.round(durationMs * 1000) / 1000,
+      ...(copy && { copySource: loggedName(copy.from), copyTarget: loggedName(copy.to) }),
+      ...(deleted?.count && { deletedCount: deleted.count, deleted: deleted.names }),
     });
     this.lines.push(escapeJsonControls(line));
     this.pendingLength += line.length;

@@ -1,7 +1,7 @@
 /** HTTP requests and responses without sockets: the interface between the shared server and a protocol. */
 import { isUtf8 } from 'node:buffer';
 import type { ArchipelagoError } from '../../base/index.ts';
-import type { Conditions } from '../../objects/index.ts';
+import type { Conditions, RequestTrace } from '../../objects/index.ts';
 
 export interface ProtocolHandler {
   /**
@@ -42,6 +42,7 @@ export interface HttpRequest {
   readonly body?: AsyncIterable<Uint8Array>;
   /** For long work before the response: prevents the idle timeout, and throws if the client has disconnected. */
   readonly keepAlive?: (nowMs: number) => void;
+  readonly trace?: RequestTrace;
 }
 
 export interface HttpResponse {

@@ -1,24 +1,39 @@
 /** Counts the requests of the object gateway for the node's `/metrics`, and passes them to the access log. */
 import { type Clock, type TimingStatistics, Timings } from '../../base/index.ts';
+import type { RequestTrace } from '../../objects/index.ts';
 import type { AccessLog } from './access-log.ts';
+import { DeletedNames } from './logged-names.ts';
 
 /** One request. The server updates it until the response has ended. */
-export interface RequestRecord {
+export class RequestRecord implements RequestTrace {
   /** One of the protocol's fixed operation names. It is a metric label, so it must not contain client input. */
   readonly operation: string;
   readonly method: string;
   /** The request target as received. It may contain credentials. */
   readonly url: string;
   readonly address: string;
-  requestId: string | null;
-  user: string | null;
+  requestId: string | null = null;
+  user: string | null = null;
   /** Null until the response starts. */
-  status: number | null;
+  status: number | null = null;
   /** The connection ended before the response was complete. */
-  aborted: boolean;
+  aborted = false;
+  /** The server is at fault. That excludes limits and unsupported requests, whatever their status. */
+  hasFailed = false;
   /** The bytes of the bodies so far, without headers and framing. */
-  receivedBytes: number;
-  sentBytes: number;
+  receivedBytes = 0;
+  sentBytes = 0;
+  account: string | null = null;
+  resource: RequestTrace['resource'] = null;
+  copy: RequestTrace['copy'] = null;
+  deleted: DeletedNames | null = null;
+
+  constructor(operation: string, method: string, url: string, address: string) {
+    this.operation = operation;
+    this.method = method;
+    this.url = url;
+    this.address = address;
+  }
 }
 
 /** The totals of one operation since the gateway started. They are sent to the control process as JSON. */
@@ -55,6 +70,7 @@ export class RequestMonitor {
   }
 
   start(record: RequestRecord): void {
+    if (this.accessLog !== null) record.deleted = new DeletedNames();
     if (!this.operations.has(record.operation)) this.operations.set(record.operation, new OperationTotals());
     this.operations.get(record.operation)!.inFlight.set(record, this.clock.nowMs());
   }

@@ -6,13 +6,14 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/node-http.ts';
 import { ArchipelagoError, countGarbage, isSystemError, type Log } from '../../base/index.ts';
+import { SegmentError } from '../../objects/index.ts';
 import { type TlsFiles, tlsServer } from '../../sockets/certificates.ts';
 import { limitConnections } from '../../sockets/connection-limit.ts';
 import { listenAt } from '../../sockets/listeners.ts';
 import { loggablePath } from './access-log.ts';
 import { Connections } from './connections.ts';
 import { type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
-import type { RequestMonitor, RequestRecord } from './monitor.ts';
+import { type RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
 const MAX_CONNECTIONS = 1024;
@@ -34,7 +35,6 @@ const LIMITS = {
 /** The limit for draining an unread body. Most clients read the response only after they have sent everything. */
 const MAX_DISCARDED_BYTES = 64 << 20;
 
-const NOT_STARTED = { requestId: null, user: null, status: null, aborted: false, receivedBytes: 0, sentBytes: 0 };
 const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Send the request again.');
 
 export interface ObjectServerOptions extends ProxyOptions {
@@ -78,7 +78,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     inFlight.set(socket, request);
     connections.markBusy(socket);
     const { account, operation } = handler.classify({ method, url, headers });
-    const record: RequestRecord = { operation, method, url, address, ...NOT_STARTED };
+    const record = new RequestRecord(operation, method, url, address);
     monitor?.start(record);
     const release = account === null ? () => undefined : connections.admit(account);
     // Otherwise the connection would stay busy with a body that is discarded.
@@ -97,20 +97,21 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
             isSecure,
             body,
             keepAlive: keepAliveOf(request, response),
+            trace: record,
           });
     pending
       .then((reply) => {
         record.requestId = reply.requestId ?? null;
         record.user = reply.user ?? null;
         // An upload that the client aborted is not a failure of the server.
-        if (!request.errored) logFailure(log, request, reply);
+        if (!request.errored) recordFailure(log, record, reply.error, 'a request failed');
+        if (socket.destroyed) record.hasFailed = false;
         return send(reply, socket, response, record);
       })
       .catch((error: NodeJS.ErrnoException) => {
         // A client may disconnect at any time. After a server failure, the reset shows the client that the body is
         // incomplete.
-        if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
-          log.warn({ path: loggablePath(url), error: error.message }, 'a response was aborted');
+        if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE') recordFailure(log, record, error, 'a response was aborted');
         record.aborted = true;
         response.destroy();
       })
@@ -145,11 +146,14 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   return { port: boundPort, countConnections: () => connections.count, reload, close: () => close(server) };
 }
 
-function logFailure(log: Log, { method, url = '/' }: IncomingMessage, { error, requestId }: HttpResponse): void {
+function recordFailure(log: Log, record: RequestRecord, error: Error | undefined, event: string): void {
   if (error === undefined) return;
-  const { code, message, hint } = error;
+  const { method, url, requestId } = record;
+  const { code, message, hint } = ArchipelagoError.from(error, 'sending the response');
+  // A tenant can break its own large object, and a full store has its own finding.
+  record.hasFailed = !(error instanceof SegmentError) && code !== 'no-space';
   const fields = { method, path: loggablePath(url), transaction: requestId, code, error: message };
-  log.warn({ ...fields, ...(hint !== null && { hint }) }, 'a request failed');
+  log.warn({ ...fields, ...(hint !== null && { hint }) }, event);
 }
 
 /** Only a client that asks for it gets `102 Processing`: Python's HTTP client takes it for the final response. */

@@ -45,6 +45,7 @@ function openIn(account: string, request: S3Request, access: RouteAccess): Promi
     conditionValues: valuesOf(request, access),
     resource: { account, container: bucket, name: key },
     mayDefer: access.mayDefer?.(request) ?? false,
+    trace: request.trace,
   });
 }
 

@@ -28,7 +28,7 @@ export const linkUrl = ({ origin }: HttpRequest, token: string): string => `${or
 /** The query is ignored, so a link never serves a manifest, a hashmap or an older version. */
 export async function handleLink(request: HttpRequest, objectCore: core.ObjectCore, token: string) {
   if (!isReading(request.method)) return notAllowed(['GET', 'HEAD']);
-  const object = await core.getLinkedObject(objectCore, token, conditionValuesOf(request));
+  const object = await core.getLinkedObject(objectCore, token, conditionValuesOf(request), request.trace);
   const response: HttpResponse = downloadResponse(object, request.headers);
   const shown = Object.fromEntries(Object.entries(response.headers).filter(([name]) => SHOWN.test(name)));
   const disposition = `inline; ${filenameParameters(object.name.split('/').at(-1)!)}`;

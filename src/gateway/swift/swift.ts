@@ -172,6 +172,7 @@ export class Swift implements http.ProtocolHandler {
         conditionValues: conditionValuesOf(request, request.query),
         resource,
         mayDefer: resource.name !== null && isSmallUpload(request),
+        trace: request.trace,
       },
     );
     const response = refuseUnsupported(request, resource, context.wallMs) ?? withSharing(request, context, dispatch);

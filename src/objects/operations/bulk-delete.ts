@@ -15,7 +15,11 @@ export async function deleteMany(
   enforce(context, 'administer');
   const denied = await deniedTargets(context, targets);
   const doomed = targets.filter((target) => !denied.has(target));
-  const results = (await context.core.index.removeAll({ account: context.resource.account, doomed })).values();
+  const { account } = context.resource;
+  const refusals = await context.core.index.removeAll({ account, doomed });
+  for (const [place, refusal] of refusals.entries())
+    if (refusal === null) context.trace?.deleted?.add({ account, ...doomed[place]! });
+  const results = refusals.values();
   return targets.map((target) => (denied.has(target) ? { refused: 'forbidden' } : results.next().value!));
 }
 

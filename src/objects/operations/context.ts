@@ -27,6 +27,7 @@ import {
 import type { SharingChange } from '../sharing/calls.ts';
 import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
+import type { RequestTrace } from './trace.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
 
 export interface ObjectCore {
@@ -73,12 +74,14 @@ export interface RequestContext<Target extends Resource = Resource> {
   readonly keepsTags?: true;
   /** Work that the admin API has started, such as a clone. */
   readonly hasNoClient?: true;
+  readonly trace?: RequestTrace | undefined;
 }
 
 /** Replaces the lookup for a small upload by an owner. The commit makes the same checks. */
 export const NOT_LOOKED_UP: StatResult = { account: null, container: null, object: null };
 
-export interface Opening extends Pick<RequestContext, 'action' | 'permission' | 'conditionValues' | 'resource'> {
+export interface Opening
+  extends Pick<RequestContext, 'action' | 'permission' | 'conditionValues' | 'resource' | 'trace'> {
   /** Marks an upload that costs less to store and then refuse than to check first. */
   readonly mayDefer: boolean;
 }
@@ -88,7 +91,7 @@ export async function openRequest(
   core: ObjectCore,
   credentials: Credentials,
   identity: Identity | null,
-  { action, permission, conditionValues, resource, mayDefer }: Opening,
+  { action, permission, conditionValues, resource, mayDefer, trace }: Opening,
 ): Promise<RequestContext> {
   if (core.rateLimiter !== undefined && identity !== null) await countRequest(core, identity.account);
   const { isSignedWith, referer } = credentials;
@@ -102,6 +105,7 @@ export async function openRequest(
     conditionValues,
     resource,
     found: NOT_LOOKED_UP,
+    trace,
   };
   const isDeferrable = mayDefer && isSignedWith === null && isOwner(request);
   const isDeferred = isDeferrable && !isKnownToHavePolicy(core.index, resource);
@@ -201,7 +205,13 @@ async function admit<Target extends Resource>(request: Request<Target>): Promise
     const isAnonymous = principal.identity === null || principal.temporaryUrl !== null;
     throw new ObjectError(isAnonymous ? 'unauthenticated' : 'forbidden', resource.account);
   }
+  if (request.trace?.account === null) traceAdmission(request.trace, request);
   return { ...request, wallMs: core.clock.wallMs(), openedMs: core.clock.nowMs() };
+}
+
+export function traceAdmission(trace: RequestTrace, { principal, resource, found }: Request): void {
+  trace.account = principal.identity?.account ?? resource.account;
+  if (found.container !== null || found === NOT_LOOKED_UP) trace.resource = resource;
 }
 
 /** Unless a container ACL or a share admits the reader, only the right to list discloses that an object is missing. */

@@ -70,6 +70,7 @@ export async function copyObject(
   { from, to, version, asManifest, isMove, keepsPolicy, createChecksum }: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
+  if (context.trace) context.trace.copy = { from: { ...from, version }, to };
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const opened = await openOther(context, 'read', from, version === undefined ? undefined : 's3:GetObjectVersion');
     if (isMove) await checkMove(opened, to);

@@ -24,6 +24,7 @@ import {
   type ObjectCore,
   type RequestContext,
   requireObjectFeature,
+  traceAdmission,
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
 import { openLargeObjectAsWriter } from './large/open.ts';
@@ -31,6 +32,7 @@ import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
 import { hasPolicy, parseStoredPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
+import type { RequestTrace } from './trace.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 const TOKEN_BYTES = 20;
@@ -97,9 +99,11 @@ export async function getLinkedObject(
   core: ObjectCore,
   token: string,
   conditionValues?: ConditionValues,
+  trace?: RequestTrace,
 ): Promise<StoredObject> {
   const context = { ...(await openLink(core, token)), conditionValues };
   if (!isAllowed(context, 'read')) throw new ObjectError('no-object');
+  if (trace) traceAdmission(trace, context);
   const own = await getOwnContent(context);
   if (own.record === undefined || !isManifest(own.record)) return own;
   return openLargeObjectAsWriter(core, context.resource, own.record, conditionValues);

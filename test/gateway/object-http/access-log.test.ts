@@ -2,17 +2,17 @@
 import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import * as sdk from '@aws-sdk/client-s3';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { AccessLog } from '../../../src/gateway/object-http/access-log.ts';
-import { RequestMonitor, type RequestRecord } from '../../../src/gateway/object-http/monitor.ts';
+import { DeletedNames } from '../../../src/gateway/object-http/logged-names.ts';
+import { RequestMonitor, RequestRecord } from '../../../src/gateway/object-http/monitor.ts';
 import { TestClock } from '../../objects/support.ts';
+import { failure, s3World } from '../s3/world.ts';
 import { monitoredServer } from './monitored-server.ts';
 
-const RECORD: RequestRecord = {
-  ...{ operation: 'info', method: 'GET', url: '/info', address: '127.0.0.1', requestId: null, user: null },
-  ...{ status: 200, aborted: false, receivedBytes: 0, sentBytes: 0 },
-};
+const RECORD = new RequestRecord('info', 'GET', '/info', '127.0.0.1');
 
 function openLog(name = 'access.log') {
   const directory = mkdtempSync(join(tmpdir(), 'access-log-'));
@@ -73,6 +73,50 @@ it('has one line for each request, including denied and aborted ones', async () 
   });
   expect(denied).toMatchObject({ user: 'demo:anna', status: 403, aborted: false });
   expect(aborted).toMatchObject({ user: 'demo:anna', status: null, aborted: true, receivedBytes: 3, durationMs: 50 });
+});
+
+it('names both ends of a Swift copy, and what a bulk delete or the deletion of a folder has deleted', async () => {
+  const { monitor, entries } = openLog();
+  const { request, withLength } = await monitoredServer(monitor);
+  await request('PUT /v1/AUTH_demo/box/a%20b', withLength(1), 'x');
+  await request('PUT /v1/AUTH_demo/box/dir/c', [...withLength(0), 'X-Copy-From: box/a%20b']);
+  await request('COPY /v1/AUTH_demo/box/dir/c', [...withLength(0), 'Destination: box/dir/d']);
+  const list = 'box/missing\nbox/a%20b\nbox';
+  await request('POST /v1/AUTH_demo?bulk-delete', withLength(list.length), list);
+  await request('DELETE /v1/AUTH_demo/box/dir?delimiter=/');
+  expect((await entries(5)).slice(1)).toMatchObject([
+    { copySource: '/demo/box/a%20b', copyTarget: '/demo/box/dir/c' },
+    { copySource: '/demo/box/dir/c', copyTarget: '/demo/box/dir/d' },
+    { deleted: ['/demo/box/a%20b'], deletedCount: 1 },
+    { deleted: ['/demo/box/dir/c', '/demo/box/dir/d'], deletedCount: 2 },
+  ]);
+});
+
+it('names the sources of S3 copies, even a denied one, and the keys of a quiet DeleteObjects', async () => {
+  const { monitor, entries } = openLog();
+  const { anna, bob, viaSwift } = await s3World(undefined, {}, monitor);
+  await viaSwift({ method: 'PUT', path: 'demo/bucket/a', body: 'x' });
+  await bob.send(new sdk.CreateBucketCommand({ Bucket: 'private' }));
+  const target = { Bucket: 'bucket', Key: 'b?' };
+  await anna.send(new sdk.CopyObjectCommand({ ...target, CopySource: 'bucket/a?versionId=null' }));
+  await failure(anna.send(new sdk.CopyObjectCommand({ ...target, CopySource: 'private/a' })));
+  const { UploadId } = await anna.send(new sdk.CreateMultipartUploadCommand(target));
+  await anna.send(new sdk.UploadPartCopyCommand({ ...target, UploadId, PartNumber: 1, CopySource: 'bucket/a' }));
+  const Objects = [{ Key: 'a', ETag: 'other' }, { Key: 'b?' }];
+  await anna.send(new sdk.DeleteObjectsCommand({ Bucket: 'bucket', Delete: { Objects, Quiet: true } }));
+  expect((await entries(6)).slice(1)).toMatchObject([
+    { copySource: '/demo/bucket/a?versionId=null', copyTarget: '/demo/bucket/b%3F' },
+    { copySource: '/other/private/a', status: 403 },
+    {},
+    { copySource: '/demo/bucket/a' },
+    { deleted: ['/demo/bucket/b%3F'] },
+  ]);
+});
+
+it('only counts the deleted names beyond its limit', () => {
+  const deleted = new DeletedNames();
+  for (let count = 0; count < 3000; count++) deleted.add({ account: 'a', container: 'b', name: 'c'.repeat(1019) });
+  expect([deleted.count, deleted.names.length]).toEqual([3000, 2048]);
 });
 
 it('never has a token, a key, a signature or an unauthenticated user name', async () => {

@@ -4,6 +4,7 @@ import { onTestFinished } from 'vitest';
 import type { Clock } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
+import type { RequestMonitor } from '../../../src/gateway/object-http/monitor.ts';
 import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
 import { memoryLog } from '../../support/memory-log.ts';
@@ -17,7 +18,7 @@ export const DOMAIN = 's3.test';
  * `anna` owns the account `demo`, which has the empty container `bucket`. `carl` is a member of it, and `bob` owns the
  * account `other`. The server stops with the test.
  */
-export async function s3World(clock: Clock = systemClock, parts: Partial<WorldParts> = {}) {
+export async function s3World(clock: Clock = systemClock, parts: Partial<WorldParts> = {}, monitor?: RequestMonitor) {
   const users = new Users(clock);
   const tokens = {
     anna: await users.add('demo:anna', 'owner'),
@@ -26,7 +27,14 @@ export async function s3World(clock: Clock = systemClock, parts: Partial<WorldPa
   };
   const world = newWorld(clock, { authentication: users.authentication, ...parts });
   const handler = eitherProtocol(new S3(world.core, { domain: DOMAIN }), world.swift);
-  const server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, handler, log: memoryLog().log });
+  const server = await startObjectServer({
+    host: '127.0.0.1',
+    port: 0,
+    tls: null,
+    handler,
+    log: memoryLog().log,
+    ...(monitor && { monitor }),
+  });
   onTestFinished(() => server.close());
   const endpoint = `http://127.0.0.1:${server.port}`;
   const client = (user: string, config: S3ClientConfig = {}) =>

@@ -70,7 +70,9 @@ async function deleteOne(request: S3Request, context: core.ContainerContext, { k
   const version = parseVersionId(versionId);
   const permission = version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
   const target = await core.openOther(context, 'write', { ...context.resource, name: key }, permission);
-  return removeObject(request, target, version, parseConditions({ 'if-match': etag }));
+  const marker = await removeObject(request, target, version, parseConditions({ 'if-match': etag }));
+  context.trace?.deleted?.add({ ...target.resource, version });
+  return marker;
 }
 
 function parseDelete(document: XmlElement): { deletions: Deletion[]; isQuiet: boolean } {

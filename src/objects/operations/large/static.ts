@@ -170,8 +170,10 @@ export async function deleteWithSegments(
   const outcome: Deletions = { deleted: 0, missing: 0, problems: [] };
   const remove = async (path: SegmentPath, deletion: Promise<unknown>) => {
     const reason = await deletion.then(() => null, reasonOf);
-    if (reason === null) outcome.deleted++;
-    else if (isMissing(reason)) outcome.missing++;
+    if (reason === null) {
+      outcome.deleted++;
+      context.trace?.deleted?.add({ ...context.resource, ...path });
+    } else if (isMissing(reason)) outcome.missing++;
     else outcome.problems.push({ container: path.container, name: path.name, reason });
   };
   const { account } = context.resource;

@@ -40,6 +40,8 @@ interface SourceRange extends ByteRange {
 
 export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<StoredPart & { source: StoredObject }> {
   const { number, from, version, conditions } = copy;
+  const { trace, resource: to } = upload.context;
+  if (trace) trace.copy = { from: { ...from, version }, to };
   const opened = await openOther(
     upload.context,
     'read',
