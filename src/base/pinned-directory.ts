@@ -7,6 +7,7 @@ import { type BigIntStats, constants, statSync } from 'node:fs';
 import { type FileHandle, mkdtemp, open, rmdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Clock } from './clock.ts';
+import { CoalescedRuns } from './concurrency.ts';
 import { ArchipelagoError } from './errors.ts';
 import { type Log, silentLog } from './log.ts';
 import { type Pin, pinOf, withUnpinnedPaths } from './pinned-path.ts';
@@ -48,9 +49,10 @@ export class PinnedDirectory implements Pin {
   /** They also keep the inode numbers from changing, and from being reused. */
   private readonly handles: readonly FileHandle[];
   private readonly paths: readonly string[];
+  /** The start of the last check, if it has succeeded. The directory may have moved before its result arrived. */
   private checkedMs = Number.NEGATIVE_INFINITY;
-  private checking: Promise<void> | null = null;
-  private waiting: Promise<void> | null = null;
+  private readonly checks = new CoalescedRuns(() => this.examine());
+  private readonly polls = new CoalescedRuns(() => this.poll());
   private isReleased = false;
 
   private constructor(pin: Pin, handles: FileHandle[], identity: DirectoryIdentity, options: PinOptions) {
@@ -79,20 +81,17 @@ export class PinnedDirectory implements Pin {
 
   /** Returns true if a write may be acknowledged now. Otherwise the caller must use `whenInPlace`. */
   isInPlace(nowMs = this.options.clock.nowMs()): boolean {
-    const ageMs = nowMs - this.checkedMs;
-    if (ageMs < LOCAL_VALID_MS || this.isReleased) return true;
+    if (nowMs - this.checkedMs < LOCAL_VALID_MS || this.isReleased) return true;
     if (this.problem !== null) return false;
     if (!this.options.isRemote) return this.checkNow(nowMs);
     // An early check keeps a steady load from ever waiting for one.
-    if (ageMs > REMOTE_VALID_MS / 2) void this.check();
-    return ageMs < REMOTE_VALID_MS;
+    if (this.checks.inFlight === null) void this.check();
+    return this.isValidAt(nowMs);
   }
 
   /** Never rejects. */
   whenInPlace(): Promise<void> {
-    if (this.isInPlace()) return Promise.resolve();
-    this.waiting ??= this.poll();
-    return this.waiting;
+    return this.isInPlace() ? Promise.resolve() : this.polls.run();
   }
 
   /** Rejects with `unavailable` if the directory is displaced. */
@@ -101,12 +100,9 @@ export class PinnedDirectory implements Pin {
     if (this.problem !== null) throw displacedError(this.problem);
   }
 
-  /** Updates `problem`. Never rejects, and a hung mount blocks only one call. */
+  /** Updates `problem`, by a check that starts after this call. Never rejects, and a hung mount blocks only one call. */
   check(): Promise<void> {
-    this.checking ??= this.examine().finally(() => {
-      this.checking = null;
-    });
-    return this.checking;
+    return this.checks.run();
   }
 
   /** Lets all writes complete. The caller must have ensured that no client receives their acknowledgements. */
@@ -122,12 +118,18 @@ export class PinnedDirectory implements Pin {
   }
 
   private async poll(): Promise<void> {
+    // A check in flight suffices only if it is still valid when it ends.
+    await this.checks.inFlight;
+    if (this.isValidAt(this.options.clock.nowMs())) return;
     await this.check();
     while (this.problem !== null && !this.isReleased) {
       await pause(this.options.clock, POLL_MS);
       await this.check();
     }
-    this.waiting = null;
+  }
+
+  private isValidAt(nowMs: number): boolean {
+    return nowMs - this.checkedMs < (this.options.isRemote ? REMOTE_VALID_MS : LOCAL_VALID_MS);
   }
 
   private checkNow(nowMs: number): boolean {
@@ -142,6 +144,7 @@ export class PinnedDirectory implements Pin {
   }
 
   private async examine(): Promise<void> {
+    const startedMs = this.options.clock.nowMs();
     const found: BigIntStats[] = [];
     try {
       for (const path of this.paths) found.push(await stat(path, EXACT));
@@ -150,7 +153,7 @@ export class PinnedDirectory implements Pin {
       return this.record(isMissing ? missingText(this.name) : `${this.name} is unusable (${systemErrorName(error)})`);
     }
     const identity = identityOf(found);
-    if (isIdentical(identity, this.identity)) return this.record(null);
+    if (isIdentical(identity, this.identity)) return this.record(null, startedMs);
     this.record(replacedText(this.name));
     if (!this.isReleased && hasSameInodes(identity, this.identity) && !(await this.mayBeClone()))
       this.options.onRemounted?.();
@@ -172,9 +175,9 @@ export class PinnedDirectory implements Pin {
     return lookup.status === 'rejected';
   }
 
-  private record(problem: string | null): void {
-    const { clock, log = silentLog } = this.options;
-    this.checkedMs = problem === null ? clock.nowMs() : Number.NEGATIVE_INFINITY;
+  private record(problem: string | null, checkedMs = Number.NEGATIVE_INFINITY): void {
+    const { log = silentLog } = this.options;
+    this.checkedMs = checkedMs;
     if (problem === this.problem) return;
     this.problem = problem;
     if (problem === null) log.info({ directory: this.name }, 'the directory is back: writes continue');
