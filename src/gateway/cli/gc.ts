@@ -183,9 +183,11 @@ async function waitForCycle(
 ): Promise<NonNullable<GcView['last']>> {
   const { cycle } = await api('collect', { query: { now } }, { signal });
   const progress = progressOf('Collecting', clock, quiet ? 'none' : 'bar');
+  const readStatus = () => api('collectionStatus', {}, { signal });
   try {
     for (;;) {
-      const { running, last } = await retryUntil({ clock, signal, ...STATUS_RETRY }, () => api('collectionStatus'));
+      signal.throwIfAborted();
+      const { running, last } = await retryUntil({ clock, signal, ...STATUS_RETRY }, readStatus);
       if (last !== null && last.cycle >= cycle) {
         if (last.error === null) return last;
         throw ArchipelagoError.fromBody(last.error);
