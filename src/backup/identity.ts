@@ -21,6 +21,7 @@ export async function prepareForBackup(context: ClusterContext, volumes: VolumeS
   if (identity.id === null) await identity.open();
   if (identity.isEmpty) await refuseEmptied(context, volumes);
   if (!identity.isEncrypted) await refusePlain(context);
+  if (identity.isEmpty) await warnOfEmptied(context);
   const id = await identity.initialize();
   for (const defect of identity.defects) context.onWarning?.(defect);
   return id;
@@ -44,6 +45,18 @@ async function refuseEmptied(context: ClusterContext, volumes: VolumeSelection):
     const base = snapshots.find(({ labels }) => label in labels);
     if (base) throw missingTarget(target, `'${base.origin ?? base.name}' was backed up there before`, wasEncrypted);
   }
+}
+
+/** Scripts reuse one staging directory for different volumes, so the backups of others are no reason to refuse. */
+async function warnOfEmptied(context: ClusterContext): Promise<void> {
+  const { target } = context;
+  const keys = [await baseLabelOf(target, true), await baseLabelOf(target, false)];
+  const base = (await snapshotsOf(context, 'all')).find(({ labels }) => keys.some((key) => key in labels));
+  if (base === undefined) return;
+  context.onWarning?.(
+    `starting a new target at ${target.name}, which no longer has the backups of '${base.origin ?? base.name}'; ` +
+      'check that its file system is mounted',
+  );
 }
 
 async function refusePlain(context: ClusterContext): Promise<void> {

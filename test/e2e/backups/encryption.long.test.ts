@@ -65,6 +65,16 @@ daemonTest('refuses an emptied location and a plain replacement, and accepts a r
   expect(filesBelow(target)).toHaveLength(1);
 });
 
+daemonTest("warns when a first backup finds another volume's target gone", async () => {
+  const { cluster, target, run } = await start(1);
+  const env = { ARCHIPELAGO_SOCKET: cluster.node('n1').adminSocket };
+  const create = async (volume: string) => (await cli(['backup', 'create', volume, '--to', target], { env })).stderr;
+  await run('volume', 'create', 'fresh', '--size', '1M');
+  expect(await create('payroll')).not.toContain('new target');
+  rmSync(target, { recursive: true });
+  expect(await create('fresh')).toContain("no longer has the backups of 'payroll'");
+});
+
 daemonTest('sends no plaintext to a location of whose encryption the cluster has any record', async () => {
   const { target, keyFile, run, replaceWithPlain } = await start(1);
   const key = ['--key-file', keyFile];
