@@ -1,7 +1,7 @@
 /** Restore leases: heartbeats that keep a backup from being removed while it is being restored. */
 import { readFile, readlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, processExists } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { withHeartbeat } from './heartbeat.ts';
 import { hasCode } from './target/errors.ts';
@@ -38,7 +38,7 @@ export async function sweepRestoreLeases({ target, clock }: TargetContext): Prom
     const file = await stat();
     if (file === null) continue;
     const hasExpired = clock.wallMs() - file.modifiedAtMs > LEASE_MINUTES * 60_000;
-    if (hasExpired || (host === (await identifyHost()) && hasExited(Number(pid)))) await target.remove(key);
+    if (hasExpired || (host === (await identifyHost()) && !processExists(Number(pid)))) await target.remove(key);
     else leases.set(id, key);
   }
   return leases;
@@ -51,13 +51,4 @@ function identifyHost(): Promise<string> {
     // Without /proc, the lease of a dead restore lasts until it expires.
     randomId,
   );
-}
-
-function hasExited(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return false;
-  } catch (error) {
-    return isSystemError(error, 'ESRCH');
-  }
 }

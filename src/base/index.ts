@@ -78,6 +78,7 @@ export {
 } from './pinned-directory.ts';
 export { type Pin, pinnedPath, pinOf, withUnpinnedPaths } from './pinned-path.ts';
 export { Prng } from './prng.ts';
+export { processExists } from './process-exists.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';

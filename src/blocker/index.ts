@@ -3,6 +3,7 @@ export { mayBeBadSector } from './errors.ts';
 export { localBackupParts } from './file/backup-parts.ts';
 export { openFileStore } from './file/open.ts';
 export { openSmallReads } from './file/reads/native-reads.ts';
+export { loadReadHelper } from './file/reads/read-helper.ts';
 export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';

@@ -20,10 +20,22 @@ export interface Departure {
   readonly hasWritten: boolean;
 }
 
+/** What the server knows about the other end of a connection. */
+export interface Peer {
+  /** True on a Unix socket. */
+  readonly isLocal: boolean;
+  /** Null if the client's process is unknown. */
+  readonly pid: number | null;
+}
+
+export const TCP_PEER: Peer = { isLocal: false, pid: null };
+
 /** Records the clients that may write, and that would reconnect by a name. */
 export interface WriterLog {
-  /** Returns the function that records the client's departure. `isLocal` is true on a Unix socket. */
-  add(id: VolumeId, name: string, isLocal: boolean): (departure: Departure) => void;
+  /** Returns the function that records the client's departure. */
+  add(id: VolumeId, name: string, peer: Peer): (departure: Departure) => void;
+  /** Returns an error if the client is reconnecting by the name of a removed volume, which another one may have now. */
+  orphanError(name: string, peer: Peer): ArchipelagoError | null;
   /** Resolves when the registry has all clients, or after a short time. */
   whenRecorded(): Promise<void>;
 }
@@ -49,11 +61,11 @@ export class ClientExports {
   readonly client: string | null;
   private readonly directory: DeviceDirectory;
   private readonly registry: ExportRegistry;
-  private readonly isLocal: boolean;
+  private readonly peer: Peer;
   private recordDeparture: ((departure: Departure) => void) | undefined;
 
-  constructor(directory: DeviceDirectory, registry = EMPTY_REGISTRY, client: string | null = null, isLocal = false) {
-    this.isLocal = isLocal;
+  constructor(directory: DeviceDirectory, registry = EMPTY_REGISTRY, client: string | null = null, peer = TCP_PEER) {
+    this.peer = peer;
     this.directory = directory;
     this.registry = registry;
     this.client = client;
@@ -80,11 +92,20 @@ export class ClientExports {
 
   async attach(exportName: string): Promise<Device> {
     this.checkCluster(exportName);
+    const name = volumeOf(exportName);
+    const orphanError = () => this.registry.writers?.orphanError(name, this.peer);
+    let refusal = orphanError();
+    if (refusal) throw refusal;
     const device = await this.open(exportName);
+    // The removal may have reached this process only with the read barrier of the open.
+    refusal = orphanError();
+    if (refusal) {
+      await device.close();
+      throw refusal;
+    }
     if (!this.addWriter(exportName, device)) return device;
     await this.registry.writers?.whenRecorded();
     // Until the writer was recorded, its name could pass to another volume. Its grant may have changed too.
-    const name = volumeOf(exportName);
     if (this.idOf(name) === device.volumeId && this.mayKeep(device)) return device;
     this.depart({ isVoluntary: true, hasWritten: false });
     await device.close();
@@ -95,7 +116,7 @@ export class ClientExports {
   addWriter(exportName: string, { volumeId, readOnly }: Device): boolean {
     const name = volumeOf(exportName);
     if (readOnly || volumeIdIn(name) === volumeId) return false;
-    this.recordDeparture = this.registry.writers?.add(volumeId, name, this.isLocal);
+    this.recordDeparture = this.registry.writers?.add(volumeId, name, this.peer);
     return this.recordDeparture !== undefined;
   }
 

@@ -16,7 +16,7 @@ import { bindUnixSocket } from '../../sockets/unix-socket.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { NbdBufferPool } from './buffers.ts';
-import { ClientExports, type ExportRegistry } from './client-exports.ts';
+import { ClientExports, type ExportRegistry, TCP_PEER } from './client-exports.ts';
 import { type AttachedClient, Connection, type MovingClient, type TakeClient } from './connection.ts';
 import { TlsGate } from './tls-gate.ts';
 import type { TransmissionLimits } from './transmission.ts';
@@ -45,6 +45,8 @@ export interface NbdServerOptions {
   /** If set, every client must start TLS, and can access only what is granted to its certificate. TCP only. */
   readonly tls?: MutualTlsFiles | null;
   readonly log: Log;
+  /** Returns the process at the other end of a Unix socket, or null. */
+  readonly peerPid?: (fd: number) => number | null;
   /** The prefix of the addresses of Unix socket clients, which is followed by a number. */
   readonly name?: string;
   /** If true, clients that connect wait until `begin` is called. */
@@ -204,7 +206,7 @@ export class NbdServer {
     const device = this.options.directory.reattach(client.attachment);
     const number = client.address.startsWith(`${this.options.name}/`) ? Number(client.address.split('/').at(-1)) : 0;
     this.nextConnection = Math.max(this.nextConnection, number + 1);
-    this.connect(client.address, number > 0 ? null : handle).resumeClient(client, handle, device);
+    this.connect(client.address, handle, number > 0).resumeClient(client, handle, device);
   }
 
   private accept(accepted: Socket): void {
@@ -224,25 +226,31 @@ export class NbdServer {
       remoteAddress === undefined
         ? `${this.options.name ?? 'unix'}/${this.nextConnection++}`
         : tcpAddress(remoteAddress, remotePort ?? 0);
-    const tcp = remoteAddress === undefined ? null : handleOf(accepted);
+    const handle = handleOf(accepted);
     if (this.gate === null) {
-      const connection = this.connect(address, tcp);
+      const connection = this.connect(address, handle, remoteAddress === undefined);
       connection.open(adopt(accepted, connection));
       return;
     }
     void this.gate.admit(accepted, address).then((client) => {
       if (client === null || client.socket.destroyed) return;
-      const connection = this.connect(address, tcp, client.name);
+      const connection = this.connect(address, handle, false, client.name);
       connection.open(listen(client.socket, connection), client.flags);
     });
   }
 
-  /** `tcp` is the handle of a TCP client, whose host may become unreachable. `certificate` is a TLS client's name. */
-  private connect(address: string, tcp: SocketHandle | null, certificate: string | null = null): Connection {
-    const { directory, registry, log, clock } = this.options;
+  /** `isLocal` is true on a Unix socket. `certificate` is a TLS client's name. */
+  private connect(
+    address: string,
+    handle: SocketHandle | null,
+    isLocal: boolean,
+    certificate: string | null = null,
+  ): Connection {
+    const { directory, registry, log, clock, peerPid } = this.options;
+    const peer = isLocal ? { isLocal, pid: peerPid?.(handle?.fd ?? -1) ?? null } : TCP_PEER;
     const connection = new Connection({
       address,
-      exports: new ClientExports(directory, registry, certificate, tcp === null),
+      exports: new ClientExports(directory, registry, certificate, peer),
       log: log.child({ client: address, ...(certificate !== null && { certificate }) }),
       pool: this.pool,
       limits: this.limits,
@@ -257,7 +265,7 @@ export class NbdServer {
         this.forget(closed);
       },
     });
-    const unwatch = tcp === null ? null : this.unresponsive?.watch(tcp, () => connection.disconnect());
+    const unwatch = isLocal || handle === null ? null : this.unresponsive?.watch(handle, () => connection.disconnect());
     this.connections.add(connection);
     return connection;
   }

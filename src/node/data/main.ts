@@ -29,6 +29,7 @@ import { openLog } from '../../daemon/log.ts';
 import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import { openStore, type StoreRole } from '../../daemon/open-store.ts';
+import { openPeerPids } from '../../daemon/peer-pids.ts';
 import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
@@ -247,8 +248,11 @@ function serveNbd(
   const sockets = nbd.listen === null ? [{ tls: null }] : [{ tls: null }, { tls: nbd.tls }];
   const maxConnections = Math.ceil(maxNbdClients() / sockets.length);
   const options = { name, directory, registry, log, clock: systemClock, maxConnections, ioTimeoutMs, waits: true };
+  const peerPid = openPeerPids(log);
   return Promise.all(
-    sockets.map(({ tls }, place) => NbdServer.listen({ fd: FIRST_NBD_DESCRIPTOR + place }, { ...options, tls })),
+    sockets.map(({ tls }, place) =>
+      NbdServer.listen({ fd: FIRST_NBD_DESCRIPTOR + place }, { ...options, tls, peerPid }),
+    ),
   );
 }
 
@@ -257,10 +261,11 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();
+  const records = data().volumes.allRecords();
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   data().registered.begin();
-  data().writers.begin(data().volumes.allRecords());
+  data().writers.begin(records);
   for (const server of servers) server.begin();
   await routes.begin();
 }

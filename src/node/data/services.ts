@@ -3,7 +3,7 @@
  * they serve.
  */
 
-import { supports, type VolumeId } from '../../base/index.ts';
+import { processExists, supports, type VolumeId } from '../../base/index.ts';
 import type { NodeStore, ObjectName } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
@@ -116,6 +116,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     writers: new NamedWriters({
       ...context,
       bootId: hostBootId,
+      processExists,
       recordOf: (id) => volumes.catalog.visible(id),
       propose: (command) => request('propose', command),
     }),

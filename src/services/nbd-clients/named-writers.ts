@@ -1,24 +1,27 @@
 /** Keeps the registry's record of this node's named writers up to date (ADR 49). */
 import {
+  ArchipelagoError,
   type Clock,
   CoalescedRuns,
   type LivenessEpoch,
   type Log,
   pause,
   supports,
-  type Timer,
   type VolumeId,
   withTimeout,
 } from '../../base/index.ts';
-import type { Departure, WriterLog } from '../../gateway/nbd/client-exports.ts';
+import type { Departure, Peer, WriterLog } from '../../gateway/nbd/client-exports.ts';
 import type { Command, VolumeRecord, WriterNote } from '../../registry/index.ts';
+import { AwaitedWriters, keyOf, type NameUse, type Pid } from './awaited-writers.ts';
 
-/** An idle guest reconnects only with its next request, and looks like a stopped one until then. */
-export const AWAIT_WRITER_MS = 24 * 3_600_000;
 /** A client must be served without a leader too. */
 const RECORD_TIMEOUT_MS = 1000;
 const RETRY_MS = 250;
 const NOTES_PER_COMMAND = 64;
+/** More clients of one name are recorded as unknown. */
+const MAX_PIDS = 8;
+/** The time within which a client that runs as a daemon has passed its connection to a child. */
+const DAEMONIZE_MS = 2000;
 
 export interface NamedWritersOptions {
   readonly node: string;
@@ -28,53 +31,82 @@ export interface NamedWritersOptions {
   readonly livenessEpoch: () => LivenessEpoch;
   /** Behaves like `proposeUntilKnown`, so that an older note never overtakes a newer one. */
   readonly propose: (command: Extract<Command, { type: 'noteWriters' }>) => Promise<unknown>;
+  readonly processExists: (pid: number) => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-interface Writer {
-  readonly name: string;
+interface Writer extends NameUse {
   readonly isLocal: boolean;
+  pid: Pid;
 }
 
 export class NamedWriters implements WriterLog {
   private readonly options: NamedWritersOptions;
   private readonly attached = new Map<VolumeId, Set<Writer>>();
-  /** These two have one entry for each volume and name. */
+  private readonly awaited: AwaitedWriters;
+  /** One entry for each volume and name. */
   private readonly pending = new Map<string, WriterNote>();
-  private readonly expiries = new Map<string, Timer>();
   private readonly runs = new CoalescedRuns(() => this.publish());
   private isStopped = false;
 
   constructor(options: NamedWritersOptions) {
+    const { node, recordOf } = options;
     this.options = options;
+    this.awaited = new AwaitedWriters({
+      ...options,
+      isDeclaredRunning: (id) => recordOf(id)?.hold?.holders.some((each) => each.node === node && each.sticky) === true,
+      onGone: (use) => this.note(use, 'gone'),
+    });
   }
 
-  /** Must be called once the clients of the previous process are resumed, and before any new client attaches. */
+  /**
+   * Must be called once the clients of the previous process are resumed, and before any new client attaches. `records`
+   * must predate the resumption, whose notes replace the pids.
+   */
   begin(records: readonly VolumeRecord[]): void {
-    for (const { id, writers = [] } of records) {
-      for (const { name, node, awaited, bootId } of writers) {
+    for (const { id, trashed, writers = trashed?.writers ?? [] } of records) {
+      for (const { name, node, awaited, bootId, pids } of writers) {
         if (node !== this.options.node) continue;
+        const use = { id, name };
+        const resumed = this.writersOf(use).map(({ pid }) => pid);
+        const absent = pids.filter((pid) => (pid === null ? awaited || resumed.length === 0 : !resumed.includes(pid)));
         const hasRebooted = bootId !== null && bootId !== this.options.bootId;
-        if (awaited || this.writersOf(id, name).length === 0)
-          this.note(id, { name, isLocal: bootId !== null }, hasRebooted ? 'gone' : 'lost');
+        const isLost = absent.length > 0 && !hasRebooted;
+        if (isLost) for (const pid of absent) this.awaited.add(use, pid);
+        if (isLost || awaited || resumed.length === 0) this.note(use, isLost ? 'lost' : 'gone');
       }
     }
   }
 
-  add(id: VolumeId, name: string, isLocal: boolean): (departure: Departure) => void {
+  orphanError(name: string, { pid }: Peer): ArchipelagoError | null {
+    const uses = pid === null ? [] : this.awaited.usesOf(pid);
+    const use = uses.find((each) => each.name === name && this.options.recordOf(each.id) === null);
+    if (use === undefined) return null;
+    // A guest keeps trying for as long as it runs.
+    this.awaited.add(use, pid);
+    const message = `process ${pid} has lost its connection to volume '${name}' (id:${use.id}), which was then removed`;
+    return new ArchipelagoError('not-found', message, {
+      hint: 'restart the client, or attach the new volume by its id',
+    });
+  }
+
+  add(id: VolumeId, name: string, { isLocal, pid }: Peer): (departure: Departure) => void {
+    const { recordOf, clock } = this.options;
     // An import does not reconnect.
-    if (this.options.recordOf(id)?.importer !== null) return () => undefined;
-    const writer = { name, isLocal };
-    const isCovered = this.writersOf(id, name).some((other) => other.isLocal === isLocal);
+    if (recordOf(id)?.importer !== null) return () => undefined;
+    const writer: Writer = { id, name, isLocal, pid };
+    const isCovered = this.writersOf(writer).some((other) => other.isLocal === isLocal && other.pid === pid);
     const writers = this.attached.get(id) ?? new Set();
     this.attached.set(id, writers.add(writer));
-    if (!isCovered) this.note(id, writer, null);
-    return ({ isVoluntary, hasWritten }) => {
+    if (pid !== null && this.awaited.remove(writer, pid)) this.note(writer, 'gone');
+    else if (!isCovered) this.note(writer, null);
+    const timer = pid === null ? null : clock.setTimer(DAEMONIZE_MS, () => this.checkProcess(writer, pid));
+    return (departure) => {
+      timer?.cancel();
       writers.delete(writer);
       if (writers.size === 0) this.attached.delete(id);
-      if (isVoluntary) this.note(id, writer, hasWritten ? 'finished' : null);
-      else this.note(id, writer, 'lost');
+      this.depart(writer, departure);
     };
   }
 
@@ -90,7 +122,7 @@ export class NamedWriters implements WriterLog {
     for (const id of ids) {
       for (const writer of this.attached.get(id) ?? []) {
         const entry = recordOf(id)?.writers?.find((each) => each.node === node && each.name === writer.name);
-        if (!entry?.attached && !this.pending.has(keyOf(id, writer.name))) this.note(id, writer, null);
+        if (!entry?.attached && !this.pending.has(keyOf(writer))) this.note(writer, null);
       }
     }
   }
@@ -101,36 +133,45 @@ export class NamedWriters implements WriterLog {
     this.isStopped = true;
   }
 
-  private writersOf(id: VolumeId, name: string): Writer[] {
+  /** A connection that outlives its process belongs to a child, as with `nbd-client -persist`. */
+  private checkProcess(writer: Writer, pid: number): void {
+    if (this.options.processExists(pid)) return;
+    writer.pid = null;
+    this.note(writer, null);
+  }
+
+  private depart(writer: Writer, { isVoluntary, hasWritten }: Departure): void {
+    if (!isVoluntary) {
+      this.awaited.add(writer, writer.pid);
+      this.note(writer, 'lost');
+      return;
+    }
+    // Without a process to compare, a client that has written is taken for the awaited one.
+    if (hasWritten) this.awaited.remove(writer, null);
+    this.note(writer, hasWritten && this.awaited.pidsOf(writer).length === 0 ? 'finished' : null);
+  }
+
+  private writersOf({ id, name }: NameUse): Writer[] {
     return [...(this.attached.get(id) ?? [])].filter((writer) => writer.name === name);
   }
 
-  private note(id: VolumeId, writer: Writer, event: WriterNote['event']): void {
-    if (this.isStopped || !supports(this.options.level(), 'namedWriters')) return;
-    const { name } = writer;
-    const key = keyOf(id, name);
-    const earlier = this.pending.get(key);
-    const writers = this.writersOf(id, name);
-    const isLocal = earlier?.bootId !== null && [writer, ...writers].every((each) => each.isLocal);
-    const bootId = isLocal ? this.options.bootId : null;
-    this.pending.set(key, { id, name, attached: writers.length > 0, bootId, event: event ?? earlier?.event ?? null });
-    if (event !== null) {
-      this.expiries.get(key)?.cancel();
-      this.expiries.delete(key);
-    }
-    if (event === 'lost') this.scheduleExpiry(id, writer);
-    void this.runs.run();
-  }
-
-  private scheduleExpiry(id: VolumeId, writer: Writer): void {
-    const { node, recordOf, clock } = this.options;
-    const timer = clock.setTimer(AWAIT_WRITER_MS, () => {
-      // A sticky open declares that the guest is still running.
-      const isSticky = recordOf(id)?.hold?.holders.some((holder) => holder.node === node && holder.sticky);
-      if (isSticky) this.scheduleExpiry(id, writer);
-      else this.note(id, writer, 'gone');
+  private note(use: NameUse & Partial<Peer>, event: WriterNote['event']): void {
+    const { id, name } = use;
+    const { level, recordOf, bootId } = this.options;
+    if (this.isStopped || !supports(level(), 'namedWriters') || recordOf(id) === null) return;
+    const earlier = this.pending.get(keyOf(use));
+    const writers = this.writersOf(use);
+    const usesTcp = earlier?.bootId === null || [use, ...writers].some(({ isLocal }) => isLocal === false);
+    const pids = [...new Set([...writers.map(({ pid }) => pid), ...this.awaited.pidsOf(use)])];
+    this.pending.set(keyOf(use), {
+      id,
+      name,
+      attached: writers.length > 0,
+      bootId: usesTcp ? null : bootId,
+      pids: pids.length > MAX_PIDS ? [null] : pids,
+      event: event ?? earlier?.event ?? null,
     });
-    this.expiries.set(keyOf(id, writer.name), timer);
+    void this.runs.run();
   }
 
   /** Ends when the notes that are pending now are committed, so that later clients do not delay earlier ones. */
@@ -149,8 +190,4 @@ export class NamedWriters implements WriterLog {
       }
     }
   }
-}
-
-function keyOf(id: VolumeId, name: string): string {
-  return `${id}/${name}`;
 }

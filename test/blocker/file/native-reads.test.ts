@@ -19,6 +19,7 @@ function setUp(ringStatus = 0) {
   let completed: (count: number) => void;
   let cachedResult = 0;
   const helper: ReadHelper = {
+    peerPid: () => 0,
     readCached() {
       calls.readCached++;
       return cachedResult;

@@ -1,5 +1,5 @@
 /** The old name of a renamed volume, through each way in which a connection can end. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
@@ -11,6 +11,7 @@ import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { startIdleGuest } from '../support/idle-guest.ts';
+import { eventually } from '../support/wait.ts';
 
 const create = (cluster: Cluster) => cluster.createVolume('web', '8M');
 const rename = (cluster: Cluster, name: string, to: string, via = 'n1') =>
@@ -51,6 +52,38 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () =
     await expect(create(cluster)).rejects.toThrow('reserved');
     await guest.stop();
     await create(cluster);
+  });
+
+  daemonTest('is free when the guest only reads after a restart and stops, or is killed while idle', async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    await create(cluster);
+    for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+      const guest = await startIdleGuest(cluster, 'web');
+      await cluster.terminate('n1');
+      await cluster.up();
+      if (signal === 'SIGTERM') await guest.read();
+      await rename(cluster, 'web', signal);
+      await qemuIo(cluster.uri('web', 'n1'), 'write 0 4k');
+      await expect(create(cluster)).rejects.toThrow('reserved');
+      await guest.stop(signal);
+      await create(cluster);
+    }
+  });
+
+  daemonTest("does not lead a removed volume's guest to a new volume", async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    await create(cluster);
+    const guest = await startIdleGuest(cluster, 'web');
+    await cluster.json('volume', 'disconnect', 'web');
+    await cluster.json('volume', 'rm', 'web');
+    await create(cluster);
+    await cluster.terminate('n1');
+    await cluster.up();
+    guest.startWrite();
+    await eventually('the node has refused the guest', () =>
+      readFileSync(join(cluster.directory, 'n1/node.log')).includes('which was then removed'),
+    );
+    await qemuIo(cluster.uri('web', 'n1'), 'read -P 0 0 8M');
   });
 
   daemonTest('stays while a front holds the connection, and is free if the guest stops meanwhile', async () => {

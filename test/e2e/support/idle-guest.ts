@@ -1,4 +1,4 @@
-/** QEMU with the definition of `volume uri`. It sends no request by itself, so it reconnects only for `write`. */
+/** QEMU with the definition of `volume uri`. It sends no request by itself, so it reconnects only when asked. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { qemuIo } from './clients.ts';
@@ -26,6 +26,13 @@ export async function startIdleGuest(cluster: Cluster, volume: string) {
       await eventually('the guest has written', () => output.includes(`at offset ${offset}`));
       await qemuIo(cluster.uri(`id:${id}`, 'n1'), `read -P 7 ${offset} 4k`);
     },
+    async read(): Promise<void> {
+      offset += 4096;
+      qemu.stdin.write(`qemu-io -d d "read ${offset} 4k"\n`);
+      await eventually('the guest has read', () => output.includes(`at offset ${offset}`));
+    },
+    /** Starts a write of the byte 7 at offset 0, which makes the guest try to reconnect. */
+    startWrite: () => qemu.stdin.write('qemu-io -d d "write -f -P 7 0 4k"\n'),
     async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
       qemu.kill(signal);
       await closed;

@@ -4,7 +4,8 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { attachGuest } from '../../../chaos/sim/model/cluster/guest.ts';
 import { nextTurn, silentLog } from '../../../src/base/index.ts';
 import { updateKnown } from '../../../src/recovery/registry-backup/update-known.ts';
-import { AWAIT_WRITER_MS, NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
+import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/awaited-writers.ts';
+import { NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
 import { MIB } from '../../registry/harness.ts';
 import { DISK, newSlowCluster } from '../slow-cluster.ts';
 
@@ -107,7 +108,7 @@ test('a rename returns only when a client that has just left is off the record',
     commit({
       type: 'noteWriters',
       ...livenessOf('n3'),
-      notes: [{ id: DISK, name: 'disk', attached, bootId: null, event: null }],
+      notes: [{ id: DISK, name: 'disk', attached, bootId: null, pids: [null], event: null }],
     });
   note(true);
   clock.setTimer(1000, () => note(false));
@@ -217,6 +218,7 @@ test.each([
     level: () => registry.level,
     livenessEpoch: () => livenessOf('n3').livenessEpoch,
     propose: async (command) => commit(command),
+    processExists: () => true,
     clock,
     log: silentLog,
   }).begin([registry.byId(DISK)!]);

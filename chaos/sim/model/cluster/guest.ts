@@ -6,7 +6,7 @@ import type { DataProcess } from './data-process.ts';
 export async function attachGuest({ devices, services, level }: DataProcess, name: string, certificate?: string) {
   const { volumes, writers } = services;
   const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), level, writers };
-  const exports = new ClientExports(devices, registry, certificate, certificate === undefined);
+  const exports = new ClientExports(devices, registry, certificate, { isLocal: certificate === undefined, pid: null });
   const device = await exports.attach(name);
   return {
     volumeId: device.volumeId,

@@ -1,5 +1,5 @@
-// The read helper of the file store: the two system interfaces for reads that Node lacks. `../read-helper.ts` documents
-// the functions. All policy, and every fallback, is in TypeScript.
+// The read helper: the system interfaces that Node lacks, two for the file store's reads and one for NBD's sockets.
+// `../reads/read-helper.ts` documents the functions. All policy, and every fallback, is in TypeScript.
 //
 // The state is static and has no locks, so only the main thread may open the ring.
 #define _GNU_SOURCE
@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -251,6 +252,19 @@ static napi_value submit_reads(napi_env env, napi_callback_info info) {
   return to_number(env, env == ring.env ? (int32_t)exchange() : 0);
 }
 
+// ---- The peer of a Unix socket ----
+
+static napi_value peer_pid(napi_env env, napi_callback_info info) {
+  napi_value value;
+  size_t count = 1;
+  int64_t fd;
+  struct ucred peer;
+  socklen_t length = sizeof peer;
+  if (napi_get_cb_info(env, info, &count, &value, NULL, NULL) || napi_get_value_int64(env, value, &fd))
+    return to_number(env, -EINVAL);
+  return to_number(env, getsockopt((int)fd, SOL_SOCKET, SO_PEERCRED, &peer, &length) < 0 ? -errno : peer.pid);
+}
+
 static void export_function(napi_env env, napi_value exports, const char* name, napi_callback callback) {
   napi_value function;
   if (!napi_create_function(env, name, SIZE_MAX, callback, NULL, &function))
@@ -262,5 +276,6 @@ __attribute__((visibility("default"))) napi_value napi_register_module_v1(napi_e
   export_function(env, exports, "openRing", open_ring);
   export_function(env, exports, "queueRead", queue_read);
   export_function(env, exports, "submitReads", submit_reads);
+  export_function(env, exports, "peerPid", peer_pid);
   return exports;
 }

@@ -17,6 +17,8 @@ export interface ReadHelper {
   queueRead(fd: number, into: Uint8Array, offset: number, length: number, position: number, slot: number): number;
   /** Starts the queued reads. Returns the number of pairs that it has written to `results`. */
   submitReads(): number;
+  /** Returns the process that has connected a Unix socket (`SO_PEERCRED`), or 0 if another pid namespace hides it. */
+  peerPid(fd: number): number;
 }
 
 /** Loads the helper of the installation in `directory`. Throws if it is missing, stale or built for another system. */

@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
-import { isSystemError } from '../../../base/index.ts';
+import { processExists } from '../../../base/index.ts';
 
 export interface OwnerProcess {
   readonly bootId: string;
@@ -49,19 +49,9 @@ export function parseOwner(text: string | null): OwnerProcess | null {
 export function isDead(owner: OwnerProcess, us: OwnerProcess): boolean {
   if (owner.bootId !== us.bootId) return true;
   if (owner.pidNamespace !== us.pidNamespace) return false;
-  if (!exists(owner.pid)) return true;
+  if (!processExists(owner.pid)) return true;
   const startTime = startTimeOf(owner.pid);
   return startTime !== null && startTime !== owner.startTime;
-}
-
-/** Probes with signal 0, which also finds a process that is hidden in /proc. */
-function exists(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return !isSystemError(error, 'ESRCH');
-  }
 }
 
 function startTimeOf(pid: number | 'self'): string | null {

@@ -1,0 +1,90 @@
+/** The named writers of this node that have lost their connection, and may reconnect (ADR 49). */
+import type { Clock, Timer, VolumeId } from '../../base/index.ts';
+
+/** An idle guest reconnects only with its next request. */
+export const AWAIT_WRITER_MS = 24 * 3_600_000;
+/** Well below the time for which a command waits for a reserved name. */
+const POLL_MS = 250;
+
+/** A client's process. Null stands for all clients whose process is unknown. */
+export type Pid = number | null;
+
+/** A volume, and the name by which clients have attached it. */
+export interface NameUse {
+  readonly id: VolumeId;
+  readonly name: string;
+}
+
+export interface AwaitedWritersOptions {
+  readonly clock: Clock;
+  readonly processExists: (pid: number) => boolean;
+  /** Returns true if the wait must continue beyond its time limit. */
+  readonly isDeclaredRunning: (id: VolumeId) => boolean;
+  /** Called when the last writer has exited, or the time limit has passed. */
+  readonly onGone: (use: NameUse) => void;
+}
+
+interface Wait extends NameUse {
+  readonly pids: Set<Pid>;
+  untilMs: number;
+}
+
+export class AwaitedWriters {
+  private readonly options: AwaitedWritersOptions;
+  private readonly waits = new Map<string, Wait>();
+  private timer: Timer | null = null;
+  private nextCheckMs = Number.POSITIVE_INFINITY;
+
+  constructor(options: AwaitedWritersOptions) {
+    this.options = options;
+  }
+
+  /** Also starts the time limit again. */
+  add({ id, name }: NameUse, pid: Pid): void {
+    const pids = new Set([...this.pidsOf({ id, name }), pid]);
+    const untilMs = this.options.clock.nowMs() + AWAIT_WRITER_MS;
+    this.waits.set(keyOf({ id, name }), { id, name, pids, untilMs });
+    this.checkIn(POLL_MS);
+  }
+
+  /** Returns true if this has ended the wait. */
+  remove(use: NameUse, pid: Pid): boolean {
+    const pids = this.waits.get(keyOf(use))?.pids;
+    return pids?.delete(pid) === true && pids.size === 0 && this.waits.delete(keyOf(use));
+  }
+
+  pidsOf(use: NameUse): Pid[] {
+    return [...(this.waits.get(keyOf(use))?.pids ?? [])];
+  }
+
+  usesOf(pid: number): NameUse[] {
+    return [...this.waits.values()].filter(({ pids }) => pids.has(pid));
+  }
+
+  private checkIn(delayMs: number): void {
+    const { clock } = this.options;
+    const atMs = clock.nowMs() + delayMs;
+    if (atMs >= this.nextCheckMs) return;
+    this.nextCheckMs = atMs;
+    this.timer?.cancel();
+    this.timer = clock.setTimer(delayMs, () => this.check());
+  }
+
+  private check(): void {
+    const { clock, processExists, isDeclaredRunning, onGone } = this.options;
+    const nowMs = clock.nowMs();
+    this.nextCheckMs = Number.POSITIVE_INFINITY;
+    for (const [key, wait] of this.waits) {
+      for (const pid of wait.pids) if (pid !== null && !processExists(pid)) wait.pids.delete(pid);
+      if (nowMs >= wait.untilMs && isDeclaredRunning(wait.id)) wait.untilMs = nowMs + AWAIT_WRITER_MS;
+      if (wait.pids.size === 0 || nowMs >= wait.untilMs) {
+        this.waits.delete(key);
+        onGone(wait);
+      } else this.checkIn([...wait.pids].some((pid) => pid !== null) ? POLL_MS : wait.untilMs - nowMs);
+    }
+  }
+}
+
+export function keyOf({ id, name }: NameUse): string {
+  return `${id}/${name}`;
+}

@@ -1,0 +1,99 @@
+/** The writers whose process the node knows. `volumes/reserved-names.test.ts` has the others. */
+import { expect, test } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { nextTurn, silentLog } from '../../../src/base/index.ts';
+import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/awaited-writers.ts';
+import { NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
+import { DISK, newSlowCluster } from '../slow-cluster.ts';
+
+const [GUEST, TOOL] = [100, 200];
+const LOST = { isVoluntary: false, hasWritten: true };
+const peer = (pid: number) => ({ isLocal: true, pid });
+
+async function withGuest() {
+  const { commit, registry, livenessOf, api } = await newSlowCluster(6);
+  const running = new Set([GUEST, TOOL]);
+  const start = () => {
+    const clock = new ManualClock();
+    let skippedMs = 0;
+    const writers = new NamedWriters({
+      node: 'n3',
+      bootId: 'boot',
+      recordOf: (id) => (registry.byName('disk')?.id === id ? registry.byId(id) : null),
+      level: () => registry.level,
+      livenessEpoch: () => livenessOf('n3').livenessEpoch,
+      propose: async (command) => commit(command),
+      processExists: (pid) => running.has(pid),
+      clock: { nowMs: () => clock.nowMs() + skippedMs, wallMs: () => 0, setTimer: clock.setTimer.bind(clock) },
+      log: silentLog,
+    });
+    return {
+      writers,
+      attach: (pid: number) => writers.add(DISK, 'disk', peer(pid)),
+      async isOnRecordAfter(delayMs: number) {
+        // Hours of polls would take seconds.
+        skippedMs += Math.max(0, delayMs - 2000);
+        clock.advance(Math.min(delayMs, 2000));
+        await nextTurn();
+        return registry.byId(DISK)?.writers !== undefined;
+      },
+    };
+  };
+  const node = start();
+  const leave = node.attach(GUEST);
+  await nextTurn();
+  const restart = (...resumed: number[]) => {
+    const next = start();
+    const records = [...registry.volumes(), ...registry.trashed.records()];
+    const departures = resumed.map(next.attach);
+    next.writers.begin(records);
+    return { ...next, departures };
+  };
+  return { node, leave, restart, running, api };
+}
+
+test('a guest is awaited until it exits, whatever other clients write', async () => {
+  const { restart, running } = await withGuest();
+  const node = restart(TOOL);
+  node.departures[0]!({ isVoluntary: true, hasWritten: true });
+  expect(await node.isOnRecordAfter(60_000)).toBe(true);
+  running.delete(GUEST);
+  expect(await node.isOnRecordAfter(250)).toBe(false);
+});
+
+test('a guest that reconnects, only reads and closes is not awaited', async () => {
+  const node = (await withGuest()).restart();
+  const leave = node.attach(GUEST);
+  expect(await node.isOnRecordAfter(60_000)).toBe(true);
+  leave({ isVoluntary: true, hasWritten: false });
+  expect(await node.isOnRecordAfter(0)).toBe(false);
+});
+
+test('the exit of a parent that has passed its connection on ends no wait', async () => {
+  const { node, restart, running } = await withGuest();
+  running.delete(GUEST);
+  await node.isOnRecordAfter(2000);
+  expect(await restart().isOnRecordAfter(60_000)).toBe(true);
+});
+
+test('fifty processes are awaited as unknown ones', async () => {
+  const { node, restart, running } = await withGuest();
+  for (let pid = 1; pid <= 50; pid++) node.attach(pid);
+  await nextTurn();
+  running.clear();
+  expect(await restart().isOnRecordAfter(60_000)).toBe(true);
+});
+
+test("a removed volume's guest is refused that name while it retries, also after a restart", async () => {
+  const { node, leave, restart, api } = await withGuest();
+  leave(LOST);
+  expect(node.writers.orphanError('disk', peer(GUEST))).toBeNull();
+  await api('removeVolume', { name: 'disk' });
+  for (const { writers, isOnRecordAfter } of [node, node, restart()]) {
+    await isOnRecordAfter(AWAIT_WRITER_MS * 0.6);
+    expect(writers.orphanError('disk', peer(GUEST))).toMatchObject({ code: 'not-found' });
+    expect([writers.orphanError('disk', peer(TOOL)), writers.orphanError('other', peer(GUEST))]).toEqual([null, null]);
+  }
+  await api('restoreFromTrash', { name: 'disk', body: {} });
+  expect(node.writers.orphanError('disk', peer(GUEST))).toBeNull();
+});
