@@ -1,0 +1,62 @@
+/** Each task advances the clock by its cost, some microtasks after its turn has begun. */
+import { expect, test } from 'vitest';
+import { ManualClock } from '../../chaos/sim/manual-clock.ts';
+import { ACTIVE_MS, FairTurns, SLICE_MS, TURN_MS } from '../../src/base/fair-turns.ts';
+import { nextTurn } from '../../src/base/index.ts';
+import { countsPerTurn } from '../support/turns.ts';
+
+function prepare() {
+  const clock = new ManualClock();
+  const turns = new FairTurns(clock);
+  const order: (string | null)[] = [];
+  const task = async (tenant: string | null, costMs: number) => {
+    await turns.next(tenant);
+    for (let depth = 0; depth < 20; depth++) await null;
+    clock.advance(costMs);
+    order.push(tenant);
+  };
+  const tasks = (count: number, tenant: string, costMs: number) =>
+    Promise.all(Array.from({ length: count }, () => task(tenant, costMs)));
+  return { clock, turns, order, task, tasks };
+}
+
+test('a lone tenant gets whole iterations, and short ones while another is active', async () => {
+  const { clock, order, task, tasks } = prepare();
+  const mostPerTurn = async () => {
+    await nextTurn();
+    return Math.max(
+      ...(await countsPerTurn(
+        () => order.length,
+        () => tasks(100, 'busy', SLICE_MS),
+      )),
+    );
+  };
+  await task(null, 0);
+  expect(await mostPerTurn()).toBe(TURN_MS / SLICE_MS);
+  await task('quiet', 0);
+  expect(await mostPerTurn()).toBe(1);
+  clock.advance(ACTIVE_MS);
+  expect(await mostPerTurn()).toBe(TURN_MS / SLICE_MS);
+});
+
+test('a new tenant passes the backlog of another', async () => {
+  const { order, task, tasks } = prepare();
+  const backlog = tasks(256, 'busy', 3);
+  while (order.length < 20) await nextTurn();
+  const before = order.length;
+  await task('quiet', 1);
+  expect(order.length - before).toBeLessThanOrEqual(2);
+  await backlog;
+});
+
+test('busy tenants get equal time, whatever their tasks cost', async () => {
+  const { order, tasks } = prepare();
+  await Promise.all([tasks(50, 'expensive', 10), tasks(200, 'cheap', 1)]);
+  expect(order.slice(0, 110).filter((tenant) => tenant === 'expensive')).toHaveLength(10);
+});
+
+test('an iteration does not grow with the number of tenants', async () => {
+  const { order, task } = prepare();
+  const start = () => Promise.all(Array.from({ length: 200 }, (_, at) => task(`tenant${at}`, 1)));
+  expect(Math.max(...(await countsPerTurn(() => order.length, start)))).toBe(TURN_MS);
+});
