@@ -31,6 +31,7 @@ const RUNS = [
   'members --members 9 --seconds 1',
   'names --names 10000 --requests-only',
   'nbd-tls --size 16 --rounds 1',
+  'neighbors --seconds 0.2 --accounts 10 --objects 20 --batch 4 --blocks 64',
   'net 0.1',
   'objects --only disks --seconds 1 --turns 1',
   'rados --only clone',

@@ -37,8 +37,17 @@ export class ObjectClient {
   }
 
   /** Throws unless the status is a success. */
-  async ask(method: string, path: string, body: Uint8Array | null = null): Promise<Answer> {
-    const headers = { 'x-auth-token': this.token, ...(body !== null && { 'content-length': String(body.byteLength) }) };
+  async ask(
+    method: string,
+    path: string,
+    body: Uint8Array | null = null,
+    more: Record<string, string> = {},
+  ): Promise<Answer> {
+    const headers = {
+      ...more,
+      'x-auth-token': this.token,
+      ...(body !== null && { 'content-length': String(body.byteLength) }),
+    };
     const answer = await this.send(method, `${this.storage}/${path}`, headers, body);
     if (answer.status >= 300) throw new Error(`${method} ${path} was answered with ${answer.status}: ${answer.body}`);
     return answer;

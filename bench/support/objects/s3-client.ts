@@ -43,14 +43,19 @@ export class S3Client {
   }
 
   /** `target` is `BUCKET/KEY?QUERY`, with a sorted and encoded query. Throws unless the status is a success. */
-  async ask(method: string, target: string, body: Uint8Array | StreamedBody | null = null): Promise<S3Response> {
+  async ask(
+    method: string,
+    target: string,
+    body: Uint8Array | StreamedBody | null = null,
+    more?: Record<string, string>,
+  ): Promise<S3Response> {
     this.signal.throwIfAborted();
     const [name = '', query = ''] = target.split('?');
     const path = `/${name.replaceAll(' ', '%20')}`;
     const isSigned = body instanceof Uint8Array && body.byteLength <= MAX_SIGNED_BYTES;
     const payload = body === null ? EMPTY_HASH : isSigned ? hash('sha256', body) : 'UNSIGNED-PAYLOAD';
     const length = body === null ? '' : `content-length:${body.byteLength}\r\n`;
-    const headers = this.sign(method, path, query, payload);
+    const headers = this.sign(method, path, query, payload, more);
     const head = `${method} ${path}${query && `?${query}`} HTTP/1.1\r\n${headers}${length}\r\n`;
     let connection = this.idle.pop();
     while (connection?.socket.destroyed) connection = this.idle.pop();
@@ -66,7 +71,7 @@ export class S3Client {
   }
 
   /** Returns the header lines. */
-  private sign(method: string, path: string, query: string, payload: string): string {
+  private sign(method: string, path: string, query: string, payload: string, more?: Record<string, string>): string {
     const { accessKey, secretKey } = this.access;
     const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
     const day = time.slice(0, 8);
@@ -75,8 +80,13 @@ export class S3Client {
       const derive = (key: KeyObject, part: string) => createSecretKey(createHmac('sha256', key).update(part).digest());
       this.signing = { day, key: scope.split('/').reduce(derive, createSecretKey(`AWS4${secretKey}`, 'utf8')) };
     }
-    const names = 'host;x-amz-content-sha256;x-amz-date';
-    const lines = `host:${this.url.host}\nx-amz-content-sha256:${payload}\nx-amz-date:${time}\n`;
+    let names = 'host;x-amz-content-sha256;x-amz-date';
+    let lines = `host:${this.url.host}\nx-amz-content-sha256:${payload}\nx-amz-date:${time}\n`;
+    if (more !== undefined) {
+      const added = Object.entries(more).map(([name, value]) => `${name}:${value}`);
+      const sorted = [...lines.trimEnd().split('\n'), ...added].sort();
+      [names, lines] = [sorted.map((line) => line.split(':')[0]).join(';'), `${sorted.join('\n')}\n`];
+    }
     const request = hash('sha256', `${method}\n${path}\n${query}\n${lines}\n${names}\n${payload}`);
     const signature = createHmac('sha256', this.signing.key).update(`AWS4-HMAC-SHA256\n${time}\n${scope}\n${request}`);
     const fields = `Credential=${accessKey}/${scope}, SignedHeaders=${names}, Signature=${signature.digest('hex')}`;
