@@ -20,6 +20,7 @@ export class ClientAuthorities {
   private readonly certificates: readonly X509Certificate[];
   /** The authorities whose issuer is absent. OpenSSL does not check their validity period. */
   private readonly anchors: readonly X509Certificate[];
+  private readonly lists: readonly RevocationList[] | undefined;
   /** The lists that OpenSSL cannot check, because it would also require the list of the absent root. */
   private readonly ownLists: readonly RevocationList[] | undefined;
   /** Those of `ownLists` that each authority has signed. */
@@ -31,7 +32,8 @@ export class ClientAuthorities {
     const isPartial = this.anchors.length > 0;
     const ca = this.certificates.map((each) => (this.anchors.includes(each) ? markTrusted(each) : each.toString()));
     this.contextOptions = isPartial ? { ca } : trust;
-    this.ownLists = isPartial ? trust.crl?.map(parseRevocationList) : undefined;
+    this.lists = trust.crl?.map(parseRevocationList);
+    this.ownLists = isPartial ? this.lists : undefined;
     for (const each of this.certificates) {
       const { subject } = identityOf(each);
       const lists = this.ownLists?.filter((list) => list.issuer === subject && list.isSignedBy(each.publicKey));
@@ -57,6 +59,19 @@ export class ClientAuthorities {
       else if (this.isRevoked(issuer)) return 'CERT_REVOKED';
     }
     return null;
+  }
+
+  /**
+   * Returns true if a list names a certificate of a chain, which is in DER and starts with the client's. Unlike
+   * `refusalOf`, it ignores expiries and missing lists, which must not stop a running guest.
+   */
+  revokes(chain: readonly Buffer<ArrayBuffer>[]): boolean {
+    return chain.some((raw, place) => {
+      const { issuer, serial } = identityOf({ raw });
+      const signer = chain[place + 1];
+      const isAuthentic = (list: RevocationList) => !signer || list.isSignedBy(new X509Certificate(signer).publicKey);
+      return this.lists?.some((list) => list.issuer === issuer && list.serials.has(serial) && isAuthentic(list));
+    });
   }
 
   /** The list of an absent root is optional, and cannot be verified. */

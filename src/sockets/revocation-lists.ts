@@ -41,7 +41,7 @@ export function parseRevocationList(pem: string): RevocationList {
 }
 
 /** Returns the values by which a revocation list refers to a certificate. */
-export function identityOf({ raw }: X509Certificate): Record<'issuer' | 'subject' | 'serial', string> {
+export function identityOf({ raw }: Pick<X509Certificate, 'raw'>): Record<'issuer' | 'subject' | 'serial', string> {
   const [serial, _algorithm, issuer, _validity, subject] = signedFields(raw, INTEGER, SEQUENCE);
   return { issuer: hexOf(issuer!), subject: hexOf(subject!), serial: hexOf(serial!) };
 }

@@ -44,7 +44,7 @@ export interface WriterLog {
 export interface ExportRegistry {
   readonly catalog: VolumeCatalog;
   /** Runs `lookUp` after a read barrier. Without a quorum, it runs on the last known state. */
-  readonly current: <Found>(lookUp: () => Found) => Promise<Found>;
+  readonly current: <Found>(lookUp: (isCurrent: boolean) => Found) => Promise<Found>;
   readonly level: () => number;
   readonly clusterId?: string;
   readonly writers?: WriterLog;
@@ -52,7 +52,7 @@ export interface ExportRegistry {
 
 const EMPTY_REGISTRY: ExportRegistry = {
   catalog: new VolumeCatalog(new Map(), new Map()),
-  current: async (lookUp) => lookUp(),
+  current: async (lookUp) => lookUp(true),
   level: () => FEATURES.nbdHints,
 };
 
@@ -139,12 +139,22 @@ export class ClientExports {
     const name = volumeOf(exportName);
     const attach = (address: string) => this.directory.attach(address, openingIn(exportName), isHostDevice(exportName));
     if (this.client === null) return attach(name);
-    const device = await attach(this.addressOf(await this.registry.current(() => this.find(name))));
+    const device = await attach(this.addressOf(await this.findToAttach(name)));
     // The grant may have changed while the volume waited for an owner.
     const access = this.accessTo(device.volumeId);
     if (access !== 'none') return access === 'write' ? device : readOnlyDevice(device);
     await device.close();
     throw this.notFound(`volume or snapshot '${name}'`);
+  }
+
+  /** A revocation stops a stale node from serving a volume by ending the ownership. A snapshot has no owner. */
+  private findToAttach(name: string): Promise<CatalogEntry> {
+    return this.registry.current((isCurrent) => {
+      const entry = this.find(name);
+      if (isCurrent || entry.kind !== 'snapshot') return entry;
+      const message = `this node cannot confirm the grant for snapshot '${name}' with a quorum`;
+      throw new ArchipelagoError('unavailable', message, { hint: 'try again, or use another node' });
+    });
   }
 
   /** Returns false if the client has lost the access with which it attached. */

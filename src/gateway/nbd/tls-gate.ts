@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:crypto';
 import type { Server, Socket } from 'node:net';
-import { createServer, type TLSSocket, type Server as TlsServer } from 'node:tls';
+import { createServer, type DetailedPeerCertificate, type TLSSocket, type Server as TlsServer } from 'node:tls';
 import { type Clock, type Log, Turns } from '../../base/index.ts';
 import * as nbd from '../../nbd/protocol.ts';
 import type { ClientAuthorities } from '../../sockets/authorities.ts';
@@ -45,6 +45,7 @@ export class TlsGate {
   private readonly turns = new Turns();
   private readonly pending = new Set<Socket>();
   private readonly handshakes = new WeakMap<Socket, PromiseWithResolvers<TLSSocket>>();
+  private readonly admitted = new Map<TLSSocket, { address: string; chain: Buffer<ArrayBuffer>[] }>();
   private authorities: ClientAuthorities | undefined;
 
   /** `listener` must not be listening yet. While the files have never been usable, every TLS handshake fails. */
@@ -66,6 +67,7 @@ export class TlsGate {
     const load = followCertificates(listener, source, (context, authorities) => {
       this.tls.setSecureContext({ ...context, secureOptions: SECURE_OPTIONS });
       this.authorities = authorities;
+      this.disconnectRevoked();
     });
     load();
   }
@@ -83,10 +85,16 @@ export class TlsGate {
       // A reload during the handshake does not change its context.
       const { authorities } = this;
       const secure = await this.startTls(socket);
-      const name: unknown = secure.getPeerCertificate().subject?.CN;
+      const certificate = secure.getPeerCertificate(true);
+      const name: unknown = certificate.subject?.CN;
       if (typeof name !== 'string') throw new Error("the client's certificate must have exactly one common name");
       const refusal = authorities!.refusalOf(secure.getPeerX509Certificate()!, clock?.wallMs() ?? 0);
       if (refusal !== null) throw new Error(`the TLS handshake failed: ${refusal}`);
+      const chain = chainOf(certificate);
+      if (this.authorities !== authorities && this.authorities!.revokes(chain))
+        throw new Error('the TLS handshake failed: CERT_REVOKED');
+      this.admitted.set(secure, { address, chain });
+      secure.once('close', () => this.admitted.delete(secure));
       // As without TLS, a client that has closed its side still gets its replies.
       secure.allowHalfOpen = true;
       this.protect(secure);
@@ -105,6 +113,14 @@ export class TlsGate {
   /** Disconnects the clients that are not authenticated yet. */
   close(): void {
     for (const socket of this.pending) socket.destroy();
+  }
+
+  private disconnectRevoked(): void {
+    for (const [socket, { address, chain }] of this.admitted) {
+      if (!this.authorities!.revokes(chain)) continue;
+      this.options.log.warn({ client: address }, 'disconnecting an NBD client whose certificate was revoked');
+      socket.destroy();
+    }
   }
 
   private startTls(socket: Socket): Promise<TLSSocket> {
@@ -155,6 +171,13 @@ function receive(socket: Socket, length: number): Promise<Buffer> {
     socket.on('readable', attempt).on('close', attempt);
     attempt();
   });
+}
+
+/** Returns the certificate and its issuers in DER. A root is its own issuer. */
+function chainOf(certificate: DetailedPeerCertificate): Buffer<ArrayBuffer>[] {
+  const chain = new Set([certificate]);
+  for (const { issuerCertificate } of chain) if (issuerCertificate) chain.add(issuerCertificate);
+  return [...chain].map(({ raw }) => raw);
 }
 
 /** Uses a private field, because a TLS socket that has failed no longer has an address. */

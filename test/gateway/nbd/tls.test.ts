@@ -55,7 +55,7 @@ async function setUp(options: Partial<NbdServerOptions> = {}, tls = writeFiles()
   };
   const logged = (text: string) =>
     vi.waitFor(() => expect(JSON.stringify(served.lines)).toContain(text), { timeout: 10_000, interval: 5 });
-  return { ...served, volume: volumes['v']!, tls, change, grant, greeted, secure, attached, logged };
+  return { ...served, volume: volumes['v']!, tls, registry, change, grant, greeted, secure, attached, logged };
 }
 
 async function startTls(plain: RawClient, credentials: ConnectionOptions = HOST): Promise<RawClient> {
@@ -136,16 +136,32 @@ describe('certificates', () => {
     await logged(reason);
   });
 
-  it('are reloaded, unless they are damaged, and open connections stay', async () => {
+  it('are reloaded, unless they are damaged, and only revoked connections end', async () => {
     const { secure, attached, tls, logged } = await setUp();
     const earlier = await attached();
     writeFileSync(tls.clientCaFile, '');
     expect(await list(await secure())).toEqual(['v']);
     await logged('the previous one stays in use');
     writeFileSync(tls.clientCaFile, issuer.cert);
+    const namesake = createCertificate(['authority'], { isAuthority: true });
+    for (const unusable of [revocationList(issuer, REVOKED_SERIAL, '010101000000Z'), revocationList(namesake, 2)]) {
+      writeFileSync(tls.crlFile, unusable);
+      await expect(list(await secure())).rejects.toThrow('closed');
+      expect(await write(earlier)).toBe(0);
+    }
     writeFileSync(tls.crlFile, revocationList(issuer, 2));
     await expect(list(await secure())).rejects.toThrow('closed');
-    expect(await write(earlier)).toBe(0);
+    await expect(write(earlier)).rejects.toThrow('closed');
+  });
+
+  it('that are revoked during their handshake are refused', async () => {
+    const { greeted, tls } = await setUp();
+    const plain = await greeted();
+    await plain.ask(nbd.OPT_STARTTLS);
+    writeFileSync(tls.crlFile, revocationList(issuer, 2));
+    await greeted();
+    const client = new RawClient(connectTls({ socket: plain.socket, host: '127.0.0.1', ca: issuer.cert, ...HOST }));
+    await expect(list(client)).rejects.toThrow('closed');
   });
 
   it('that are unusable from the start admit no client until they are repaired', async () => {
@@ -196,13 +212,22 @@ describe('an issuing authority without its root', () => {
     const { crlFile, ...files } = writeFiles();
     writeFileSync(files.clientCaFile, ca);
     writeFileSync(crlFile, crl);
-    return setUp({ clock: systemClock, tls: crl === '' ? files : { ...files, crlFile } });
+    return setUp({ clock: systemClock, ...(crl === '' && { tls: files }) }, { ...files, crlFile });
   };
 
   it.each([{}, { crl: '' }])('admits its clients, and no others of the root: %j', async (files) => {
     const { secure } = await start(files);
     expect(await list(await secure(clientOf(issuing)))).toEqual(['v']);
     for (const other of [issuer, namesake]) await expect(list(await secure(clientOf(other)))).rejects.toThrow('closed');
+  });
+
+  it('loses its connections when the list of the root revokes it', async () => {
+    const { secure, greeted, tls } = await start({ ca: below.cert, crl: revocationList(below, 1) });
+    const client = await secure(createCertificate(['host'], { issuer: below, serial: 2 }));
+    expect(await list(client)).toEqual(['v']);
+    writeFileSync(tls.crlFile, bothLists);
+    await greeted();
+    await expect(list(client)).rejects.toThrow('closed');
   });
 
   const expired = createCertificate(['expired'], { issuer, isAuthority: true, validTo: '010101000000Z' });
@@ -320,6 +345,14 @@ describe('grants', () => {
     grant();
     await reader.closed();
     expect(await blockStatus(client)).toContain('no base snapshot');
+  });
+
+  it('admit a client to a volume without a quorum, but not to a snapshot', async () => {
+    const { secure, attached, grant, registry } = await setUp();
+    grant({ snapshots: true });
+    vi.spyOn(registry, 'current').mockImplementation(async (lookUp) => lookUp(false));
+    expect(await write(await attached())).toBe(0);
+    expect(await namesOf(await secure(), nbd.OPT_GO, infoRequest('v@1'))).toContain('cannot confirm the grant');
   });
 
   it('are checked again after the wait for an owner', async () => {
