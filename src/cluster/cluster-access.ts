@@ -173,9 +173,9 @@ export class ClusterAccess {
   }
 
   /** Waits until every responsive node has applied all commands that are committed now. Returns the other nodes. */
-  async settle(): Promise<string[]> {
+  async settle(timeoutMs?: number): Promise<string[]> {
     const nodes = this.members();
-    const outcomes = await this.atNodes(nodes, 'settle', () => ({}));
+    const outcomes = await this.atNodes(nodes, 'settle', () => ({}), timeoutMs);
     return nodes.filter((_, place) => 'error' in outcomes[place]!);
   }
 

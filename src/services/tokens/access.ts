@@ -1,11 +1,12 @@
 /** The handlers for the grants of NBD clients. The data processes enforce the grants. */
 import type { GrantView } from '../../api/access.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { NOT_BACKED_UP, type RevocationOptions, saveBackup } from '../../cluster/revocations.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { proposeChange } from '../volumes/changing.ts';
+import { endOwnership } from '../volumes/ending-ownership.ts';
 
 const CONFIRM_TIMEOUT_MS = 3000;
 
@@ -21,44 +22,64 @@ export function accessHandlers(cluster: ClusterAccess, options: RevocationOption
       const before = await cluster.find(name);
       requireFeature(registry.level, 'accessGrants', 'an access grant');
       const request = { volume: `id:${before.id}`, first: before, signal };
-      const record = await proposeChange(cluster, request, ({ id }) => ({ type: 'grantAccess', id, grant }));
-      const warnings = grantOf(before, grant.client) ? await confirmChange(cluster, options, record) : [];
+      let isReplacement = false;
+      const record = await proposeChange(cluster, request, (current) => {
+        isReplacement ||= grantOf(current, grant.client) !== undefined;
+        return { type: 'grantAccess', id: current.id, grant };
+      });
+      const warnings = isReplacement ? await confirmChange(cluster, options, record, grant.client) : [];
       return { ...grantOf(record, grant.client)!, warnings };
     },
     async revokeAccess({ name, client }, { signal }) {
       const record = await cluster.find(name);
       const grant = grantOf(record, client);
+      // Callers take `not-found` for success. Another request may have committed the revocation, and not enforced it.
+      const refuse = async (error: unknown): Promise<never> => {
+        const isMissing = error instanceof ArchipelagoError && error.code === 'not-found';
+        const current = registry.byId(record.id);
+        if (isMissing && current !== null && supports(registry.level, 'accessGrants'))
+          await enforceGrant(cluster, current, client);
+        throw error;
+      };
       if (grant === undefined) {
         const message = `client '${client}' has no access grant on ${record.kind} '${record.name}'`;
         const hint = '`archipelago access ls` shows the grants, and the volume that has each';
-        throw new ArchipelagoError('not-found', message, { hint });
+        return refuse(new ArchipelagoError('not-found', message, { hint }));
       }
       const request = { volume: `id:${record.id}`, first: record, signal };
-      await proposeChange(cluster, request, ({ id }) => ({ type: 'revokeAccess', id, client }));
-      return { ...grant, warnings: await confirmChange(cluster, options, record) };
+      const command = { type: 'revokeAccess', id: record.id, client } as const;
+      const revoked = await proposeChange(cluster, request, () => command).catch(refuse);
+      return { ...grant, warnings: await confirmChange(cluster, options, revoked, client) };
     },
   } satisfies Partial<AdminHandlers>;
 }
 
-/**
- * Waits until a change has reached the registry backup, and the nodes with clients of the volume or its snapshots.
- * Other nodes pass a read barrier before they admit a client. Returns a warning for each part that is not confirmed.
- */
+/** Enforces a committed change, and waits for the registry backup. Returns a warning for each unconfirmed part. */
 async function confirmChange(
   cluster: ClusterAccess,
   options: RevocationOptions,
-  { id, kind }: VolumeRecord,
+  record: VolumeRecord,
+  client: string,
 ): Promise<string[]> {
-  const snapshotIds = kind === 'volume' ? cluster.registry.indexes.byOrigin.ids(id) : [];
-  const reported = await cluster.reportedClients([id, ...snapshotIds]);
-  const nodes = cluster.members().filter((node) => reported.get(node)?.length !== 0);
-  const [isBackedUp, outcomes] = await Promise.all([
+  const [isBackedUp, missing] = await Promise.all([
     saveBackup(cluster, options),
-    cluster.atNodes(nodes, 'settle', () => ({}), CONFIRM_TIMEOUT_MS),
+    enforceGrant(cluster, record, client),
   ]);
-  const missing = nodes.filter((_, place) => 'error' in outcomes[place]!).join(', ');
-  const unconfirmed = `${missing} did not confirm the change; a node that is cut off applies it when it returns`;
-  return [...(missing === '' ? [] : [unconfirmed]), ...(isBackedUp ? [] : [NOT_BACKED_UP])];
+  const effect = 'until such a node returns, its open connections to snapshots keep their previous access';
+  const unconfirmed = `${missing.join(', ')} did not confirm the change; ${effect}`;
+  return [...(missing.length === 0 ? [] : [unconfirmed]), ...(isBackedUp ? [] : [NOT_BACKED_UP])];
+}
+
+/**
+ * Resolves when no node serves the volume to `client` beyond its grant in `record`. Returns the nodes that did not
+ * confirm. Even one without clients matters, because it admits them by its last grants while it has no quorum. Such a
+ * node loses the volume with the ownership, and receives the next epoch only after the change.
+ */
+async function enforceGrant(cluster: ClusterAccess, record: VolumeRecord, client: string): Promise<string[]> {
+  const missing = await cluster.settle(CONFIRM_TIMEOUT_MS);
+  const mayWrite = grantOf(record, client)?.readOnly === false;
+  if (missing.length > 0 && !mayWrite && !record.clean) await endOwnership(cluster, record);
+  return missing;
 }
 
 function grantsOf({ id, name, access = [] }: VolumeRecord): GrantView[] {
