@@ -18,7 +18,8 @@ export type { Clock, Timer } from './clock.ts';
 export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { FairTurns } from './fair-turns.ts';
-export { FEATURES, type FeatureAtLevelOf, levelTooLow, requireFeature, supports } from './features.ts';
+export { type FeatureCheck, featureCheck } from './feature-check.ts';
+export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
 export { countGarbage } from './garbage.ts';
 export {

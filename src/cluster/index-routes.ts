@@ -5,7 +5,7 @@
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, supports, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, type Clock, type FeatureCheck, type VolumeId } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { listenForOwner } from '../daemon/own-socket.ts';
 import type { Handler, Link } from '../net/index.ts';
@@ -74,8 +74,7 @@ export interface IndexRoutesOptions {
   readonly linkTo: (node: string) => Link | null;
   /** The links to the other nodes that may be reachable, the most likely first. */
   readonly links: () => readonly Link[];
-  /** The cluster's feature level, as far as this node has applied the registry's log. */
-  readonly level: () => number;
+  readonly supports: FeatureCheck;
   readonly clock: Clock;
 }
 
@@ -130,7 +129,7 @@ export class IndexRoutes {
 
   /** Like `relay`, for a request that this node may have to answer itself: an owner of 0.3.0 has no `stamp`. */
   async route(call: IndexCall): Promise<unknown> {
-    if (call.name === 'stamp' && !supports(this.options.level(), 'receipts')) return null;
+    if (call.name === 'stamp' && !(await this.options.supports('receipts'))) return null;
     return fromJson(await this.relay(toJson(call)));
   }
 

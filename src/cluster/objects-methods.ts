@@ -1,12 +1,13 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 
 import type { CertificateProbe } from '../api/probes.ts';
+import { type Feature, type FeatureCheck, featureCheck } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { OperationStatistics } from '../gateway/object-http/monitor.ts';
 import type { DamageCommand, DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../objects/index.ts';
 import type { DamageEntry, User, VolumeRecord } from '../registry/index.ts';
-import { method, type None } from '../rpc/index.ts';
+import { type Caller, method, type None } from '../rpc/index.ts';
 import { ESSENTIAL } from './protocol.ts';
 
 /** A snapshot in a listing. */
@@ -26,8 +27,8 @@ export const GATEWAY_CONTROL = {
       { account: string; name: string },
       { user: User; tokenSecret: string; s3Secret: string | null } | null
     >(LOOKUP),
-    /** The feature level that this node has applied. It needs no quorum. */
-    level: method<None, number>(LOOKUP),
+    /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
+    level: method<{ feature?: Feature }, number>(LOOKUP),
     /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */
     takeRequests: method<{ budget: string }, RequestGrant>({ timeoutMs: Number.POSITIVE_INFINITY }),
     /** An upload that heals a block waits for this call, and continues after its timeout. */
@@ -80,6 +81,15 @@ export const OBJECT_GATEWAY = {
 
 export type GatewayControlMethods = typeof GATEWAY_CONTROL.methods;
 export type GatewayMethods = typeof OBJECT_GATEWAY.methods;
+
+/** Returns the check of a gateway process, which copies the level from its control process. */
+export function gatewayFeatureCheck(request: Caller<GatewayControlMethods>): FeatureCheck {
+  let level = 0;
+  const catchUp = async (feature: Feature) => {
+    level = await request('level', { feature });
+  };
+  return featureCheck(() => level, catchUp);
+}
 
 export interface GatewaySample {
   /** The requests that have ended since the process started, and those of them with a status of 500 or more. */

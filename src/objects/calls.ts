@@ -433,7 +433,7 @@ export interface OnceRequest {
   readonly request: unknown;
 }
 
-/** Sent between nodes from feature level 4. An owner that has not applied that level yet fails with `unavailable`. */
+/** Sent between nodes from feature level 4. */
 interface ReceiptCalls {
   /**
    * A stamp for the ids of new requests. Below level 4 the gateway's own node returns null, and does not forward the

@@ -27,15 +27,6 @@ export interface IndexRequest {
   readonly mayRetry: boolean;
 }
 
-/** A stamp proves that the cluster has the level of receipts, which it never leaves. It proves no later level. */
-export function featureCheck(ask: IndexCaller): () => Promise<boolean> {
-  let hasStamp = false;
-  return async () => {
-    if (!hasStamp && (await ask('stamp', {})) !== null) hasStamp = true;
-    return hasStamp;
-  };
-}
-
 export class IndexRequests {
   private readonly ask: IndexCaller;
   private readonly ids: RequestIds;

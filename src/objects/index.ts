@@ -74,7 +74,7 @@ export type { StoredObject } from './data/stored-object.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
-export { featureCheck, type IndexRequest, IndexRequests } from './index-requests.ts';
+export { type IndexRequest, IndexRequests } from './index-requests.ts';
 export {
   currentExpiry,
   DAY_MS,

@@ -49,7 +49,7 @@ async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promis
       registry: { propose: () => Promise.reject(new Error('there is a table')) },
       linkTo: () => linkBetween(member, place === 0 ? second : first),
       links: () => [],
-      level: () => 3,
+      supports: async () => false,
       clock: systemClock,
     });
     member.host.handle('bulk', routes.withFallback(echo));

@@ -3,7 +3,7 @@
  * they serve.
  */
 
-import { processExists, supports, type VolumeId } from '../../base/index.ts';
+import { type FeatureCheck, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
 import type { NodeStore, ObjectName } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
@@ -60,6 +60,7 @@ export interface DataServices {
   readonly routes: IndexRoutes;
   /** Resolves when this process has received everything that was committed before the call. */
   readonly barrier: () => Promise<void>;
+  readonly supports: FeatureCheck;
   /** Returns the number of garbage events of this process and its index processes. It never decreases. */
   readonly countGarbageEvents: () => number;
 }
@@ -107,7 +108,9 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     clock,
     log,
   });
-  const routes = new IndexRoutes({ config, index, registry, linkTo, links, level, clock });
+  const barrier = () => request('barrier', {});
+  const supports = featureCheck(level, barrier);
+  const routes = new IndexRoutes({ config, index, registry, linkTo, links, supports, clock });
   const countGarbageEvents = () => garbageEvents + index.garbageEvents;
   return {
     store,
@@ -124,7 +127,8 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     index,
     routes,
     countGarbageEvents,
-    barrier: () => request('barrier', {}),
+    barrier,
+    supports,
   };
 }
 
@@ -150,10 +154,10 @@ export function serviceMethods(
   const whenCurrent =
     <Request extends Binding & { id: VolumeId }, Result>(serve: (request: Request) => Promise<Result>) =>
     async (request: Request) => {
-      const { volumes, notices, barrier } = data();
+      const { volumes, supports, barrier } = data();
       const { id, epoch, basis } = request;
-      const lacksLevel = basis !== undefined && !supports(notices.level, 'basis');
-      if (lacksLevel || (epoch !== undefined && !volumes.serves(id, epoch))) await barrier();
+      if (basis !== undefined) await supports('basis');
+      if (epoch !== undefined && !volumes.serves(id, epoch)) await barrier();
       return serve(request);
     };
   return {

@@ -1,6 +1,15 @@
 /** The parts of an index process that need no socket: the object index, its repairs, and garbage collection. */
 
-import { type Clock, type LivenessEpoch, type Log, supports, type VolumeId } from '../../base/index.ts';
+import {
+  type Clock,
+  CoalescedRuns,
+  type FeatureCheck,
+  featureCheck,
+  type LivenessEpoch,
+  type Log,
+  supports,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import {
   INDEX_PARENT,
@@ -20,6 +29,9 @@ import { GcRuns } from '../../services/gc/runs.ts';
 import { ScopeMembers } from '../../services/gc/scope-members.ts';
 import { IndexMonitor } from '../../services/probes/index-monitor.ts';
 import { NodeLease, type RegistryPort } from '../../volume/index.ts';
+
+/** No rule of the object index has a higher level than this feature. A test enforces that. */
+export const NEWEST_INDEX_FEATURE = 'accountLimits';
 
 export interface IndexEnvironment {
   readonly store: BlockStore;
@@ -45,7 +57,7 @@ export function serveIndex(
     async start(start) {
       const { listen, ...environment } = await open(start);
       running = new IndexServices({ ...start, ...environment, clock, request: channel.request });
-      return { socket: await listen((call) => index().serveClient(call)) };
+      return { socket: await listen((call) => index().serve(call)) };
     },
     activate: (state) => index().activate(state),
     table: (table) => index().replaceAll(table),
@@ -54,7 +66,7 @@ export function serveIndex(
     liveness: ({ livenessEpoch }) => index().begin(livenessEpoch),
     ping: () => undefined,
     probe: () => index().monitor.sample(),
-    relay: (request) => index().monitor.serve(fromJson(request)).then(toJson),
+    relay: (request) => index().serve(fromJson(request)).then(toJson),
     own: () => index().owner.own(),
     release: () => index().owner.release(),
     owned: () => index().owner.owned(),
@@ -94,9 +106,15 @@ class IndexServices {
   private readonly scopes = new ScopeMembers();
   private livenessEpoch = 0 as LivenessEpoch;
   private level = 0;
+  private readonly confirm: FeatureCheck;
 
   constructor({ config, bootId, store, clock, log, request }: IndexServicesOptions) {
     this.store = store;
+    const barriers = new CoalescedRuns(() => request('barrier', {}));
+    this.confirm = featureCheck(
+      () => this.level,
+      () => barriers.run(),
+    );
     this.lease = new NodeLease(clock, config.ioTimeoutMs);
     // The method table cannot express which result type belongs to which command.
     const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
@@ -172,10 +190,11 @@ class IndexServices {
     } else if ('level' in notice) this.level = notice.level;
   }
 
-  /** Serves a client on this node, for which this node's feature level decides whether requests have ids. */
-  serveClient(call: IndexCall): Promise<unknown> {
-    return call.name === 'stamp' && !supports(this.level, 'receipts')
-      ? Promise.resolve(null)
-      : this.monitor.serve(call);
+  /** The steps of the index read the level synchronously, so it must be current before a call starts. */
+  serve(call: IndexCall): Promise<unknown> {
+    if (supports(this.level, NEWEST_INDEX_FEATURE)) return this.monitor.serve(call);
+    return this.confirm(NEWEST_INDEX_FEATURE).then(() =>
+      call.name === 'stamp' && !supports(this.level, 'receipts') ? null : this.monitor.serve(call),
+    );
   }
 }

@@ -13,6 +13,7 @@ import {
   GATEWAY_CONTROL,
   type GatewayControlMethods,
   type GatewayMethods,
+  gatewayFeatureCheck,
   LISTENER_DESCRIPTOR,
 } from '../../cluster/objects-methods.ts';
 import { systemClock } from '../../daemon/clock.ts';
@@ -35,7 +36,6 @@ import {
   Authentication,
   DamageRecord,
   DigestThreads,
-  featureCheck,
   GatewayGenerations,
   ObjectData,
   objectCalls,
@@ -126,7 +126,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     blockStore,
     pageCache,
     index,
-    supports: featureCheck(files),
+    supports: gatewayFeatureCheck(send),
     threads: new DigestThreads(),
     names: generations,
     damage,
@@ -141,10 +141,10 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     rateLimiter = new AccountRateLimiter((budget) => send('takeRequests', { budget }), systemClock);
   // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
   data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
-  const level = () => send('level', {});
-  const core = { authentication, rateLimiter, index, data, virtual, level, clock: systemClock };
+  const core = { authentication, rateLimiter, index, data, virtual, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
-  const swift = new Swift(core, VERSION, async (feature) => supports(await level(), feature));
+  // `/info` only reports the features, and must work without a quorum.
+  const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
   const handler = eitherProtocol(new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) }), swift);
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);

@@ -1,6 +1,6 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 
-import { type Clock, type FeatureAtLevelOf, type Generation, SpareReads } from '../../base/index.ts';
+import { type Clock, type FeatureCheck, type Generation, SpareReads } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
@@ -60,8 +60,7 @@ export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<v
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
   readonly index: HashmapCalls & PieceCalls & ScanCalls;
-  /** Whether the owner of the object index serves a feature. `featureCheck` can prove only one level. */
-  readonly supports: (feature: FeatureAtLevelOf<'receipts'>) => Promise<boolean>;
+  readonly supports: FeatureCheck;
   readonly threads?: DigestThreads;
   readonly names: GenerationSource;
   readonly clock: Clock;
@@ -74,7 +73,7 @@ export class ObjectData {
   readonly healer: Healer;
   readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
-  readonly supports: ObjectDataOptions['supports'];
+  readonly supports: FeatureCheck;
   private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
   private readonly names: BlockIdAllocator;

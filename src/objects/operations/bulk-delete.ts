@@ -27,7 +27,7 @@ async function deniedTargets(context: RequestContext, targets: readonly DeleteTa
   const { core, resource } = context;
   const { account } = resource;
   const [guarded, denied] = [new Set<string>(), new Set<DeleteTarget>()];
-  // The lookup is needed at every feature level: this node may lag behind the one that has set a policy.
+  // The lookup is needed at every feature level: a policy outlasts a recovery to a lower one.
   await forEachBounded(new Set(targets.map(({ container }) => container)), PARALLEL_LOOKUPS, async (container) => {
     if (hasPolicy(await core.index.look({ account, container, name: null }))) guarded.add(container);
   });

@@ -102,7 +102,7 @@ export async function putContainer(
   if (isVersioning !== undefined) enforce(context, 'administer', 's3:PutBucketVersioning');
   if (isVersioning || Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name]))
     await requireObjectFeature(context.core, isVersioning ? 'versioning' : 'quotas');
-  // A suspension is sent at every level, because this node may lag behind the owner. Version 0.3.0 ignores it.
+  // A suspension is sent at every level, because a recovery may have lowered it. Version 0.3.0 ignores it.
   const versioning = isVersioning !== undefined && { isVersioning };
   return unlessRefused(
     await context.core.index.changeContainer({ account, container, headers, mayCreate, ...versioning }),

@@ -3,7 +3,7 @@
  * operation. Each operation authorizes its own action again, which needs no further lookup.
  */
 
-import type { Clock, FeatureAtLevelOf } from '../../base/index.ts';
+import type { Clock, Feature } from '../../base/index.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
@@ -39,8 +39,6 @@ export interface ObjectCore {
   readonly data: ObjectData;
   readonly virtual: VirtualContainers;
   readonly clock: Clock;
-  /** Returns the cluster's feature level, for the features after level 4. Without it, they are off. */
-  readonly level?: () => Promise<number>;
 }
 
 export interface Credentials {
@@ -150,7 +148,7 @@ export function withConditionValues<Context extends Request>(
 }
 
 /** Must precede every use of a feature that version 0.3.0 lacks. */
-export async function requireObjectFeature({ data }: ObjectCore, feature: FeatureAtLevelOf<'receipts'>): Promise<void> {
+export async function requireObjectFeature({ data }: ObjectCore, feature: Feature): Promise<void> {
   if (!(await data.supports(feature))) throw new ObjectError('needs-upgrade');
 }
 

@@ -11,7 +11,7 @@ import type { CommitIds } from '../data/object-data.ts';
 import { confirmAuthorized, type ObjectCore, openOther, requireObjectFeature } from './context.ts';
 import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
-import { admitHashmap, hasPendingUploads } from './pending-uploads.ts';
+import { admitHashmap } from './pending-uploads.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The most hashes in one request, which is 1 TiB. The gateway has all of them in memory. */
@@ -130,7 +130,11 @@ export async function postBlocks(
   const uploader = uploaderOf(identity);
   await requireObjectFeature(core, 'hashmaps');
   if ((length ?? 0) > MAX_HASHES * BLOCK_BYTES) throw new ObjectError('too-many-blocks');
-  if (mustBeRequested && (await hasPendingUploads(core)) && !(await core.index.mayAwaitBlocks({ uploader })))
+  if (
+    mustBeRequested &&
+    (await core.data.supports('pendingUploads')) &&
+    !(await core.index.mayAwaitBlocks({ uploader }))
+  )
     throw new ObjectError('unrequested-block');
   const hashes: string[] = [];
   const result = await core.data.writeBlocks(body, length, uploader.account, async (piece, generation) => {

@@ -1,18 +1,14 @@
 /** Admits, lists and aborts uploads by hashmap. See `pending/pending-index.ts`. */
 
-import { supports } from '../../base/index.ts';
 import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListedPending } from '../pending/calls.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, isAllowed, isOwner, type ObjectCore, type RequestContext } from './context.ts';
+import { enforce, isAllowed, isOwner, type ObjectCore, type RequestContext, requireObjectFeature } from './context.ts';
 import { type HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import type { ObjectContext } from './objects.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
-
-export const hasPendingUploads = async (core: ObjectCore): Promise<boolean> =>
-  supports((await core.level?.()) ?? 0, 'pendingUploads');
 
 /** Refuses an upload that exceeds a quota or a limit. Returns its tag, or undefined below feature level 5. */
 export async function admitHashmap(
@@ -21,7 +17,7 @@ export async function admitHashmap(
   upload: { readonly bytes: number; readonly merkle: string; readonly newHashes: number },
 ): Promise<string | undefined> {
   const { core, resource: target } = context;
-  const isPending = await hasPendingUploads(core);
+  const isPending = await core.data.supports('pendingUploads');
   await checkQuota(context, isPending ? 0 : upload.bytes - takenPostedBytes);
   if (!isPending) return undefined;
   const identity = requireUser(context);
@@ -31,7 +27,8 @@ export async function admitHashmap(
 
 /** Needs no right, so that a user who has lost it can still release the charge. */
 export async function abortOwnHashmap(core: ObjectCore, identity: Identity, target: ObjectKey): Promise<void> {
-  if (await hasPendingUploads(core)) await core.index.abortPending({ target, uploader: uploaderOf(identity) });
+  if (await core.data.supports('pendingUploads'))
+    await core.index.abortPending({ target, uploader: uploaderOf(identity) });
 }
 
 /** An owner aborts the uploads of all users to the name. `context` is null for a user who must not write there. */
@@ -41,7 +38,7 @@ export async function abortHashmaps(
   target: ObjectKey,
   context: RequestContext | null,
 ): Promise<void> {
-  if (!(await hasPendingUploads(core))) throw new ObjectError('needs-upgrade');
+  await requireObjectFeature(core, 'pendingUploads');
   const abortsAll = context !== null && isOwner(context) && isAllowed(context, 'write', 's3:AbortMultipartUpload');
   await core.index.abortPending({ target, uploader: abortsAll ? null : uploaderOf(identity) });
 }
@@ -50,7 +47,7 @@ export async function listHashmaps(context: ContainerContext, marker: string): P
   const { core, resource, found } = context;
   if (!isOwner(context)) throw new ObjectError('forbidden');
   enforce(context, 'read', 's3:ListBucketMultipartUploads');
-  if (!(await hasPendingUploads(core))) throw new ObjectError('needs-upgrade');
+  await requireObjectFeature(core, 'pendingUploads');
   if (found.container === null) throw new ObjectError('no-container');
   return core.index.listPending({ account: resource.account, container: resource.container, marker });
 }

@@ -59,8 +59,8 @@ export const newLinkToken = (): string => randomBytes(TOKEN_BYTES).toString('hex
 const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
 
 /**
- * Returns false below feature level 4, where there is nothing to revoke. Throws if another node has applied that level
- * earlier than this one, and has shared something in the container.
+ * Returns false below feature level 4, where there is nothing to revoke. Throws if the container has shares from
+ * before a recovery to that lower level.
  */
 export async function canChangeSharing(context: RequestContext): Promise<boolean> {
   if (hasSharing(context)) await requireObjectFeature(context.core, 'sharing');

@@ -1,7 +1,7 @@
 /** Supervises one process of the object gateway, and serves its queries. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import type { ArchipelagoError, Clock, Log } from '../../base/index.ts';
+import { type ArchipelagoError, type Clock, type Log, supports } from '../../base/index.ts';
 import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../../cluster/objects-methods.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../../daemon/flags.ts';
@@ -119,7 +119,11 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     },
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     changeDamage: (command) => this.group!.changeDamage(command),
-    level: () => this.options.registry.level,
+    level: async ({ feature }) => {
+      const { registry, barrier } = this.options;
+      if (feature !== undefined && !supports(registry.level, feature)) await barrier();
+      return registry.level;
+    },
     hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
     tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account, after }) => snapshotPage(await this.current(), account, after),

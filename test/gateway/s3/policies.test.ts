@@ -293,7 +293,7 @@ describe('a Deny', () => {
   it.each([
     ['POST ?bulk-delete', { body: 'bucket/folder/kept' }],
     ['DELETE bucket/folder?delimiter=/', {}],
-  ])('stops %s on a node that has not yet applied level 4', async (line, more) => {
+  ])('stops %s after a recovery to level 3', async (line, more) => {
     let isAtLevel4 = true;
     const world = await s3World(undefined, { supports: async () => isAtLevel4 });
     await store(world, 'folder/kept');

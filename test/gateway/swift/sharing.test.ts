@@ -245,7 +245,7 @@ describe('a share', () => {
   it.each([
     [sharing('read=other'), sharing('')],
     [{ 'x-object-public': 'true' }, { 'x-object-public': 'false' }],
-  ])('never ignores the revocation of %o on a node that has not yet applied level 4', async (grant, revocation) => {
+  ])('never ignores the revocation of %o after a recovery to level 3', async (grant, revocation) => {
     let isAtLevel4 = true;
     const world = await newSharers(['a'], { supports: async () => isAtLevel4 });
     await world.status('anna', `POST ${BOX}/a`, grant);

@@ -275,7 +275,7 @@ it('stores nothing new at level 3, and keeps its objects as null versions afterw
   expect(await read('a')).toBe('old');
 });
 
-it('suspends versioning through a node that has not yet applied level 4', async () => {
+it('suspends versioning after a recovery to level 3', async () => {
   let isAtLevel4 = true;
   session = await newSession(ENABLED, { supports: async () => isAtLevel4 });
   isAtLevel4 = false;

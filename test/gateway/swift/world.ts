@@ -1,6 +1,6 @@
 /** The Swift handler over an index and a store in memory, with one snapshot in a virtual container. */
 
-import type { Clock, Generation } from '../../../src/base/index.ts';
+import { type Clock, type Generation, supports } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
@@ -109,7 +109,10 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
   const data = new ObjectData({
     blockStore,
     index: objects,
-    supports: async () => (isAtLevel4 = (await parts.supports?.()) ?? true),
+    supports: async (feature) => {
+      isAtLevel4 = (await parts.supports?.()) ?? true;
+      return supports(level(), feature);
+    },
     names,
     clock,
     uploadBytes: parts.uploadBytes ?? 64 << 20,
@@ -121,7 +124,6 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     index: objects,
     data,
     virtual: parts.reader ?? reader,
-    level: async () => level(),
     clock,
   };
   return { core, swift: new Swift(core, '1.2.3'), table, objects, blockStore };

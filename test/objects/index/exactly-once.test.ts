@@ -229,14 +229,6 @@ describe('raising the level', () => {
     await owner.put('x', { etag: NEW });
     expect([await attempts.send(), await owner.stat('x')]).toMatchObject([{ etag: OLD }, { etag: NEW }]);
   });
-
-  it('an owner that has not applied the raise responds with unavailable', async () => {
-    const attempts = await timedOut('delayed', 'remove', removal(await owner.put('x')));
-    owner.level = 3;
-    await expect(attempts.send()).rejects.toMatchObject({ code: 'unavailable' });
-    await expect(owner.owner.handle('stamp', {})).rejects.toMatchObject({ code: 'unavailable' });
-    expect(await owner.stat('x')).not.toBeNull();
-  });
 });
 
 describe('the index clock', () => {

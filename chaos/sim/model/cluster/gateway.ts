@@ -2,10 +2,10 @@
  * The object gateway of a simulated node: the production Swift and S3 handlers, without HTTP. All authenticated
  * requests are an operator's.
  */
-import { ArchipelagoError, type Clock, pause, silentLog } from '../../../../src/base/index.ts';
+import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
 import { retrying } from '../../../../src/cluster/index-client.ts';
-import type { GatewayControlMethods } from '../../../../src/cluster/objects-methods.ts';
+import { type GatewayControlMethods, gatewayFeatureCheck } from '../../../../src/cluster/objects-methods.ts';
 import type { IndexCall } from '../../../../src/cluster/protocol.ts';
 import type { NodeConfig } from '../../../../src/daemon/config.ts';
 import type { HttpResponse } from '../../../../src/gateway/object-http/exchange.ts';
@@ -16,13 +16,7 @@ import { s3KeysOf } from '../../../../src/objects/auth/access-keys.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
-import {
-  featureCheck,
-  GatewayGenerations,
-  type IndexCaller,
-  ObjectData,
-  objectCalls,
-} from '../../../../src/objects/index.ts';
+import { GatewayGenerations, type IndexCaller, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import type { Caller } from '../../../../src/rpc/index.ts';
 import { DiskLayouts } from '../../../../src/services/disk-objects/disk-layouts.ts';
@@ -41,7 +35,6 @@ const USERS = {
   tokenSecret: async () => SECRET,
 };
 const S3_KEYS = s3KeysOf(SECRET, OPERATOR);
-const RETRY_MS = 20;
 const ORIGIN = 'http://gateway';
 const TOKEN = signToken(SECRET, {
   account: ACCOUNT,
@@ -61,8 +54,6 @@ export interface GatewayOptions {
   readonly sender: string;
   /** Passes a request to the node's data process. */
   readonly route: (request: IndexCall) => Promise<unknown>;
-  /** Whether the node has yet to apply a raise of the feature level. */
-  readonly lacksLevel: () => boolean;
 }
 
 export interface SwiftResponse {
@@ -111,14 +102,14 @@ export class Gateway {
       blockStore,
       pageCache,
       index: objectCalls(this.ask),
-      supports: featureCheck(this.ask),
+      supports: gatewayFeatureCheck(ask),
       names: new GatewayGenerations(this.ask, clock, silentLog),
       clock,
       uploadBytes: 128 << 20,
     });
     const authentication = new Authentication(USERS, clock);
     const virtual = new SnapshotObjects({ blockStore, pageCache, call: ask });
-    const core = { authentication, index: objectCalls(this.ask), data, virtual, clock, level: () => ask('level', {}) };
+    const core = { authentication, index: objectCalls(this.ask), data, virtual, clock };
     this.data = data;
     this.disks = new DiskLayouts({ blockStore, core, files: this.ask });
     this.swift = new Swift(core, VERSION);
@@ -132,8 +123,8 @@ export class Gateway {
     headers: Record<string, string> = {},
     content = new Uint8Array(0),
   ): Promise<SwiftResponse> {
-    return this.exchange(() =>
-      this.swift.handle({
+    return receive(
+      await this.swift.handle({
         method,
         url: `/v1/AUTH_${ACCOUNT}${path}`,
         origin: ORIGIN,
@@ -149,22 +140,7 @@ export class Gateway {
     const url = new URL(path, ORIGIN);
     const sent = call.isAnonymous ? call.headers : signedHeaders(S3_KEYS, url, call, this.options.clock.wallMs());
     const headers = { host: url.host, 'content-length': String(body.byteLength), ...sent };
-    return this.exchange(() => this.s3.handle({ method, url: path, origin: ORIGIN, headers, body: piecesOf(body) }));
-  }
-
-  /**
-   * Repeats a request that the node has refused just after a raise of the feature level: a new feature with 501, or a
-   * change without a request id in a versioned container with 503.
-   */
-  private async exchange(handle: () => Promise<HttpResponse>): Promise<SwiftResponse> {
-    const { lacksLevel, clock } = this.options;
-    for (;;) {
-      const isEarly = lacksLevel();
-      const response = await handle();
-      const isRefused = response.status === 501 || (response.status === 503 && response.error === undefined);
-      if (!isEarly || !isRefused) return receive(response);
-      await pause(clock, RETRY_MS);
-    }
+    return receive(await this.s3.handle({ method, url: path, origin: ORIGIN, headers, body: piecesOf(body) }));
   }
 
   private async send(request: IndexCall): Promise<unknown> {

@@ -85,7 +85,6 @@ export class Node {
       registry,
       sender: `${name}-${cluster.log.last.position}`,
       route: (fileRequest) => this.data.services.routes.route(fileRequest),
-      lacksLevel: () => this.data.level() < cluster.log.registry.level,
     });
     this.life = new NodeLiveness({ ...shared, propose, leases: () => null, restartData: () => undefined });
     const runJob = inProcessJobs({
