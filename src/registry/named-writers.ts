@@ -8,7 +8,7 @@ import { FEATURES, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { liveNode, update, volumeOf } from './lookup.ts';
 import { isHidden } from './names.ts';
-import { counter, type Frozen, livenessEpoch, type NamedWriter, node, volumeId, volumeRecord } from './records.ts';
+import { type Frozen, livenessEpoch, type NamedWriter, node, volumeId, volumeRecord } from './records.ts';
 import { reservedNamesOf } from './reserved-names.ts';
 import { sealingExpiredOwners } from './seal-requests.ts';
 import type { State } from './state.ts';
@@ -18,7 +18,6 @@ const writerNote = z.strictObject({
   name: z.string(),
   attached: z.boolean(),
   bootId: z.string().nullable(),
-  pids: z.array(counter.nullable()),
   /**
    * - `lost`: a connection has ended, and its client did not close it.
    * - `finished`: a client has written and closed its connection. It is taken for the guest that was awaited.
@@ -57,7 +56,7 @@ export const namedWriterCommands = {
   ),
 };
 
-function applyNote(state: State, node: string, { id, name, attached, bootId, pids, event }: WriterNote): void {
+function applyNote(state: State, node: string, { id, name, attached, bootId, event }: WriterNote): void {
   const record = state.volume(id)?.record;
   if (record?.kind !== 'volume' || isHidden(record.name)) return;
   const { writers = [] } = record;
@@ -70,7 +69,6 @@ function applyNote(state: State, node: string, { id, name, attached, bootId, pid
     awaited: event === null ? before?.awaited === true : event === 'lost',
     displaced: before?.displaced ?? (state.idOfName(name) ?? reserving) !== id,
     bootId: before?.bootId === null ? null : bootId,
-    pids,
   };
   // The guest may have been restarted here after its host failed. A former name needs better evidence.
   const replacesOthers = event === 'finished' && name === record.name;

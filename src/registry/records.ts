@@ -101,8 +101,6 @@ const namedWriter = z.strictObject({
   displaced: z.boolean(),
   /** The boot of the node's host, which no client of its Unix socket outlives. Null if a client uses TCP. */
   bootId: z.string().nullable(),
-  /** The processes of the attached and awaited clients. Null stands for those that are unknown. */
-  pids: z.array(counter.nullable()),
 });
 
 export type NamedWriter = Frozen<z.output<typeof namedWriter>>;
@@ -190,8 +188,6 @@ export const volumeRecord = z.strictObject({
       dueMs: counter.nullable(),
       /** The number of mapped blocks. Null if it was unknown at the removal. */
       blocks: counter.nullable(),
-      /** The writers at the removal. They reserve no name, but their nodes refuse to reconnect them by it. */
-      writers: z.array(namedWriter).optional(),
     })
     .optional(),
   /** The log must be sealed for each owner with a lower epoch, once it has lost the volume; see `seal-requests.ts`. */

@@ -116,14 +116,14 @@ export const trashCommands = {
  * leaves its schedule, which would otherwise prune it right after a restore.
  */
 export function intoTrash(live: VolumeRecord, trashed: TrashedRecord['trashed']): VolumeRecord {
-  const { protected: _protected, scheduled: _scheduled, writers, ...record } = live;
+  const { protected: _protected, scheduled: _scheduled, writers: _writers, ...record } = live;
   return {
     ...record,
     name: nameInTrash(record.id, trashed),
     hold: null,
     labels: Object.fromEntries(Object.entries(record.labels).filter(([key]) => !TRANSIENT_LABELS.includes(key))),
     disconnected: { count: (record.disconnected?.count ?? 0) + 1, client: null },
-    trashed: writers === undefined ? trashed : { ...trashed, writers },
+    trashed,
   };
 }
 

@@ -192,7 +192,6 @@ export const anyCommand = fc.oneof(
         name: text,
         attached: fc.boolean(),
         bootId: fc.option(text),
-        pids: fc.array(fc.option(counter), { maxLength: 2 }),
         event: fc.constantFrom(null, 'lost', 'finished', 'gone'),
       }),
       { maxLength: 3 },
@@ -798,12 +797,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, node, livenessEpoch, attached: flag ? [volume] : [], detached: flag ? [] : [volume] };
     case 'noteWriters': {
       const event = ([null, 'lost', 'finished', 'gone'] as const)[intent.size % 4]!;
-      return {
-        type,
-        node,
-        livenessEpoch,
-        notes: [{ id: volume, name, attached: flag, bootId: null, pids: [null], event }],
-      };
+      return { type, node, livenessEpoch, notes: [{ id: volume, name, attached: flag, bootId: null, event }] };
     }
     case 'noteLog':
       return { type, ...held, end: { segment: intent.size, length: intent.volume } };

@@ -39,6 +39,7 @@ import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
+import { writerPidsIn } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
@@ -181,6 +182,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     takeovers,
     bootId: journalBootId(config, bootId),
     hostBootId: bootId,
+    writerPids: writerPidsIn(home.path, `${bootId} ${config.clusterId}`, log),
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
@@ -261,11 +263,10 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();
-  const records = data().volumes.allRecords();
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   data().registered.begin();
-  data().writers.begin(records);
+  data().writers.begin(data().volumes.allRecords());
   for (const server of servers) server.begin();
   await routes.begin();
 }

@@ -18,6 +18,7 @@ import { invalidateSets, readCopies, removeSets } from '../../recovery/registry-
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
+import type { WriterPids } from '../../services/nbd-clients/writer-pids.ts';
 import {
   type Binding,
   BlockBudget,
@@ -43,6 +44,7 @@ export interface DataServicesOptions
   readonly config: NodeConfig;
   readonly store: NodeStore;
   readonly hostBootId: string;
+  readonly writerPids?: WriterPids;
   /** The links to all other nodes. */
   readonly links: () => readonly Link[];
   /** Sends a request to the control process. */
@@ -66,7 +68,7 @@ export interface DataServices {
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
-  const { config, store, links, request, launchIndex, hostBootId, ...shared } = options;
+  const { config, store, links, request, launchIndex, hostBootId, writerPids, ...shared } = options;
   const { bootId, clock, level, livenessEpoch, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
   // The method table cannot express which result type belongs to which command.
@@ -119,6 +121,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     writers: new NamedWriters({
       ...context,
       bootId: hostBootId,
+      pids: writerPids,
       processExists,
       recordOf: (id) => volumes.catalog.visible(id),
       propose: (command) => request('propose', command),

@@ -7,12 +7,16 @@ export const AWAIT_WRITER_MS = 24 * 3_600_000;
 const POLL_MS = 250;
 
 /** A client's process. Null stands for all clients whose process is unknown. */
-export type Pid = number | null;
+type Pid = number | null;
 
 /** A volume, and the name by which clients have attached it. */
 export interface NameUse {
   readonly id: VolumeId;
   readonly name: string;
+}
+
+export interface WriterProcess extends NameUse {
+  pid: Pid;
 }
 
 export interface AwaitedWritersOptions {
@@ -40,8 +44,8 @@ export class AwaitedWriters {
   }
 
   /** Also starts the time limit again. */
-  add({ id, name }: NameUse, pid: Pid): void {
-    const pids = new Set([...this.pidsOf({ id, name }), pid]);
+  add({ id, name, pid }: WriterProcess): void {
+    const pids = new Set(this.waits.get(keyOf({ id, name }))?.pids).add(pid);
     const untilMs = this.options.clock.nowMs() + AWAIT_WRITER_MS;
     this.waits.set(keyOf({ id, name }), { id, name, pids, untilMs });
     this.checkIn(POLL_MS);
@@ -53,12 +57,12 @@ export class AwaitedWriters {
     return pids?.delete(pid) === true && pids.size === 0 && this.waits.delete(keyOf(use));
   }
 
-  pidsOf(use: NameUse): Pid[] {
-    return [...(this.waits.get(keyOf(use))?.pids ?? [])];
+  has(use: NameUse): boolean {
+    return this.waits.has(keyOf(use));
   }
 
-  usesOf(pid: number): NameUse[] {
-    return [...this.waits.values()].filter(({ pids }) => pids.has(pid));
+  all(): WriterProcess[] {
+    return [...this.waits.values()].flatMap(({ id, name, pids }) => [...pids].map((pid) => ({ id, name, pid })));
   }
 
   private checkIn(delayMs: number): void {

@@ -12,14 +12,13 @@ import {
 } from '../../base/index.ts';
 import type { Departure, Peer, WriterLog } from '../../gateway/nbd/client-exports.ts';
 import type { Command, VolumeRecord, WriterNote } from '../../registry/index.ts';
-import { AwaitedWriters, keyOf, type NameUse, type Pid } from './awaited-writers.ts';
+import { AwaitedWriters, keyOf, type NameUse, type WriterProcess } from './awaited-writers.ts';
+import type { WriterPids } from './writer-pids.ts';
 
 /** A client must be served without a leader too. */
 const RECORD_TIMEOUT_MS = 1000;
 const RETRY_MS = 250;
 const NOTES_PER_COMMAND = 64;
-/** More clients of one name are recorded as unknown. */
-const MAX_PIDS = 8;
 /** The time within which a client that runs as a daemon has passed its connection to a child. */
 const DAEMONIZE_MS = 2000;
 
@@ -31,14 +30,15 @@ export interface NamedWritersOptions {
   readonly livenessEpoch: () => LivenessEpoch;
   /** Behaves like `proposeUntilKnown`, so that an older note never overtakes a newer one. */
   readonly propose: (command: Extract<Command, { type: 'noteWriters' }>) => Promise<unknown>;
+  /** Absent where the processes of clients are never known. */
+  readonly pids?: WriterPids | undefined;
   readonly processExists: (pid: number) => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-interface Writer extends NameUse {
+interface Writer extends WriterProcess {
   readonly isLocal: boolean;
-  pid: Pid;
 }
 
 export class NamedWriters implements WriterLog {
@@ -48,6 +48,8 @@ export class NamedWriters implements WriterLog {
   /** One entry for each volume and name. */
   private readonly pending = new Map<string, WriterNote>();
   private readonly runs = new CoalescedRuns(() => this.publish());
+  /** Null until `begin` has read the pids of the previous process. */
+  private saves: CoalescedRuns | null = null;
   private isStopped = false;
 
   constructor(options: NamedWritersOptions) {
@@ -60,31 +62,35 @@ export class NamedWriters implements WriterLog {
     });
   }
 
-  /**
-   * Must be called once the clients of the previous process are resumed, and before any new client attaches. `records`
-   * must predate the resumption, whose notes replace the pids.
-   */
+  /** Must be called once the clients of the previous process are resumed, and before any new client attaches. */
   begin(records: readonly VolumeRecord[]): void {
-    for (const { id, trashed, writers = trashed?.writers ?? [] } of records) {
-      for (const { name, node, awaited, bootId, pids } of writers) {
+    const { pids } = this.options;
+    const saved = pids?.read() ?? [];
+    const isResumed = (writer: WriterProcess) => this.writersOf(writer).some(({ pid }) => pid === writer.pid);
+    for (const writer of saved) if (writer.pid !== null && !isResumed(writer)) this.awaited.add(writer);
+    const savedByUse = Map.groupBy(saved, keyOf);
+    for (const { id, writers = [] } of records) {
+      for (const { name, node, awaited, bootId } of writers) {
         if (node !== this.options.node) continue;
         const use = { id, name };
-        const resumed = this.writersOf(use).map(({ pid }) => pid);
-        const absent = pids.filter((pid) => (pid === null ? awaited || resumed.length === 0 : !resumed.includes(pid)));
+        const lacksClient = awaited || this.writersOf(use).length === 0;
+        const hasUnknown = savedByUse.get(keyOf(use))?.some(({ pid }) => pid === null) ?? true;
         const hasRebooted = bootId !== null && bootId !== this.options.bootId;
-        const isLost = absent.length > 0 && !hasRebooted;
-        if (isLost) for (const pid of absent) this.awaited.add(use, pid);
-        if (isLost || awaited || resumed.length === 0) this.note(use, isLost ? 'lost' : 'gone');
+        if (lacksClient && hasUnknown && !hasRebooted) this.awaited.add({ ...use, pid: null });
+        if (this.awaited.has(use)) this.note(use, 'lost');
+        else if (lacksClient) this.note(use, 'gone');
       }
     }
+    if (pids !== undefined) this.saves = new CoalescedRuns(() => pids.write(this.allProcesses()));
   }
 
   orphanError(name: string, { pid }: Peer): ArchipelagoError | null {
-    const uses = pid === null ? [] : this.awaited.usesOf(pid);
-    const use = uses.find((each) => each.name === name && this.options.recordOf(each.id) === null);
+    const { recordOf } = this.options;
+    if (pid === null) return null;
+    const use = this.awaited.all().find((each) => each.pid === pid && each.name === name && recordOf(each.id) === null);
     if (use === undefined) return null;
     // A guest keeps trying for as long as it runs.
-    this.awaited.add(use, pid);
+    this.awaited.add(use);
     const message = `process ${pid} has lost its connection to volume '${name}' (id:${use.id}), which was then removed`;
     return new ArchipelagoError('not-found', message, {
       hint: 'restart the client, or attach the new volume by its id',
@@ -96,11 +102,12 @@ export class NamedWriters implements WriterLog {
     // An import does not reconnect.
     if (recordOf(id)?.importer !== null) return () => undefined;
     const writer: Writer = { id, name, isLocal, pid };
-    const isCovered = this.writersOf(writer).some((other) => other.isLocal === isLocal && other.pid === pid);
+    const isCovered = this.writersOf(writer).some((other) => other.isLocal === isLocal);
     const writers = this.attached.get(id) ?? new Set();
     this.attached.set(id, writers.add(writer));
     if (pid !== null && this.awaited.remove(writer, pid)) this.note(writer, 'gone');
-    else if (!isCovered) this.note(writer, null);
+    else if (isCovered) this.savePids();
+    else this.note(writer, null);
     const timer = pid === null ? null : clock.setTimer(DAEMONIZE_MS, () => this.checkProcess(writer, pid));
     return (departure) => {
       timer?.cancel();
@@ -111,7 +118,8 @@ export class NamedWriters implements WriterLog {
   }
 
   async whenRecorded(): Promise<void> {
-    const { inFlight } = this.runs;
+    const saving = this.saves?.inFlight;
+    const inFlight: Promise<unknown> | null = saving ? Promise.all([saving, this.runs.inFlight]) : this.runs.inFlight;
     // After a timeout, the notes stay pending.
     if (inFlight !== null) await withTimeout(inFlight, RECORD_TIMEOUT_MS, this.options.clock).catch(() => undefined);
   }
@@ -137,18 +145,27 @@ export class NamedWriters implements WriterLog {
   private checkProcess(writer: Writer, pid: number): void {
     if (this.options.processExists(pid)) return;
     writer.pid = null;
-    this.note(writer, null);
+    this.savePids();
   }
 
   private depart(writer: Writer, { isVoluntary, hasWritten }: Departure): void {
     if (!isVoluntary) {
-      this.awaited.add(writer, writer.pid);
+      this.awaited.add(writer);
       this.note(writer, 'lost');
       return;
     }
     // Without a process to compare, a client that has written is taken for the awaited one.
     if (hasWritten) this.awaited.remove(writer, null);
-    this.note(writer, hasWritten && this.awaited.pidsOf(writer).length === 0 ? 'finished' : null);
+    this.note(writer, hasWritten && !this.awaited.has(writer) ? 'finished' : null);
+  }
+
+  private savePids(): void {
+    if (!this.isStopped) void this.saves?.run();
+  }
+
+  private allProcesses(): WriterProcess[] {
+    const attached = [...this.attached.values()].flatMap((writers) => [...writers]);
+    return [...attached.map(({ id, name, pid }) => ({ id, name, pid })), ...this.awaited.all()];
   }
 
   private writersOf({ id, name }: NameUse): Writer[] {
@@ -158,17 +175,16 @@ export class NamedWriters implements WriterLog {
   private note(use: NameUse & Partial<Peer>, event: WriterNote['event']): void {
     const { id, name } = use;
     const { level, recordOf, bootId } = this.options;
+    this.savePids();
     if (this.isStopped || !supports(level(), 'namedWriters') || recordOf(id) === null) return;
     const earlier = this.pending.get(keyOf(use));
     const writers = this.writersOf(use);
     const usesTcp = earlier?.bootId === null || [use, ...writers].some(({ isLocal }) => isLocal === false);
-    const pids = [...new Set([...writers.map(({ pid }) => pid), ...this.awaited.pidsOf(use)])];
     this.pending.set(keyOf(use), {
       id,
       name,
       attached: writers.length > 0,
       bootId: usesTcp ? null : bootId,
-      pids: pids.length > MAX_PIDS ? [null] : pids,
       event: event ?? earlier?.event ?? null,
     });
     void this.runs.run();

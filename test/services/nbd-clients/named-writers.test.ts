@@ -1,9 +1,12 @@
 /** The writers whose process the node knows. `volumes/reserved-names.test.ts` has the others. */
+import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { nextTurn, silentLog } from '../../../src/base/index.ts';
+import { silentLog } from '../../../src/base/index.ts';
 import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/awaited-writers.ts';
 import { NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
+import { writerPidsIn } from '../../../src/services/nbd-clients/writer-pids.ts';
+import { temporaryDirectory } from '../../backup/support.ts';
 import { DISK, newSlowCluster } from '../slow-cluster.ts';
 
 const [GUEST, TOOL] = [100, 200];
@@ -13,7 +16,8 @@ const peer = (pid: number) => ({ isLocal: true, pid });
 async function withGuest() {
   const { commit, registry, livenessOf, api } = await newSlowCluster(6);
   const running = new Set([GUEST, TOOL]);
-  const start = () => {
+  const directory = temporaryDirectory();
+  const start = (...resumed: number[]) => {
     const clock = new ManualClock();
     let skippedMs = 0;
     const writers = new NamedWriters({
@@ -23,33 +27,31 @@ async function withGuest() {
       level: () => registry.level,
       livenessEpoch: () => livenessOf('n3').livenessEpoch,
       propose: async (command) => commit(command),
+      pids: writerPidsIn(directory, 'boot', silentLog),
       processExists: (pid) => running.has(pid),
       clock: { nowMs: () => clock.nowMs() + skippedMs, wallMs: () => 0, setTimer: clock.setTimer.bind(clock) },
       log: silentLog,
     });
+    const attach = (pid: number) => writers.add(DISK, 'disk', peer(pid));
+    const departures = resumed.map(attach);
+    writers.begin([...registry.volumes()]);
     return {
       writers,
-      attach: (pid: number) => writers.add(DISK, 'disk', peer(pid)),
+      attach,
+      departures,
       async isOnRecordAfter(delayMs: number) {
         // Hours of polls would take seconds.
         skippedMs += Math.max(0, delayMs - 2000);
         clock.advance(Math.min(delayMs, 2000));
-        await nextTurn();
+        await writers.whenRecorded();
         return registry.byId(DISK)?.writers !== undefined;
       },
     };
   };
   const node = start();
   const leave = node.attach(GUEST);
-  await nextTurn();
-  const restart = (...resumed: number[]) => {
-    const next = start();
-    const records = [...registry.volumes(), ...registry.trashed.records()];
-    const departures = resumed.map(next.attach);
-    next.writers.begin(records);
-    return { ...next, departures };
-  };
-  return { node, leave, restart, running, api };
+  await node.writers.whenRecorded();
+  return { node, leave, restart: start, running, api, directory };
 }
 
 test('a guest is awaited until it exits, whatever other clients write', async () => {
@@ -76,10 +78,9 @@ test('the exit of a parent that has passed its connection on ends no wait', asyn
   expect(await restart().isOnRecordAfter(60_000)).toBe(true);
 });
 
-test('fifty processes are awaited as unknown ones', async () => {
-  const { node, restart, running } = await withGuest();
-  for (let pid = 1; pid <= 50; pid++) node.attach(pid);
-  await nextTurn();
+test('a damaged file leaves the processes unknown', async () => {
+  const { restart, running, directory } = await withGuest();
+  writeFileSync(`${directory}/writers.json`, '{');
   running.clear();
   expect(await restart().isOnRecordAfter(60_000)).toBe(true);
 });
@@ -88,12 +89,10 @@ test("a removed volume's guest is refused that name while it retries, also after
   const { node, leave, restart, api } = await withGuest();
   leave(LOST);
   expect(node.writers.orphanError('disk', peer(GUEST))).toBeNull();
-  await api('removeVolume', { name: 'disk' });
+  await api('removeVolume', { name: 'disk', query: { permanent: true } });
   for (const { writers, isOnRecordAfter } of [node, node, restart()]) {
     await isOnRecordAfter(AWAIT_WRITER_MS * 0.6);
     expect(writers.orphanError('disk', peer(GUEST))).toMatchObject({ code: 'not-found' });
     expect([writers.orphanError('disk', peer(TOOL)), writers.orphanError('other', peer(GUEST))]).toEqual([null, null]);
   }
-  await api('restoreFromTrash', { name: 'disk', body: {} });
-  expect(node.writers.orphanError('disk', peer(GUEST))).toBeNull();
 });

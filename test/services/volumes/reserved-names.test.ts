@@ -108,7 +108,7 @@ test('a rename returns only when a client that has just left is off the record',
     commit({
       type: 'noteWriters',
       ...livenessOf('n3'),
-      notes: [{ id: DISK, name: 'disk', attached, bootId: null, pids: [null], event: null }],
+      notes: [{ id: DISK, name: 'disk', attached, bootId: null, event: null }],
     });
   note(true);
   clock.setTimer(1000, () => note(false));
