@@ -5,7 +5,6 @@ import { objectsOf } from '../../src/mapper/core/entry.ts';
 import { decodeHeader, encodeHeader } from '../../src/mapper/core/header.ts';
 import { NO_GENERATIONS } from '../../src/mapper/core/live.ts';
 import { decodeCell } from '../../src/mapper/table/core/cell.ts';
-import { decodeKeyChanges, encodeKeyChanges } from '../../src/mapper/table/core/change.ts';
 import { encodePage, TablePage } from '../../src/mapper/table/core/page.ts';
 import { codeOf, generation, partialEntry } from './core/support.ts';
 
@@ -15,8 +14,10 @@ it('a block object that is its own base counts once, as the extent form requires
 
 it('a header is corrupt if its segment number cannot be incremented', () => {
   const live = { ...NO_GENERATIONS, namingGeneration: generation(1), liveGenerations: [generation(1)] };
-  const header = { ...live, root: null, segment: Number.MAX_SAFE_INTEGER };
-  expect(codeOf(() => decodeHeader(encodeHeader(1 as VolumeId, 1 as Epoch, header), 1 as VolumeId))).toBe('corrupt');
+  const bytes = Buffer.from(encodeHeader(1 as VolumeId, 1 as Epoch, { ...live, root: null, segment: 1 }));
+  bytes.writeBigUInt64BE(BigInt(Number.MAX_SAFE_INTEGER), 64);
+  bytes.writeUInt32BE(crc32(bytes.subarray(0, -4)), bytes.length - 4);
+  expect(() => decodeHeader(bytes, 1 as VolumeId)).toThrow('invalid number at byte 64');
 });
 
 const page = (keys: string[], level = 0, cell = '\0') =>
@@ -39,8 +40,4 @@ it.each([
 
 it.each(['', '7f', '01000101', '01010100', '0101ffffffffffffff0f09'])("the cell '%s' is corrupt", (hex) => {
   expect(codeOf(() => decodeCell(Buffer.from(hex, 'hex').toString('latin1')))).toBe('corrupt');
-});
-
-it('a journal record is corrupt if no page could hold its key', () => {
-  expect(codeOf(() => decodeKeyChanges(encodeKeyChanges([['k'.repeat(4097), '\0']])))).toBe('corrupt');
 });

@@ -60,6 +60,8 @@ export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeade
   const { root, regions, liveGenerations: live, uncleanGenerations: unclean } = header;
   assert(live.includes(header.namingGeneration), 'the naming generation is live');
   assert(isAscending(live) && isAscending(unclean), 'generations are listed in ascending order');
+  assert(header.segment <= MAX_SEGMENT, 'the segment number can be incremented');
+  assert(!regions || (areValidRanges(regions.hot) && areValidRanges(regions.unfenced)), 'regions are in order');
   const bounds = regions ? [...regions.hot, ...regions.unfenced] : [];
   const length = LISTS_AT + (live.length + unclean.length + bounds.length + (regions ? 1 : 0)) * 8 + CHECKSUM_BYTES;
   const bytes = new Uint8Array(length);
@@ -177,11 +179,15 @@ function decodeRegions(view: DataView, at: number, volume: VolumeId): Regions {
     throw damaged(volume, 'has region lists that do not match its length');
   const list = (from: number, count: number): BlockRanges => {
     const bounds = Array.from({ length: 2 * count }, (_, place) => Number(view.getBigUint64(from + place * 8)));
-    if (!bounds.every((bound, place) => bound > (bounds[place - 1] ?? -1) && bound <= INDEX_LIMIT))
-      throw damaged(volume, 'has regions out of order');
+    if (!areValidRanges(bounds)) throw damaged(volume, 'has regions out of order');
     return bounds;
   };
   return { hot: list(at + 8, hotCount), unfenced: list(at + 8 + hotCount * 16, unfencedCount) };
+}
+
+function areValidRanges(bounds: BlockRanges): boolean {
+  if (bounds.length % 2 !== 0 || bounds.length > 2 * MAX_RANGES) return false;
+  return bounds.every((bound, place) => bound > (bounds[place - 1] ?? -1) && bound <= INDEX_LIMIT);
 }
 
 function isAscending(generations: readonly Generation[]): boolean {

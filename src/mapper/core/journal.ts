@@ -66,7 +66,16 @@
  * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
  * is last.
  */
-import { assert, crc32, type Epoch, unreachable, type VolumeId, viewOf, writeCounter } from '../../base/index.ts';
+import {
+  assert,
+  broken,
+  crc32,
+  type Epoch,
+  unreachable,
+  type VolumeId,
+  viewOf,
+  writeCounter,
+} from '../../base/index.ts';
 import { type BlockEntry, hasBitmapForm } from './entry.ts';
 import { BITMAP_FORM_BYTES, baseIndexOf, extentFormBytes, writeBitmapForm, writeExtentForm } from './entry-codec.ts';
 import { INDEX_LIMIT } from './page.ts';
@@ -272,8 +281,11 @@ export class FrameWriter {
   add(change: LoggedChange): void {
     assert(this.open, 'records are added to an open frame');
     // Never write a record that the reader would reject.
-    if ('index' in change)
-      assert(change.index >= 0 && change.index <= INDEX_LIMIT, `block index out of range: ${change.index}`);
+    if ('index' in change) {
+      const last = change.kind === 'truncate' || change.kind === 'fencedBelow' ? INDEX_LIMIT : INDEX_LIMIT - 1;
+      if (!(change.index >= 0 && change.index <= last)) broken(`block index out of range: ${change.index}`);
+    }
+    if ('generation' in change) assert(change.generation > 0, 'generation zero is never allocated');
     this.reserve(RECORD_BYTES_MAX);
     const view = this.view;
     const at = this.at;
@@ -360,7 +372,6 @@ export class FrameWriter {
   }
 
   private addNumbers(kind: number, first: number, second: number): void {
-    assert(second !== 0, 'generation zero is never allocated');
     this.view.setUint8(this.at, kind);
     writeCounter(this.view, this.at + 1, first);
     this.at += 9;

@@ -10,7 +10,7 @@ import type { OpenLogOptions, RecoveredLog } from '../open-log-types.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
-import { encodeKeyChanges, type KeyChange } from './core/change.ts';
+import { encodeKeyChanges, type KeyChange, MAX_KEY_BYTES } from './core/change.ts';
 import { DAMAGE_HINT } from './core/page.ts';
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
 import { KeyTree } from './key-tree.ts';
@@ -171,6 +171,8 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
 
   /** Records the changes, and resolves when they are durable. */
   private async commit(changes: readonly KeyChange[]): Promise<void> {
+    // Later changes must not be decided on one that the encoder refuses.
+    const bytes = encodeKeyChanges(changes);
     for (const change of changes) this.decided.set(change[0], change);
     const number = await new Promise<number>((resolve, reject) => {
       const recorded = (error: ArchipelagoError | null): void => {
@@ -182,7 +184,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
         this.decided.clear();
         reject(error);
       };
-      this.record({ kind: 'keys', bytes: encodeKeyChanges(changes) }, { recorded });
+      this.record({ kind: 'keys', bytes }, { recorded });
     });
     await this.durable(number);
   }
@@ -264,6 +266,9 @@ function outcomeOf<Result>(decide: () => Decision<Result>): [Decision<Result>, n
 }
 
 function changesOf({ put, remove }: Decision<unknown>): KeyChange[] {
-  const removed = remove.map((key): KeyChange => [toByteString(key), null]);
+  // No entry has a longer key, and its length may not fit into a record.
+  const removed = remove
+    .filter((key) => key.byteLength <= MAX_KEY_BYTES)
+    .map((key): KeyChange => [toByteString(key), null]);
   return [...removed, ...put.map((entry): KeyChange => [toByteString(entry.key), encodeCell(entry)])];
 }

@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { type Epoch, type Generation, Prng, type VolumeId } from '../../../src/base/index.ts';
 import {
@@ -42,6 +43,8 @@ test('only a header with regions has version 2, and invalid regions are damage',
   const header = { ...plain, regions: { hot: [0, 64, 128, 2 ** 42], unfenced: [7, 9] } };
   expect([plain, header].map((each) => encodeHeader(volume, epoch, each)[5])).toEqual([1, 2]);
   expect(decodeHeader(encodeHeader(volume, epoch, header), volume).header).toEqual(header);
-  const disordered = encodeHeader(volume, epoch, { ...plain, regions: { hot: [9, 7], unfenced: [] } });
+  const disordered = Buffer.from(encodeHeader(volume, epoch, { ...plain, regions: { hot: [9, 10], unfenced: [] } }));
+  disordered.writeUInt8(7, disordered.length - 5);
+  disordered.writeUInt32BE(crc32(disordered.subarray(0, -4)), disordered.length - 4);
   expect(() => decodeHeader(disordered, volume)).toThrow('has regions out of order');
 });

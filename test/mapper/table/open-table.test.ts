@@ -2,36 +2,14 @@
  * A table's tree and its changes since the last checkpoint act as one sorted map. `chaos/sim/table` covers process and
  * disk failures.
  */
+
 import { expect, test } from 'vitest';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
-import { SimStore } from '../../../chaos/sim/volume/store.ts';
-import { type Epoch, type Generation, Prng, silentLog, type VolumeId } from '../../../src/base/index.ts';
-import { PageCache } from '../../../src/mapper/page-cache.ts';
+import { type Generation, Prng } from '../../../src/base/index.ts';
 import type { ScanQuery, TableEntry } from '../../../src/mapper/table/core/types.ts';
-import { OpenTable } from '../../../src/mapper/table/open-table.ts';
 import type { Table } from '../../../src/mapper/table/types.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
-
-const ID = 1 as VolumeId;
-/** Small, so that the tree is high. */
-const SIZES = { checkpointAfterBytes: 20_000, pageBytes: 600 };
-
-async function open(disk: SimDisk, number: number): Promise<OpenTable> {
-  const store = new SimStore(disk, number);
-  store.atOnce = 1;
-  return OpenTable.open({
-    blockStore: store,
-    takeover: await store.takeOver(ID, number as Epoch, false),
-    volume: ID,
-    epoch: number as Epoch,
-    initialRoot: null,
-    naming: { generation: number as Generation },
-    bootId: `boot ${disk.boot}`,
-    cache: new PageCache(),
-    log: silentLog,
-    sizes: SIZES,
-  });
-}
+import { openTable } from './support.ts';
 
 /** Keys with long and short common prefixes, some of them prefixes of others, using all byte values. */
 function drawKey(prng: Prng): Uint8Array {
@@ -87,7 +65,7 @@ test.each([1, 2, 3, 4])('history %i: the table matches a sorted array across che
   const prng = new Prng(seed);
   const disk = new SimDisk();
   const model = new SortedTable();
-  let table = await open(disk, 1);
+  let table = await openTable(disk, 1);
   for (let step = 1; step <= 600; step++) {
     const drawn = prng.next32();
     const [ours, theirs] = await Promise.all([change(table, drawn), change(model, drawn)]);
@@ -97,7 +75,7 @@ test.each([1, 2, 3, 4])('history %i: the table matches a sorted array across che
       const query = { from: a, to: b, limit: 1 + prng.below(50), reverse: prng.chance(0.5) };
       expect(plain(await all(table, query))).toEqual(plain(await all(model, query)));
     }
-    if (prng.chance(0.005)) table = await open(disk, step + 1);
+    if (prng.chance(0.005)) table = await openTable(disk, step + 1);
   }
   const everything = { from: new Uint8Array(), to: Buffer.alloc(40, 255), limit: 1000 };
   expect(plain(await all(table, everything))).toEqual(plain(await all(model, everything)));
@@ -118,11 +96,11 @@ test('records of any size, also in the journal of an earlier owner, do not stop 
   ];
   const digest = (entry: TableEntry | null) =>
     entry && JSON.stringify([Buffer.from(entry.value).toString('base64'), entry.blocks]);
-  const first = await open(disk, 1);
+  const first = await openTable(disk, 1);
   await first.change([], () => ({ result: null, put: entries, remove: [] }));
   await first.close();
   for (const number of [2, 3]) {
-    const table = await open(disk, number);
+    const table = await openTable(disk, number);
     await table.checkpoint();
     expect(table.hasChanges).toBe(false);
     for (const entry of entries)

@@ -16,7 +16,7 @@ export function encodeCell({ blocks, value }: Omit<TableEntry, 'key'>): ByteStri
   const bytes = Buffer.allocUnsafe(NUMBER_BYTES * (1 + 3 * blocks.length) + value.byteLength);
   let at = writeNumber(bytes, 0, blocks.length);
   for (const { generation, first, count } of blocks) {
-    assert(generation > 0 && count > 0, 'a run has blocks');
+    assert(generation > 0 && count > 0 && Number.isSafeInteger(first + count), 'a run has valid blocks');
     for (const number of [generation, first, count]) at = writeNumber(bytes, at, number);
   }
   bytes.set(value, at);

@@ -17,7 +17,15 @@ export const MAX_KEY_BYTES = 4096;
 /** A null cell removes the key. */
 export type KeyChange = readonly [key: ByteString, cell: ByteString | null];
 
+const isOverlongPut = ([key, cell]: KeyChange): boolean => cell !== null && key.length > MAX_KEY_BYTES;
+
+/** Throws `invalid-argument` for a key that no page could hold. */
 export function encodeKeyChanges(changes: readonly KeyChange[]): Uint8Array {
+  const overlong = changes.find(isOverlongPut);
+  if (overlong !== undefined) {
+    const message = `a key of ${overlong[0].length} bytes exceeds the object index's limit of ${MAX_KEY_BYTES}`;
+    throw new ArchipelagoError('invalid-argument', message, { hint: 'use shorter names' });
+  }
   const length = changes.reduce((sum, [key, cell]) => sum + 3 + key.length + (cell === null ? 0 : 4 + cell.length), 0);
   const bytes = Buffer.allocUnsafe(length);
   let at = 0;
@@ -51,10 +59,10 @@ export function decodeKeyChanges(record: Uint8Array): KeyChange[] {
     const kind = number(1);
     if (kind !== PUT && kind !== REMOVED) throw malformed(at - 1);
     const key = text(number(2));
-    if (kind === PUT && key.length > MAX_KEY_BYTES) throw malformed(at);
     changes.push([key, kind === PUT ? text(number(4)) : null]);
   }
-  return changes;
+  // Versions up to 0.5.0 appended such a record, and then exited without applying or acknowledging it.
+  return changes.some(isOverlongPut) ? [] : changes;
 }
 
 function malformed(at: number): ArchipelagoError {
