@@ -144,6 +144,8 @@ export const FEATURES = {
   namedWriters: 6,
   /** A host device names its cluster when it connects. */
   clusterDevices: 6,
+  /** The registry refuses a command that would store an invalid record, instead of stopping the node. */
+  commandRollback: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

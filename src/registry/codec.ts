@@ -9,6 +9,9 @@ import { errorBody } from './records.ts';
 /** Upper bound for any valid command. A longer one is rejected before it reaches the log. */
 export const MAX_COMMAND_BYTES = 64 * 1024;
 
+/** Leaves space for the other fields of a command with a list. */
+const MAX_LIST_BYTES = MAX_COMMAND_BYTES - 1024;
+
 /** Enough bytes for the longest command type and the JSON around it. */
 const TYPE_BYTES = 48;
 
@@ -43,6 +46,22 @@ export function encodeCommand(value: Command): Uint8Array {
     );
   }
   return bytes;
+}
+
+/** Splits the list of a command into the fewest batches that fit. An empty list has no batch. */
+export function commandBatches<Item>(items: readonly Item[]): Item[][] {
+  const batches: Item[][] = [];
+  let freeBytes = 0;
+  for (const item of items) {
+    const bytes = Buffer.byteLength(JSON.stringify(item)) + 1;
+    if (bytes > freeBytes) {
+      batches.push([]);
+      freeBytes = MAX_LIST_BYTES;
+    }
+    batches.at(-1)!.push(item);
+    freeBytes -= bytes;
+  }
+  return batches;
 }
 
 /** Throws `unsupported-version` or `corrupt`. */

@@ -1,6 +1,8 @@
 /** Commands for garbage collection (GC) of unreferenced objects. */
+
 import { ArchipelagoError, FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
+import { addToTotals } from './gc-totals.ts';
 import { pendingReservation } from './generations.ts';
 import { ownedVolume, update } from './lookup.ts';
 import { checkTime, quote } from './names.ts';
@@ -108,11 +110,7 @@ export const gcCommands = {
         ...before,
         running: null,
         last: { cycle, node, startedAt, finishedAt, freedObjects, freedBytes, error },
-        totals: {
-          cycles: totals.cycles + 1,
-          freedObjects: totals.freedObjects + freedObjects,
-          freedBytes: totals.freedBytes + freedBytes,
-        },
+        totals: addToTotals(totals, { freedObjects, freedBytes }),
       });
     },
   ),

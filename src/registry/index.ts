@@ -10,7 +10,7 @@ export {
 } from './backup-snapshots.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
-export { MAX_COMMAND_BYTES, tokensRevokedBy } from './codec.ts';
+export { commandBatches, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
 export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
 export {

@@ -133,7 +133,9 @@ export const objectIndexCommands = {
     z.array(volumeId),
     (state, { id, epoch, snapshots }) => {
       ownedObjectIndex(state, id, epoch);
-      const dropped = snapshots.filter((snapshot) => hiddenSnapshotEpoch(state.volume(snapshot)?.record.name) !== null);
+      const dropped = [...new Set(snapshots)].filter(
+        (snapshot) => hiddenSnapshotEpoch(state.volume(snapshot)?.record.name) !== null,
+      );
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },

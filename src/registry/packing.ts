@@ -7,11 +7,14 @@
  * log stops the node.
  */
 import type { z } from 'zod';
-import { ArchipelagoError, assert, concatBytes } from '../base/index.ts';
+import { ArchipelagoError, AssertionFailure, concatBytes } from '../base/index.ts';
 import { FIRST_LEVEL, LATEST_LEVEL } from './levels.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** A value that no node could read back. It depends only on the value, so all replicas detect it at the same entry. */
+export class InvalidRecord extends AssertionFailure {}
 
 export function pack(value: unknown, level: number): Uint8Array {
   return concatBytes([Uint8Array.of(level), encoder.encode(JSON.stringify(value))]);
@@ -19,7 +22,7 @@ export function pack(value: unknown, level: number): Uint8Array {
 
 export function packChecked(schema: z.ZodType, value: unknown, level: number, what: string): Uint8Array {
   const checked = schema.safeParse(value);
-  assert(checked.success, `${what} to encode is malformed: ${checked.success ? '' : firstIssue(checked.error)}`);
+  if (!checked.success) throw new InvalidRecord(`${what} to encode is malformed: ${firstIssue(checked.error)}`);
   return pack(checked.data, level);
 }
 

@@ -2,6 +2,7 @@
  * The state machine that Raft replicates: volumes, snapshots, nodes and ownership. The same entries in the same order
  * produce byte-identical state on every node. Nothing here uses a clock or randomness.
  */
+
 import {
   ArchipelagoError,
   assert,
@@ -21,6 +22,7 @@ import type { HealthMute } from './health-mutes.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
+import { InvalidRecord } from './packing.ts';
 import type {
   AccountIdentity,
   GcRecord,
@@ -55,6 +57,13 @@ interface Executable<Type extends Command['type']> {
   readonly execute: (state: State, command: Extract<Command, { type: Type }>, term: number) => CommandValues[Type];
 }
 
+/** A command that was refused because it would have stored an invalid record, which is a bug of its proposer. */
+interface Rollback {
+  readonly command: Command['type'];
+  readonly index: number;
+  readonly problem: string;
+}
+
 export type StoredListener = (changes: readonly StateChange[], index: number) => void;
 
 export class Registry implements StateMachine {
@@ -62,6 +71,7 @@ export class Registry implements StateMachine {
   private readonly listeners = new Set<(change: RegistryChange) => void>();
   private storedListener: StoredListener | null = null;
   private commandListener: ((applied: AppliedCommand) => void) | null = null;
+  private rollbackListener: ((rollback: Rollback) => void) | null = null;
   private busy = false;
 
   /**
@@ -71,8 +81,7 @@ export class Registry implements StateMachine {
   apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] } {
     const decoded = decodeAt(command, index);
     const before = previousRecords(this.state, decoded);
-    const outcome = this.exclusively(() => this.execute(decoded, term));
-    const result = encodeResult(decoded.type, outcome, this.state.level);
+    const { outcome, result } = this.exclusively(() => this.executeOrRollBack(decoded, index, term));
     const { changes, events } = this.state.takeChanges();
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
@@ -390,6 +399,30 @@ export class Registry implements StateMachine {
     this.commandListener = listener;
   }
 
+  /** Sets the listener for each command that was rolled back. */
+  onRollback(listener: (rollback: Rollback) => void): void {
+    this.rollbackListener = listener;
+  }
+
+  private executeOrRollBack(command: Command, index: number, term: number) {
+    const { type } = command;
+    const encoded = (outcome: CommandResult<CommandValues[Command['type']]>) => ({
+      outcome,
+      result: encodeResult(type, outcome, this.state.level),
+    });
+    try {
+      return this.state.atomically(() => encoded(this.execute(command, term)));
+    } catch (error) {
+      // Any other error may be local to this node, whose state would then diverge.
+      if (!(error instanceof InvalidRecord && supports(this.level, 'commandRollback'))) throw error;
+      this.rollbackListener?.({ command: type, index, problem: error.message });
+      // A result is replicated state, so it must not quote a text that depends on the program's version.
+      const message = `the registry has refused '${type}', which would have stored an invalid record`;
+      const hint = `nothing was changed; report this bug with the node's log line about entry ${index}`;
+      return encoded({ error: { code: 'internal', message, hint } });
+    }
+  }
+
   private execute<Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
     term: number,
@@ -405,7 +438,7 @@ export class Registry implements StateMachine {
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
       const { changes } = this.state.takeChanges();
-      assert(changes.length === 0, `a refused ${command.type} changes nothing`);
+      if (changes.length > 0) throw new InvalidRecord(`${command.type} was refused after a change: ${error.message}`);
       return { error: error.toBody() };
     }
   }

@@ -1,7 +1,9 @@
 /** Removal records: the maps that were removed, and whose garbage a scoped GC cycle has yet to delete. */
+
 import { z } from 'zod';
 import { FEATURES } from '../base/index.ts';
 import { command } from './command.ts';
+import { addToTotals } from './gc-totals.ts';
 import { logEpochOf, logOf } from './generations.ts';
 import { incarnationOf } from './incarnations.ts';
 import { checkTime } from './names.ts';
@@ -70,11 +72,7 @@ export const removalCommands = {
       return state.putGc({
         ...before,
         ...(isNumbered && { cycle, last: { cycle, ...result, error: null, removals: ids.length } }),
-        totals: {
-          cycles: totals.cycles + 1,
-          freedObjects: totals.freedObjects + freedObjects,
-          freedBytes: totals.freedBytes + freedBytes,
-        },
+        totals: addToTotals(totals, { freedObjects, freedBytes }),
         ...(hasLeftovers && outcome !== 'cancelled' && { hasLeftovers: true as const }),
       });
     },

@@ -2,6 +2,7 @@
  * The registry's records and indexes, and the changes made by the current command. Records are frozen, so a reference
  * to one is a stable snapshot.
  */
+
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
 import type { DamageEntry } from './damage.ts';
@@ -10,6 +11,7 @@ import { generationProblem } from './generations.ts';
 import type { HealthMute } from './health-mutes.ts';
 import { IdGroups } from './id-groups.ts';
 import { FIRST_LEVEL } from './levels.ts';
+import { InvalidRecord } from './packing.ts';
 import type {
   AccountIdentity,
   Counters,
@@ -29,6 +31,7 @@ import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
 import type { SiteRestore } from './site-restore.ts';
 import type { Token } from './tokens.ts';
 import { NO_TRASH, TrashIndex, type TrashRecord, trashProblem } from './trash-records.ts';
+import { UndoLog } from './undo-log.ts';
 import { VolumeIndexes } from './volume-indexes.ts';
 
 /** A few milliseconds of decoding or indexing. */
@@ -89,6 +92,7 @@ export class State {
   private cycles = freeze(INITIAL_GC);
   private scrubs: ScrubRecord | null = null;
   private trashRecord: TrashRecord | null = null;
+  private readonly undo = new UndoLog();
   private pendingWrites = new Map<string, Uint8Array | null>();
   private pendingEvents: RegistryChange[] = [];
 
@@ -276,13 +280,13 @@ export class State {
   }
 
   putRemoval(removal: Removal): void {
-    this.removedMaps.set(removal.id, freeze(removal));
+    this.undo.set(this.removedMaps, removal.id, freeze(removal));
     this.write('removal', removal);
     this.pendingEvents.push({ kind: 'collection', collection: this.cycles });
   }
 
   dropRemoval(removal: Removal): void {
-    this.removedMaps.delete(removal.id);
+    this.undo.set(this.removedMaps, removal.id, undefined);
     this.pendingWrites.set(keyOf('removal', removal), null);
   }
 
@@ -292,14 +296,14 @@ export class State {
   }
 
   putSchedule(schedule: Schedule): Schedule {
-    this.schedulesById.set(schedule.scheduleId, freeze(schedule));
+    this.undo.set(this.schedulesById, schedule.scheduleId, freeze(schedule));
     this.write('schedule', schedule);
     this.pendingEvents.push({ kind: 'schedule', scheduleId: schedule.scheduleId });
     return schedule;
   }
 
   removeSchedule(schedule: Schedule): Schedule {
-    this.schedulesById.delete(schedule.scheduleId);
+    this.undo.set(this.schedulesById, schedule.scheduleId, undefined);
     this.pendingWrites.set(keyOf('schedule', schedule), null);
     this.pendingEvents.push({ kind: 'schedule', scheduleId: schedule.scheduleId });
     return schedule;
@@ -321,14 +325,14 @@ export class State {
   }
 
   putDamage(entry: DamageEntry): DamageEntry {
-    this.damageEntries.set(keyOf('damage', entry), freeze(entry));
+    this.undo.set(this.damageEntries, keyOf('damage', entry), freeze(entry));
     this.write('damage', entry);
     this.pendingEvents.push({ kind: 'damage', entry, isDropped: false });
     return entry;
   }
 
   dropDamage(entry: DamageEntry): void {
-    this.damageEntries.delete(keyOf('damage', entry));
+    this.undo.set(this.damageEntries, keyOf('damage', entry), undefined);
     this.pendingWrites.set(keyOf('damage', entry), null);
     this.pendingEvents.push({ kind: 'damage', entry, isDropped: true });
   }
@@ -339,7 +343,7 @@ export class State {
   }
 
   putMute(mute: HealthMute): HealthMute {
-    this.mutesByCode.set(mute.code, freeze(mute));
+    this.undo.set(this.mutesByCode, mute.code, freeze(mute));
     this.write('mute', mute);
     return mute;
   }
@@ -347,7 +351,7 @@ export class State {
   removeMute(code: string): HealthMute | null {
     const mute = this.mutesByCode.get(code);
     if (mute === undefined) return null;
-    this.mutesByCode.delete(code);
+    this.undo.set(this.mutesByCode, code, undefined);
     this.pendingWrites.set(keyOf('mute', mute), null);
     return mute;
   }
@@ -367,7 +371,7 @@ export class State {
   putVolume(changed: Pick<StoredVolume, 'record' | 'acquired'>): VolumeRecord {
     const volume = { ...this.volumes.get(changed.record.id), record: changed.record, acquired: changed.acquired };
     const problem = this.violation(volume);
-    assert(problem === null, `volume ${volume.record.id}: ${problem}`);
+    if (problem !== null) throw new InvalidRecord(`volume ${volume.record.id}: ${problem}`);
     const previous = this.volumes.get(volume.record.id)?.record ?? null;
     this.write('volume', volume);
     const { record } = this.index(volume);
@@ -384,11 +388,7 @@ export class State {
   removeVolume(id: VolumeId): VolumeRecord {
     const volume = this.volumes.get(id);
     assert(volume !== undefined, `volume ${id} to remove is there`);
-    this.idsByName.delete(volume.record.name);
-    this.indexes.replace(volume.record, null);
-    this.trashed.replace(volume.record, null);
-    for (const node of volume.clientNodes ?? []) this.idsByClientNode.set(node, id, false);
-    this.volumes.delete(id);
+    this.replaceVolume(id, undefined);
     this.pendingWrites.set(keyOf('volume', volume), null);
     this.pendingEvents.push({ kind: 'removed', volume: volume.record });
     retireMap(this, volume.record);
@@ -397,7 +397,7 @@ export class State {
 
   putNode(node: NodeRecord): NodeRecord {
     const frozen = freeze(node);
-    this.nodes.set(node.name, frozen);
+    this.undo.set(this.nodes, node.name, frozen);
     this.write('node', node);
     this.pendingEvents.push({ kind: 'node', node: frozen });
     return frozen;
@@ -408,18 +408,18 @@ export class State {
     const { name } = removed;
     assert(this.volumesOf(name).length === 0, `node ${name} to remove holds nothing`);
     const frozen = freeze(removed);
-    this.removed.set(name, frozen);
+    this.undo.set(this.removed, name, frozen);
     this.write('removedNode', removed);
     const node = this.nodes.get(name);
     if (node !== undefined) this.pendingWrites.set(keyOf('node', node), null);
-    this.nodes.delete(name);
+    this.undo.set(this.nodes, name, undefined);
     this.pendingEvents.push({ kind: 'nodeRemoved', name });
     return frozen;
   }
 
   putInvitation(invitation: Invitation): Invitation {
     const frozen = freeze(invitation);
-    this.invitations.set(invitation.id, frozen);
+    this.undo.set(this.invitations, invitation.id, frozen);
     this.write('invitation', invitation);
     return frozen;
   }
@@ -427,7 +427,7 @@ export class State {
   removeInvitation(id: string): void {
     const invitation = this.invitations.get(id);
     assert(invitation !== undefined, `invitation ${id} to remove is there`);
-    this.invitations.delete(id);
+    this.undo.set(this.invitations, id, undefined);
     this.pendingWrites.set(keyOf('invitation', invitation), null);
   }
 
@@ -441,14 +441,14 @@ export class State {
 
   putUser(user: User): User {
     const frozen = freeze(user);
-    this.users.set(keyOf('user', user), frozen);
+    this.undo.set(this.users, keyOf('user', user), frozen);
     this.write('user', user);
     this.pendingEvents.push({ kind: 'users' });
     return frozen;
   }
 
   removeUser(user: User): User {
-    this.users.delete(keyOf('user', user));
+    this.undo.set(this.users, keyOf('user', user), undefined);
     this.pendingWrites.set(keyOf('user', user), null);
     this.pendingEvents.push({ kind: 'users' });
     return user;
@@ -460,7 +460,7 @@ export class State {
   }
 
   putAccount(account: AccountIdentity): AccountIdentity {
-    this.accountsByName.set(account.name, freeze(account));
+    this.undo.set(this.accountsByName, account.name, freeze(account));
     this.write('account', account);
     return account;
   }
@@ -468,7 +468,7 @@ export class State {
   removeAccount(name: string): void {
     const account = this.accountsByName.get(name);
     if (account === undefined) return;
-    this.accountsByName.delete(name);
+    this.undo.set(this.accountsByName, name, undefined);
     this.pendingWrites.set(keyOf('account', account), null);
   }
 
@@ -491,13 +491,13 @@ export class State {
   }
 
   putToken(token: Token): Token {
-    this.tokens.set(token.tokenId, freeze(token));
+    this.undo.set(this.tokens, token.tokenId, freeze(token));
     this.write('token', token);
     return token;
   }
 
   removeToken(token: Token): Token {
-    this.tokens.delete(token.tokenId);
+    this.undo.set(this.tokens, token.tokenId, undefined);
     this.pendingWrites.set(keyOf('token', token), null);
     return token;
   }
@@ -522,6 +522,18 @@ export class State {
     this.write('s3Secret', { secret });
   }
 
+  /** Runs one command. If it throws, the state is as before, and has no pending changes. */
+  atomically<Result>(command: () => Result): Result {
+    const { lastRestore, secret, secretForS3, counters, cycles, scrubs, trashRecord } = this;
+    return this.undo.atomically(() => {
+      this.undo.add(() => {
+        Object.assign(this, { lastRestore, secret, secretForS3, counters, cycles, scrubs, trashRecord });
+        this.takeChanges();
+      });
+      return command();
+    });
+  }
+
   /** Returns and clears the changes since the last call. */
   takeChanges(): { changes: StateChange[]; events: RegistryChange[] } {
     const changes = Array.from(this.pendingWrites, ([key, value]) => ({ key, value }));
@@ -537,13 +549,14 @@ export class State {
   }
 
   private write<Kind extends keyof Entries>(kind: Kind, value: Entries[Kind]): void {
-    this.pendingWrites.set(keyOf(kind, value), encodeEntry(kind, value, this.level));
+    const bytes = encodeEntry(kind, value, this.level);
+    this.pendingWrites.set(keyOf(kind, value), bytes);
   }
 
   private loadRemoved(node: RemovedNode): void {
     if (this.nodes.has(node.name))
       throw new ArchipelagoError('corrupt', `registry is inconsistent: node ${node.name} is both a member and removed`);
-    this.removed.set(node.name, freeze(node));
+    this.undo.set(this.removed, node.name, freeze(node));
   }
 
   private loadVolume(volume: StoredVolume): void {
@@ -581,17 +594,23 @@ export class State {
   }
 
   private index(volume: StoredVolume): StoredVolume {
-    const { id, name } = volume.record;
+    this.replaceVolume(volume.record.id, freeze(volume));
+    return volume;
+  }
+
+  private replaceVolume(id: VolumeId, next: StoredVolume | undefined): void {
     const previous = this.volumes.get(id);
+    this.undo.add(() => this.replaceVolume(id, previous));
     if (previous !== undefined) this.idsByName.delete(previous.record.name);
-    const frozen = freeze(volume);
-    this.volumes.set(id, frozen);
-    this.idsByName.set(name, id);
+    if (next === undefined) this.volumes.delete(id);
+    else {
+      this.volumes.set(id, next);
+      this.idsByName.set(next.record.name, id);
+    }
     for (const node of previous?.clientNodes ?? []) this.idsByClientNode.set(node, id, false);
-    for (const node of frozen.clientNodes ?? []) this.idsByClientNode.set(node, id, true);
-    this.indexes.replace(previous?.record ?? null, frozen.record);
-    this.trashed.replace(previous?.record ?? null, frozen.record);
-    return frozen;
+    for (const node of next?.clientNodes ?? []) this.idsByClientNode.set(node, id, true);
+    this.indexes.replace(previous?.record ?? null, next?.record ?? null);
+    this.trashed.replace(previous?.record ?? null, next?.record ?? null);
   }
 }
 

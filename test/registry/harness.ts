@@ -161,6 +161,11 @@ export function definition(name: string, fields: Partial<ScheduleDefinition> = {
   return { scheduleId: '1'.repeat(16), name, ...settings, createdAt: NOON, ...fields };
 }
 
+/** Returns every record as JSON, without the level at which it was written. */
+export function entriesOf(registry: Registry): string[] {
+  return Array.from(registry.entries(), ({ key, value }) => `${key} ${Buffer.from(value.subarray(1))}`).sort();
+}
+
 /** Returns all state that is visible to queries. */
 export function snapshotOf(registry: Registry): unknown {
   const volumes = [...registry.volumes()];

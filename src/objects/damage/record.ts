@@ -2,15 +2,13 @@
 import type { ObjectName } from '../../blocker/index.ts';
 import {
   type Command,
+  commandBatches,
   type DamageEntry,
   type DamageReport,
   damageKey,
   MAX_DAMAGE_ENTRIES,
 } from '../../registry/index.ts';
 import type { Samples } from './samples.ts';
-
-/** This many fit into a registry command. */
-const BLOCKS_PER_COMMAND = 256;
 
 export type DamageCommand = Extract<Command, { type: 'recordDamage' | 'keepDamage' | 'recordHealing' }>;
 
@@ -100,9 +98,8 @@ export class DamageRecord {
     for (const blocks of this.batches(reports.map(reportOf))) await this.propose({ type: 'recordHealing', blocks });
   }
 
-  private *batches<Block>(blocks: readonly Block[]): Generator<Block[]> {
-    const count = this.exists ? Math.min(blocks.length, MAX_DAMAGE_ENTRIES) : 0;
-    for (let at = 0; at < count; at += BLOCKS_PER_COMMAND) yield blocks.slice(at, at + BLOCKS_PER_COMMAND);
+  private batches<Block>(blocks: readonly Block[]): Block[][] {
+    return this.exists ? commandBatches(blocks.slice(0, MAX_DAMAGE_ENTRIES)) : [];
   }
 }
 

@@ -3,7 +3,9 @@
  * own, and periodically report those that they still need. GC examines closed generations, so a generation is closed
  * only when none of its blocks can be committed any more.
  */
+
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
+import { commandBatches } from '../../registry/index.ts';
 
 /** The number of generations that one registry command opens. */
 const OPENED_AT_ONCE = 16;
@@ -114,7 +116,9 @@ export class UploadGenerations {
     if (this.ended.size === 0) return;
     const closed = [...this.ended];
     await settled();
-    await close(closed);
-    for (const generation of closed) this.ended.delete(generation);
+    for (const batch of commandBatches(closed)) {
+      await close(batch);
+      for (const generation of batch) this.ended.delete(generation);
+    }
   }
 }

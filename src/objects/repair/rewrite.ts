@@ -3,9 +3,10 @@
  * them. The index is not open meanwhile, and the header is written last: after a crash the index is either unchanged or
  * completely repaired.
  */
+
 import type { Generation } from '../../base/index.ts';
 import { salvageLog } from '../../mapper/index.ts';
-import { doubtOf, expectedLog } from '../../registry/index.ts';
+import { commandBatches, doubtOf, expectedLog } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
 import type { ClosedIndex } from '../index/index-owner.ts';
 import type { IndexReport } from './findings.ts';
@@ -36,12 +37,8 @@ export async function rewriteIndex(
     const report = findings.report(doubtOf(record));
     if (!report.ok) await table.checkpoint(takeover.store, findings.changes, log.nextSegment);
     // This fails if another node has become the owner, in which case that node may have read the old header.
-    await registry.propose<'closeGenerations'>({
-      type: 'closeGenerations',
-      id,
-      epoch,
-      generations: [generation, ...idle],
-    });
+    for (const generations of commandBatches([generation, ...idle]))
+      await registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations });
     return { ...report, repaired: !report.ok };
   } finally {
     await takeover.store.close();

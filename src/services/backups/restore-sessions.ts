@@ -8,8 +8,8 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import {
   ACCOUNT_LABEL,
+  commandBatches,
   countSkippedIds,
-  MAX_COMMAND_BYTES,
   refuseDoubtful,
   type StagingSource,
   type VolumeRecord,
@@ -21,7 +21,6 @@ import { viewVolume } from '../volumes/lists.ts';
 import { describeVolume } from './descriptions.ts';
 
 const PAGE_RECORDS = 1000;
-const MAX_MEMBERS_BYTES = MAX_COMMAND_BYTES - 1024;
 
 type Options = CloneOptions & { readonly config: NodeConfig };
 type Request = Input<'beginRestore'>['body'];
@@ -106,23 +105,8 @@ async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'pu
   });
   const records: VolumeRecord[] = [];
   await imports.whileOpen(new Set(sessions), async () => {
-    for (const members of splitBySize(all))
+    for (const members of commandBatches(all))
       records.push(...(await cluster.propose({ type: 'publishVolumes', members })));
   });
   return Promise.all(records.map((record) => viewVolume(cluster, record)));
-}
-
-/** Yields the members in as few commands as possible. */
-function* splitBySize<Member>(members: readonly Member[]): Iterable<Member[]> {
-  let [batch, batchBytes] = [[] as Member[], 0];
-  for (const member of members) {
-    const bytes = Buffer.byteLength(JSON.stringify(member)) + 1;
-    if (batch.length > 0 && batchBytes + bytes > MAX_MEMBERS_BYTES) {
-      yield batch;
-      [batch, batchBytes] = [[], 0];
-    }
-    batch.push(member);
-    batchBytes += bytes;
-  }
-  yield batch;
 }

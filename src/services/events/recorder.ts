@@ -70,6 +70,7 @@ export class EventRecorder {
     this.histories = [this.history, this.notable];
     this.pageEvents = pageEvents;
     options.registry.onCommand((applied) => this.commandApplied(applied));
+    options.registry.onRollback((rollback) => options.log.error({ ...rollback }, 'a log entry was rolled back'));
   }
 
   /** True from the load of a state until the peers have been asked for the events that precede it. */

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GcView } from '../../api/gc.ts';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
-import { ArchipelagoError, type ErrorBody, supports, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, abbreviate, type ErrorBody, supports, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
@@ -21,6 +21,8 @@ const POSITION_MS = 5000;
 const SPACE_CHECK_MS = 30_000;
 /** The store is low on space if less than this share of it is free. */
 const LOW_SPACE = 0.05;
+/** Keeps the error of a cycle within the size of a registry command. */
+const MAX_MESSAGE_LENGTH = 4000;
 
 export class GcWorker implements LeaderWorker {
   readonly name = 'gc';
@@ -205,7 +207,7 @@ export class GcWorker implements LeaderWorker {
         finishedAt: this.now(),
         freedObjects,
         freedBytes,
-        error: recorded,
+        error: recorded && { ...recorded, message: abbreviate(recorded.message, MAX_MESSAGE_LENGTH) },
       });
     return { cycle, freedObjects, freedBytes, error };
   }

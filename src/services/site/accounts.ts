@@ -1,10 +1,12 @@
 /** Restores accounts and their users. `registry/accounts.ts` explains the identity of an account. */
+
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import type { RestoredSetting } from '../../api/site-state.ts';
 import { requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { s3KeyMaskFor } from '../../objects/index.ts';
+import { commandBatches } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { AccountRemoval } from '../accounts/removal.ts';
@@ -62,7 +64,12 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
         s3SecretKey === null ? user : { ...user, s3KeyMask: s3KeyMaskFor(s3Secret, user, s3SecretKey) },
       );
       const tokenSecret = secrets.tokenSecret ?? newSecret();
-      await cluster.propose({ type: 'addRestoredUsers', name, accountId, users, tokenSecret, isLast });
+      // Even without users, the command checks that the name has not passed to another tenant.
+      const batches = users.length === 0 ? [[]] : commandBatches(users);
+      for (const batch of batches) {
+        const fields = { name, accountId, users: batch, tokenSecret, isLast: isLast && batch === batches.at(-1) };
+        await cluster.propose({ type: 'addRestoredUsers', ...fields });
+      }
       await gatewayStarted?.();
       return results;
     },

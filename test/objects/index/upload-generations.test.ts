@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { Generation } from '../../../src/base/index.ts';
 import { KEPT_OPEN_MS, UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
+import { MAX_COMMAND_BYTES } from '../../../src/registry/codec.ts';
 
 const generation = (number: number) => number as Generation;
 
@@ -64,4 +65,13 @@ test('released generations are closed by the next run, and those of maps on requ
   clock.advance(KEPT_OPEN_MS);
   await generations.closeUnneeded();
   expect(asked.at(-1)).toBe('close 7');
+});
+
+test('more generations than fit into one registry command are closed', async () => {
+  const over = Array.from({ length: 5000 }, (_, place) => generation(2 ** 52 + place));
+  const { generations, asked } = start({ over });
+  await generations.closeUnneeded();
+  const commands = asked.filter((call) => call.startsWith('close'));
+  expect(commands.map(({ length }) => length < MAX_COMMAND_BYTES)).toEqual([true, true]);
+  expect(commands.flatMap((call) => call.split(' ').slice(1).map(Number))).toEqual(over);
 });
