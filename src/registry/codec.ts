@@ -38,7 +38,10 @@ export function encodeCommand(value: Command): Uint8Array {
     throw new ArchipelagoError('invalid-argument', `malformed command: ${firstIssue(checked.error)}`, {
       cause: checked.error,
     });
-  const bytes = pack(checked.data, levelOf(checked.data));
+  const level = levelOf(checked.data);
+  // The version byte would wrap around, and pass the leader's check.
+  if (level > 0xff) throw new ArchipelagoError('invalid-argument', `there is no feature level ${level}`);
+  const bytes = pack(checked.data, level);
   if (bytes.byteLength > MAX_COMMAND_BYTES) {
     throw new ArchipelagoError(
       'invalid-argument',

@@ -1,13 +1,15 @@
 /** Whatever can be proposed can be applied, and the resulting state can be loaded. */
+
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../src/base/index.ts';
 import { decodeResult, encodeCommand } from '../../src/registry/codec.ts';
 import type { Command } from '../../src/registry/commands.ts';
+import type { IdLookup, Registry } from '../../src/registry/index.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
+import { runsInTier } from '../support/long-only.ts';
 import { commandFor, intents } from './arbitrary.ts';
 import { entriesOf, NOON, ownedDisk } from './harness.ts';
-import { checkIndexes } from './indexes.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const NUMBERS = [0, 1, 2 ** 32, 2 ** 52, MAX - 1, MAX, MAX + 1, -1, 0.5];
@@ -34,11 +36,23 @@ function age(stored: Map<string, Uint8Array>, random: Prng): void {
   }
 }
 
-function encoded(command: unknown): Uint8Array | null {
+/** Includes the indexes, which a load builds afresh. */
+function viewOf(registry: Registry) {
+  const { indexes, trashed } = registry;
+  const lookups: IdLookup<unknown>[] = [indexes.byNode, indexes.byOrigin, indexes.byTrait];
+  const ids = lookups.map((lookup) => new Map(Array.from(lookup.keys(), (key) => [key, lookup.ids(key)])));
+  const names = [...registry.records(), ...trashed.records()].map(({ name }) => name);
+  return [entriesOf(registry), ids, names, indexes.totals()];
+}
+
+/** Returns null unless the proposer and the leader accept the command. */
+function encoded(command: unknown, leader: Registry): Uint8Array | null {
   try {
-    return encodeCommand(command as Command);
+    const bytes = encodeCommand(command as Command);
+    leader.check(bytes);
+    return bytes;
   } catch (error) {
-    if (error instanceof ArchipelagoError && error.code === 'invalid-argument') return null;
+    if (error instanceof ArchipelagoError) return null;
     throw error;
   }
 }
@@ -59,18 +73,17 @@ it('each command that can be encoded is applied or refused as a whole, also with
         registry.load(Array.from(stored, ([key, value]) => ({ key, value })));
       }
       const command = commandFor(intent, registry);
-      const bytes = encoded(distort(command, random));
+      const bytes = encoded(distort(command, random), registry);
       if (bytes === null) continue;
       const events = harness.events.length;
       const { result, changes } = harness.applyEncoded(bytes);
       const outcome = decodeResult(command.type, result);
       if ('ok' in outcome) continue;
       expect([changes, harness.events.length]).toEqual([[], events]);
-      if (outcome.error.code === 'internal') expect(entriesOf(registry)).toEqual(entriesOf(harness.reload()));
+      if (outcome.error.code === 'internal') expect(viewOf(registry)).toEqual(viewOf(harness.reload()));
     }
-    expect(entriesOf(registry)).toEqual(entriesOf(harness.reload()));
-    checkIndexes(registry);
+    expect(viewOf(registry)).toEqual(viewOf(harness.reload()));
   });
-  fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 300) });
+  fc.assert(property, { endOnFailure: true, numRuns: runsInTier(1200) });
   expect(rolledBack.size).toBeGreaterThanOrEqual(10);
 });
