@@ -7,6 +7,9 @@ export const CONTAINER_QUOTA_HEADERS = {
   objects: 'x-container-meta-quota-count',
 } as const;
 
+/** The usage of an account must stay exact. Two copies of the largest snapshot would exceed this limit. */
+export const MAX_ACCOUNT_BYTES = Number.MAX_SAFE_INTEGER;
+
 export interface Usage {
   readonly bytes: number;
   readonly objects: number;

@@ -3,13 +3,16 @@
 import { supports } from '../../base/index.ts';
 import { accountOf, containerOf } from '../codec.ts';
 import { accountKey, containerKey, type ObjectKey } from '../core/keys.ts';
-import { containerQuota, exceedsQuota, usageOf } from '../core/quotas.ts';
+import { containerQuota, exceedsQuota, MAX_ACCOUNT_BYTES, usageOf } from '../core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Quota } from '../core/records.ts';
 import type { Step } from './step.ts';
 
-/** Makes the step end with the refusal `over-quota` if it grows the account beyond its quota. */
-export function enforceAccountQuota(step: Step, account: string, { quota }: AccountRecord): void {
-  enforce(step, accountKey(account), accountOf, quota ?? {});
+/** Makes the step end with the refusal `over-quota` if it grows the account beyond its quota or `MAX_ACCOUNT_BYTES`. */
+export function enforceAccountQuota(step: Step, account: string, record: AccountRecord): void {
+  const { quota = {} } = record;
+  // The rest of the step adds at most one object, of up to 4 PiB. Other accounts save the cost of the check.
+  const isNearLimit = usageOf(record).bytes > MAX_ACCOUNT_BYTES / 2;
+  enforce(step, accountKey(account), accountOf, isNearLimit ? { bytes: MAX_ACCOUNT_BYTES, ...quota } : quota);
 }
 
 export function enforceContainerQuota(step: Step, account: string, name: string, container: ContainerRecord): void {

@@ -2,6 +2,7 @@
  * The steps that restore versions with their numbers and times. They only add records, so locks do not matter to them.
  * Quotas do not apply, and no version gets the bucket's default retention.
  */
+
 import { hash } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import type { BucketIdentity, NamedVersion, Placement } from '../../backup/calls.ts';
@@ -10,6 +11,7 @@ import { accountEntry, containerEntry, containerOf, snapshotReferenceEntry } fro
 import { accountKey, containerKey, listKey, type ObjectKey, objectKey, snapshotKey } from '../../core/keys.ts';
 import { MANIFEST_HEADER } from '../../core/manifests.ts';
 import { holderOf } from '../../core/pieces.ts';
+import { MAX_ACCOUNT_BYTES, usageOf } from '../../core/quotas.ts';
 import type { ObjectBlocks, ObjectRecord } from '../../core/records.ts';
 import { hasId, idOf, nextNumber, numberOf } from '../../core/versions.ts';
 import { objectOf } from '../../object-codec.ts';
@@ -176,6 +178,10 @@ function insert({ clock, lists }: ObjectService, step: Step, key: ObjectKey, ver
   lists.hold(step, key.account, record);
   step.grow();
   const account = readAccount(step, key.account, clock);
+  if (usageOf(account).bytes > MAX_ACCOUNT_BYTES)
+    throw new ArchipelagoError('conflict', `the objects of account ${key.account} would reach the limit of 8 PiB`, {
+      hint: 'delete some of them, or restore into another account',
+    });
   if ((account.lastVersion ?? 0) < numberOf(record))
     step.put(accountEntry(accountKey(key.account), { ...account, lastVersion: numberOf(record) }));
   if (deleteAt !== null || state.container?.configurations?.lifecycle !== undefined) pauseDeletion(step, key);
