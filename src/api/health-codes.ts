@@ -47,6 +47,7 @@ export const HEALTH_CODES = {
   'gc-failing': code('Garbage collection is failing', 'warning'),
   'gc-disabled': code('Garbage collection is disabled', 'note', 'warning'),
   'scrub-stalled': code('The scrub is stalled', 'warning'),
+  'index-maintenance-failing': code('Object index maintenance is failing', 'warning'),
   'registry-backup-stale': code('The registry backup is stale', 'warning'),
   'worker-failing': code('Leader worker failing', 'warning'),
   'worker-stalled': code('Leader worker stalled', 'warning'),

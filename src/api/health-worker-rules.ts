@@ -1,6 +1,7 @@
-/** The health rules for the leader's background work. */
+/** The health rules for the background work of the leader, and of the owner of the object index. */
 import type { HealthFacts } from './health-facts.ts';
 import {
+  affectedOf,
   argumentOf,
   causeOf,
   listOf,
@@ -19,7 +20,13 @@ const MIN_OVERDUE_MS = 30_000;
 const SPACE_IS_KEPT = 'Removed volumes, snapshots and objects keep their space in the store.';
 
 export function checkWorkers(facts: HealthFacts): RuleResults {
-  return [...checkSchedules(facts), checkBackups(facts), ...checkRecordedWork(facts), ...checkLeader(facts)];
+  return [
+    ...checkSchedules(facts),
+    checkBackups(facts),
+    ...checkRecordedWork(facts),
+    checkIndexTasks(facts),
+    ...checkLeader(facts),
+  ];
 }
 
 function checkSchedules({ schedules, nowMs }: HealthFacts): RuleResults {
@@ -117,6 +124,24 @@ function checkRecordedWork(facts: HealthFacts): RuleResults {
       hint: 'Fix the cause that `archipelago scrub status` shows, then run `archipelago scrub run`.',
     },
   ];
+}
+
+function checkIndexTasks({ cluster: { objectIndex, nodes } }: HealthFacts): RuleResults[number] {
+  // Any other state is a finding of its own, with the same cause.
+  if (objectIndex?.state !== 'serving') return false;
+  const tasks = nodes.find(({ name }) => name === objectIndex.node)?.probes?.objectIndex.failingTasks ?? [];
+  const accounts = Array.from(new Set(tasks.flatMap((task) => task.accounts)), (name) => ({ name }));
+  const owners = accounts.length === 0 ? '' : ` of ${namesOf('account', accounts)}`;
+  const extent = tasks.some(({ skipped }) => skipped > 0)
+    ? ` It skips records${owners}, whose data stays in the store.`
+    : '';
+  const names = namesOf('task', tasks, ({ name, code }) => `${name} (${code})`);
+  return problemOf('index-maintenance-failing', 'worker', tasks, () => ({
+    message: `The maintenance of the object index has errors in the ${names}.${extent}`,
+    hint: `Run \`archipelago objects check\`. The log of node ${objectIndex.node} names each record and cause.`,
+    ...(accounts.length > 0 && { affected: affectedOf('account', accounts) }),
+    keys: () => tasks.flatMap(({ name, accounts }) => [name, ...accounts.map((account) => `${name}/${account}`)]),
+  }));
 }
 
 function checkLeader(facts: HealthFacts): RuleResults {

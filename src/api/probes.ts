@@ -33,6 +33,14 @@ const frontProbe = (z: Zod) =>
     outdated: z.boolean().describe('the front runs an older version than its node'),
   });
 
+const failingTask = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    code: z.string().describe("of the oldest error; the owner's log has the messages"),
+    skipped: z.number().describe('the records and pages that the task skips, up to 100; 0 if it fails as a whole'),
+    accounts: z.array(z.string()).describe('those of the skipped records'),
+  });
+
 export type IndexProbe = Infer<typeof indexProbe>;
 export const indexProbe = (z: Zod) =>
   z.object({
@@ -40,6 +48,7 @@ export const indexProbe = (z: Zod) =>
       .enum(['unused', 'idle', 'serving', 'unknown', 'no-owner', 'hung', 'failing', 'damaged'])
       .describe('`unused`: never created; `idle`: the next request gives it an owner; `no-owner`: that has failed'),
     error: cause(z),
+    failingTasks: z.array(failingTask(z)).exactOptional().describe("in the owner's probe, if its maintenance has any"),
   });
 
 export type StoreProbe = Infer<typeof storeProbe>;

@@ -53,7 +53,8 @@ export function searchFor(store: BlockStore, names: readonly ObjectName[], befor
       }
     } catch (error) {
       // The owner or GC may have replaced what was being read. `volume check` reports a map that is damaged.
-      if (!(error instanceof ArchipelagoError) || !['not-found', 'corrupt'].includes(error.code)) throw error;
+      if (!(error instanceof ArchipelagoError) || !['not-found', 'corrupt', 'io-error'].includes(error.code))
+        throw error;
       isComplete = false;
     }
     const uses = Array.from(found, ([name, block]) => ({ name, block }));

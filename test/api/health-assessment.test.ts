@@ -181,6 +181,21 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ],
   ['warning gc-disabled', 'awaits', { leader: { gcIntervalMs: 0, workers: [] }, gc: { last: null, pending: true } }],
   ['warning scrub-stalled', 'io-error', scrub({ error: TENANT_ERROR })],
+  [
+    'warning index-maintenance-failing',
+    'task expiry (corrupt). It skips records of account acme',
+    view({ objectIndex: { state: 'serving', node: 'n1' } }, [
+      {
+        probes: {
+          ...PROBES,
+          objectIndex: {
+            state: 'serving',
+            failingTasks: [{ name: 'expiry', code: 'corrupt', skipped: 1, accounts: ['acme'] }],
+          },
+        },
+      },
+    ]),
+  ],
   ['warning registry-backup-stale', 'behind', store({ copyBehindMs: 60_001 })],
   ['warning worker-failing', 'seals is failing repeatedly. Cause: the disk', worker({ failing: true })],
   [

@@ -27,15 +27,16 @@ async function newBucket(headers = {}) {
     setTimer: clock.setTimer.bind(clock),
   };
   Object.assign(objects, { clock: ownerClock });
-  const log = { ...silentLog, warn: vi.fn() };
+  const log = { ...silentLog, warn: vi.fn(), error: vi.fn() };
   // Expiry must work on a full store.
   const admit = () => expect.fail('a step of the walk needs free space');
-  const newWalk = () => new LifecycleWalk(new ObjectService({ ...objects.options, clock: ownerClock, admit }), log);
+  const newWalk = () =>
+    new LifecycleWalk(new ObjectService({ ...objects.options, clock: ownerClock, admit, log }), log);
   let walk = newWalk();
   async function run() {
     await walk.run(() => false);
     // Otherwise a walk that fails would pass for one that spares an object.
-    for (const [{ error = 'damaged' }] of log.warn.mock.calls) expect(error).toContain('damaged');
+    for (const [{ error }] of log.error.mock.calls) expect(error).toContain('damaged');
   }
   const setText = (text: string | null, container = 'box') =>
     objects.changeConfiguration({ account: 'demo', container, kind: 'lifecycle', text });
@@ -402,6 +403,9 @@ describe('the lifecycle walk', () => {
     await setRules([AFTER_A_DAY], 'next');
     await at(9);
     expect([await names(), await names('next')]).toEqual([['a'], []]);
-    expect(log.warn).toHaveBeenCalledWith(expect.objectContaining({ container: 'box' }), expect.any(String));
+    expect(log.error).toHaveBeenCalledWith(
+      expect.objectContaining({ record: 'lifecycle/demo/box' }),
+      expect.any(String),
+    );
   });
 });

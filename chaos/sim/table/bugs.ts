@@ -254,10 +254,11 @@ export const BUGS: readonly Bug[] = [
     seed: 4,
     caughtBy: 'all-dead-objects-freed',
     hooks: whenOpen((owned) => {
-      owned.maintain = async () => {
-        await owned.generations.closeUnneeded();
-        await owned.service.sweep(100, owned.service.options.clock.nowMs());
-      };
+      owned.maintain = () =>
+        owned.service.maintenance.task('all').run(async () => {
+          await owned.generations.closeUnneeded();
+          await owned.service.sweep(100, owned.service.options.clock.nowMs());
+        });
     }),
   },
   {

@@ -30,6 +30,16 @@ export interface LeafRange {
   readonly to: ByteString | null;
 }
 
+/** The error of a scan that has reached a damaged page, with the keys that the page covers. */
+export class DamagedRange extends ArchipelagoError {
+  readonly range: LeafRange;
+
+  constructor(cause: ArchipelagoError, range: LeafRange) {
+    super('corrupt', cause.message, { cause, hint: cause.hint ?? DAMAGE_HINT });
+    this.range = range;
+  }
+}
+
 export class KeyTree {
   readonly root: PageRef | null;
   private readonly store: Pick<BlockStore, 'readPage'>;
@@ -134,7 +144,12 @@ export class KeyTree {
       const row = choose(page);
       if (row > 0) from = page.key(row);
       if (row + 1 < page.count) to = page.key(row + 1);
-      page = await this.page(page.child(row));
+      try {
+        page = await this.page(page.child(row));
+      } catch (error) {
+        const isDamage = error instanceof ArchipelagoError && error.code === 'corrupt';
+        throw isDamage ? new DamagedRange(error, { page: null, from, to }) : error;
+      }
     }
   }
 }

@@ -13,7 +13,7 @@ import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
 import { encodeKeyChanges, type KeyChange, MAX_KEY_BYTES } from './core/change.ts';
 import { DAMAGE_HINT } from './core/page.ts';
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
-import { KeyTree } from './key-tree.ts';
+import { DamagedRange, KeyTree, type LeafRange } from './key-tree.ts';
 import { sortChanges, type TableState } from './salvaged-log.ts';
 import { SIZES, TableContent, type TableSizes } from './table-content.ts';
 import type { Table } from './types.ts';
@@ -79,7 +79,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
   }
 
   private async scanAs<Entry>(
-    { from, to, limit, reverse = false }: ScanQuery,
+    { from, to, limit, reverse = false, onDamage }: ScanQuery,
     convert: (name: ByteString, cell: ByteString) => Entry,
   ): Promise<Scanned<Entry>> {
     let [low, high] = [toByteString(from), toByteString(to)];
@@ -89,7 +89,15 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
     const isFull = () => entries.length >= limit || examined >= KEYS_PER_ITERATION;
     while (low < high && !isFull()) {
       const { tree } = this.names;
-      const leaf = await this.unlessSuperseded(tree, reverse ? tree.leafBefore(high) : tree.leafOf(low));
+      let leaf: LeafRange | undefined;
+      try {
+        leaf = await this.unlessSuperseded(tree, reverse ? tree.leafBefore(high) : tree.leafOf(low));
+      } catch (error) {
+        if (onDamage === undefined || !(error instanceof DamagedRange)) throw error;
+        leaf = error.range;
+        onDamage(leaf.from > low ? toBytes(leaf.from) : toBytes(low), error);
+        examined++;
+      }
       if (leaf === undefined || tree !== this.names.tree) continue;
       let first = leaf.from;
       if (first < low) first = low;
@@ -106,7 +114,12 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
           break;
         }
         examined++;
-        if (cell !== null) entries.push(convert(name, cell));
+        try {
+          if (cell !== null) entries.push(convert(name, cell));
+        } catch (error) {
+          if (onDamage === undefined || !(error instanceof ArchipelagoError)) throw error;
+          onDamage(toBytes(name), error);
+        }
       }
     }
     await this.durable(change);

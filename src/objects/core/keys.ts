@@ -132,6 +132,13 @@ export function placeOf(found: Uint8Array): ObjectKey {
   return { account, container, name };
 }
 
+/** Returns the account that a record belongs to, or null if its key names none. */
+export function accountOfKey(found: string): string | null {
+  const [first, second] = found.slice(1).split(SEPARATOR);
+  if (/^[acdefginopuv]/.test(found)) return first || null;
+  return /^[hkwx]/.test(found) ? second || null : null;
+}
+
 export function parseTombstoneKey(tombstone: Uint8Array): { readonly upload: string; readonly place: ObjectKey } {
   const [account = '', container = '', name = '', upload = ''] = textOf(
     tombstone.subarray(TOMBSTONES.byteLength),

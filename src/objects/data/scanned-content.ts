@@ -15,6 +15,18 @@ export interface ScannedContent extends ObjectKey {
   readonly record: ObjectRecord;
 }
 
+/** A record that cannot be decoded, or the first name that a damaged page may have held. */
+export interface UnreadableContent extends ObjectKey {
+  readonly position: string;
+  readonly problem: string;
+}
+
+interface ContentPage {
+  readonly contents: readonly ScannedContent[];
+  readonly unreadable?: readonly UnreadableContent[];
+  readonly next: string | null;
+}
+
 export interface ScanCalls {
   /**
    * Returns up to `limit` records from a position on; the first position is empty. `next` is null after the last
@@ -23,18 +35,28 @@ export interface ScanCalls {
   scanContents(request: {
     readonly from: string;
     readonly limit: number;
-  }): Promise<{ readonly contents: readonly ScannedContent[]; readonly next: string | null }>;
+    /** Lists damage in `unreadable`, instead of failing. An owner before 0.6.0 ignores it. */
+    readonly skipsDamage?: boolean;
+  }): Promise<ContentPage>;
 }
 
-/** Yields all records from a position on, and waits for `pace` after each page. */
+const byPosition = (a: { position: string }, b: { position: string }) =>
+  Buffer.from(a.position, 'base64').compare(Buffer.from(b.position, 'base64'));
+
+/** Yields all records from a position on, and waits for `pace` after each page. Without `skip`, it fails at damage. */
 export async function* contentsFrom(
   index: ScanCalls,
   position: string,
   pace: () => Promise<void>,
+  skip?: (content: UnreadableContent) => Promise<void>,
 ): AsyncGenerator<ScannedContent> {
   for (let from: string | null = position; from !== null; ) {
-    const { contents, next } = await index.scanContents({ from, limit: PAGE_RECORDS });
-    yield* contents;
+    const page: ContentPage = await index.scanContents({ from, limit: PAGE_RECORDS, skipsDamage: skip !== undefined });
+    const { contents, unreadable, next } = page;
+    for (const each of unreadable ? [...unreadable, ...contents].sort(byPosition) : contents) {
+      if ('record' in each) yield each;
+      else await skip?.(each);
+    }
     await pace();
     from = next;
   }

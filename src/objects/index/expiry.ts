@@ -1,7 +1,5 @@
-/** Objects with an expiry time, which is in wall-clock seconds. Each has an expiry key, and those sort by time. */
-import type { Table } from '../../mapper/index.ts';
 import { bareEntry } from '../codec.ts';
-import { EXPIRIES, expiriesFrom, expiryKey, type ObjectKey } from '../core/keys.ts';
+import { expiryKey, type ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import type { Step } from './step.ts';
 
@@ -16,6 +14,3 @@ export function updateExpiryKeys(step: Step, key: ObjectKey, before: ObjectRecor
   if (was !== null && was !== is) step.remove(expiryKey(was, key));
   if (is !== null && is !== was) step.put(bareEntry(expiryKey(is, key)));
 }
-
-export const dueExpiries = (table: Table, wallMs: number, limit: number) =>
-  table.scan({ from: EXPIRIES, to: expiriesFrom(Math.floor(wallMs / 1000) + 1), limit });

@@ -3,6 +3,7 @@
  * and serves it while its lease is valid. Ownership uses the same commands, leases and fences as that of a volume.
  * There is no handover, because the next owner reads the log.
  */
+
 import {
   ArchipelagoError,
   assert,
@@ -18,6 +19,7 @@ import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
 import type { IndexCalls } from '../calls.ts';
 import type { AccountLimits } from '../core/limits.ts';
+import type { FailingTask } from './maintenance.ts';
 import { OwnedIndex } from './owned-index.ts';
 
 export type IndexContext = Pick<
@@ -97,6 +99,10 @@ export class IndexOwner {
   /** Whether `handle` fails because the index has no owner and this node was drained. */
   get declines(): boolean {
     return this.isDrained && this.record?.owner === null;
+  }
+
+  get failingTasks(): FailingTask[] {
+    return this.present?.failingTasks() ?? [];
   }
 
   /** Lists the index in the form in which a drain lists volumes. */

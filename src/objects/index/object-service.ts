@@ -4,7 +4,7 @@
  */
 
 import { assert, type Clock } from '../../base/index.ts';
-import { type Table, toText } from '../../mapper/index.ts';
+import { toText } from '../../mapper/index.ts';
 import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
   type Attempt,
@@ -26,7 +26,6 @@ import {
   type ObjectKey,
   objectKey,
   objectsOf,
-  parseExpiryKey,
   prefixEnd,
   RECEIPTS,
   stampOf,
@@ -44,12 +43,14 @@ import { BucketIndex } from './buckets/bucket-index.ts';
 import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
 import { scanContents } from './content-scan.ts';
 import { convertObject } from './conversion.ts';
-import { dueExpiries, unexpired } from './expiry.ts';
+import { unexpired } from './expiry.ts';
+import { ExpirySweep } from './expiry-sweep.ts';
 import { HashClaims } from './hash-claims.ts';
 import { HashIndex } from './hash-index.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
 import { surveyLocks } from './locks.ts';
+import { Maintenance, type MaintenanceOptions } from './maintenance.ts';
 import { MultipartIndex } from './multipart/multipart-index.ts';
 import { UploadCleanup } from './multipart/upload-cleanup.ts';
 import { listPartContents, listParts, listUploads } from './multipart/upload-listing.ts';
@@ -77,9 +78,7 @@ import { removeVersion } from './version-removal.ts';
  */
 const RECORD_EVERY_MS = KEPT_OPEN_MS;
 
-export interface ObjectServiceOptions extends StepOptions {
-  readonly table: Table;
-  readonly clock: Clock;
+export interface ObjectServiceOptions extends StepOptions, MaintenanceOptions {
   /** Set where every request of feature level 4 has an id. See `mayRepeat`. */
   readonly expectsIds?: true;
   readonly snapshots: KeptSnapshots;
@@ -100,7 +99,9 @@ export class ObjectService implements ObjectCalls {
   readonly commits = new ObjectCommits(this);
   readonly multipart = new MultipartIndex(this);
   readonly pending = new PendingIndex(this);
-  readonly uploadCleanup = new UploadCleanup(this);
+  readonly maintenance: Maintenance;
+  private readonly expiry: ExpirySweep;
+  readonly uploadCleanup: UploadCleanup;
   private readonly claims: HashClaims;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
@@ -110,15 +111,19 @@ export class ObjectService implements ObjectCalls {
     const { table } = options;
     this.options = options;
     this.clock = options.clock;
+    this.maintenance = new Maintenance(options);
+    const task = (name: string) => this.maintenance.task(name);
+    this.expiry = new ExpirySweep(this);
+    this.uploadCleanup = new UploadCleanup(this);
     this.indexClock = new IndexClock(options);
     this.receipts = new Receipts(table, this.indexClock);
     this.steps = new Steps(this.receipts, options);
     this.hashes = new HashIndex(table, this.steps);
     this.claims = new HashClaims(this.hashes, this.clock);
-    this.hashmaps = new StoredHashmaps(table, this.steps);
-    this.lists = new PieceLists(table, this.steps, this.hashes);
-    this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists);
-    this.posted = new PostedBlocks(options, this.steps, this.hashes, this.pending);
+    this.hashmaps = new StoredHashmaps(table, this.steps, task('hashmaps'));
+    this.lists = new PieceLists(table, this.steps, this.hashes, task('piece-lists'));
+    this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists, task('tombstones'));
+    this.posted = new PostedBlocks(options, this.steps, this.hashes, this.pending, task('posted-blocks'));
     this.shares = new ShareIndex(options, this.steps);
     this.buckets = new BucketIndex(table, this.steps);
     this.recordedMs = this.indexClock.beganMs;
@@ -351,13 +356,12 @@ export class ObjectService implements ObjectCalls {
    * more work is due: the caller must then yield to requests and call again.
    */
   async sweep(limit: number, atMs: number): Promise<boolean> {
-    const { table, clock } = this.options;
-    const due = await dueExpiries(table, clock.wallMs(), limit);
-    await Promise.all(due.entries.map(({ key }) => this.expire(key)));
-    const hasMore = (await this.tombstones.purgeExpired(limit, atMs)) || due.next !== null;
-    if (hasMore || (await this.posted.dropExpired(limit))) return true;
-    if (await this.uploadCleanup.sweep(limit)) return true;
-    await this.lists.dismantleUnheld();
+    const { tombstones, posted, uploadCleanup, lists } = this;
+    const hasExpiries = await this.expire(limit);
+    if ((await tombstones.task.run(() => tombstones.purgeExpired(limit, atMs))) || hasExpiries) return true;
+    if (await posted.task.run(() => posted.dropExpired(limit))) return true;
+    if (await uploadCleanup.task.run(() => uploadCleanup.sweep(limit))) return true;
+    await lists.task.run(() => lists.dismantleUnheld());
     return false;
   }
 
@@ -376,11 +380,9 @@ export class ObjectService implements ObjectCalls {
     await this.receipts.removeExpired(atMs);
   }
 
-  private expire(key: Uint8Array): Promise<void> {
-    const { seconds, place } = parseExpiryKey(key);
-    return this.onObject(place, null, [], (step, state) => {
-      if (state.before?.deleteAt === seconds) replaceObject(this, step, state, null);
-    });
+  /** The part of `sweep` that releases no data. */
+  expire(limit: number): Promise<boolean | undefined> {
+    return this.expiry.task.run(() => this.expiry.sweep(limit));
   }
 
   /** Runs one step on an object. `keys` are those that `decide` reads besides the object's own. */

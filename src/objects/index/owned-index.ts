@@ -10,6 +10,7 @@ import type { IndexContext } from './index-owner.ts';
 import { IndexSpace } from './index-space.ts';
 import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
 import { LifecycleWalk } from './lifecycle/walk.ts';
+import type { FailingTask } from './maintenance.ts';
 import { ObjectService } from './object-service.ts';
 import { PieceMaps } from './piece-maps.ts';
 import { backupCalls } from './restore/backup-calls.ts';
@@ -72,6 +73,7 @@ export class OwnedIndex {
       level: context.level,
       limits: context.limits,
       expectsIds: true,
+      log,
       clock,
       epoch,
       isOpen,
@@ -105,6 +107,10 @@ export class OwnedIndex {
     this.scheduleMaintenance();
   }
 
+  failingTasks(): FailingTask[] {
+    return this.service.maintenance.failing();
+  }
+
   stopMaintenance(): void {
     this.isStopped = true;
     this.timer?.cancel();
@@ -112,42 +118,45 @@ export class OwnedIndex {
 
   private scheduleMaintenance(): void {
     this.timer = this.context.clock.setTimer(MAINTENANCE_MS, () => {
-      this.maintainOrRecover()
-        .catch((error: unknown) => this.context.log.info({ error: String(error) }, 'index maintenance failed'))
-        .finally(() => this.isStopped || this.scheduleMaintenance());
+      void this.maintainOrRecover().finally(() => this.isStopped || this.scheduleMaintenance());
     });
   }
 
   private async maintainOrRecover(): Promise<void> {
-    try {
-      await this.maintain();
-    } finally {
-      if (this.table.failed !== null) await this.onLogFailure();
-    }
+    await this.maintain();
+    if (this.table.failed !== null) await this.service.maintenance.task('log').run(this.onLogFailure);
+  }
+
+  /** Returns true if the task has succeeded. */
+  private async run(task: string, work: () => Promise<unknown>): Promise<boolean> {
+    // After a failure of the log, every further task would fail too.
+    if (this.table.failed !== null) return false;
+    return (await this.service.maintenance.task(task).run(() => work().then(() => true))) ?? false;
   }
 
   private async maintain(): Promise<void> {
     const { table, service, context } = this;
-    if (!this.hasDroppedUnnamed) await dropUnnamedSnapshots(service.options);
-    this.hasDroppedUnnamed = true;
-    await table.recordEnd();
+    this.hasDroppedUnnamed ||= await this.run('hidden-snapshots', () => dropUnnamedSnapshots(service.options));
+    await this.run('log', () => table.recordEnd());
     const startedMs = context.clock.nowMs();
     // This must precede the sweep: while the generation of a disk map is open, a volume can still be cloned from the
     // data of a tombstone. Afterwards, every map that is older than an expired tombstone is closed.
-    await this.generations.closeUnneeded();
+    const hasClosed = await this.run('generations', () => this.generations.closeUnneeded());
     this.pieceMaps.dropAbandoned();
-    while (!this.isStopped && (await service.sweep(SWEEP_BATCH, startedMs))) await nextTurn();
+    const sweep = () => (hasClosed ? service.sweep(SWEEP_BATCH, startedMs) : service.expire(SWEEP_BATCH));
+    while (!this.isStopped && table.failed === null && (await sweep())) await nextTurn();
     if (context.clock.nowMs() - this.checkpointedAtMs >= CHECKPOINT_MS) {
       this.checkpointedAtMs = context.clock.nowMs();
-      if (table.hasChanges) await table.checkpoint();
-      await this.removeOrphanedHashmaps();
+      if (table.hasChanges) await this.run('checkpoint', () => table.checkpoint());
+      await this.run('hashmaps', () => this.removeOrphanedHashmaps());
     }
     if (this.isStopped || !supports(context.level(), 'receipts')) return;
-    const recorded = service.recordTime(startedMs).then(() => this.lifecycle.run(() => this.isStopped));
+    const timed = hasClosed ? this.run('index-clock', () => service.recordTime(startedMs)) : Promise.resolve();
+    const ended = timed.then(() => this.run('lifecycle', () => this.lifecycle.run(() => this.isStopped)));
     // A release must not mark the index clean before these changes are durable.
-    const ended = Promise.allSettled([recorded]);
     this.inFlight.add(ended);
-    await recorded.finally(() => this.inFlight.delete(ended));
+    await ended;
+    this.inFlight.delete(ended);
   }
 
   private async removeOrphanedHashmaps(): Promise<void> {

@@ -3,7 +3,8 @@
  * in a record. A list's count of holders changes only in the step that creates or removes a holder. A list without
  * holders is dismantled, unless it is a draft whose generation is still open.
  */
-import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
+
+import { ArchipelagoError, assert, type Generation, settleAll } from '../../base/index.ts';
 import type { Table } from '../../mapper/index.ts';
 import type { PiecePage, Refused, Request } from '../calls.ts';
 import { accountOf, bareEntry } from '../codec.ts';
@@ -11,6 +12,7 @@ import { accountKey, listKey, pageKey, parsePageKey, parseUnheldKey, UNHELD_LIST
 import { holderOf, lengthOf, PAGE_PIECES, type PieceContent } from '../core/pieces.ts';
 import { type ListRecord, listEntry, listOf, pageEntry, pageOf } from '../piece-codec.ts';
 import { type HashIndex, hashKeys, newPieceKeys } from './hash-index.ts';
+import type { MaintenanceTask } from './maintenance.ts';
 import { entryPages, firstEntry } from './scans.ts';
 import type { Step, Steps } from './step.ts';
 
@@ -18,11 +20,13 @@ import type { Step, Steps } from './step.ts';
 const REMOVED_PAGES = 8;
 
 export class PieceLists {
+  readonly task: MaintenanceTask;
   private readonly table: Table;
   private readonly steps: Steps;
   private readonly hashes: HashIndex;
 
-  constructor(table: Table, steps: Steps, hashes: HashIndex) {
+  constructor(table: Table, steps: Steps, hashes: HashIndex, task: MaintenanceTask) {
+    this.task = task;
     this.table = table;
     this.steps = steps;
     this.hashes = hashes;
@@ -98,8 +102,8 @@ export class PieceLists {
 
   /** Removes the lists without holders, and abandoned drafts. */
   async dismantleUnheld(): Promise<void> {
-    for await (const entries of entryPages(this.table, UNHELD_LISTS))
-      await Promise.all(entries.map(({ key }) => this.dismantle(parseUnheldKey(key))));
+    for await (const entries of entryPages(this.task, UNHELD_LISTS))
+      await this.task.each(entries, ({ key }) => this.dismantle(parseUnheldKey(key)));
   }
 
   private async dismantle(list: string): Promise<void> {
@@ -107,7 +111,7 @@ export class PieceLists {
     if (account === null) return;
     const range = { from: pageKey(list, 0), limit: REMOVED_PAGES };
     for await (const pages of entryPages(this.table, listKey(list), range)) {
-      const removals = pages.map((page) =>
+      const removals = pages.map(async (page) =>
         this.steps.run(null, [page.key, listKey(list), ...hashKeys(account, pageOf(page))], (step) => {
           const entry = step.get(page.key);
           if (entry === null || !isAbandoned(listOf(step.get(listKey(list))))) return;
@@ -115,7 +119,7 @@ export class PieceLists {
           this.hashes.count(step, account, pageOf(entry), -1);
         }),
       );
-      await Promise.all(removals);
+      await settleAll(removals);
     }
     await this.steps.run(null, [listKey(list)], (step) => {
       if (!isAbandoned(listOf(step.get(listKey(list))))) return;

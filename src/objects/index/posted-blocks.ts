@@ -6,6 +6,7 @@
  *
  * A block has at most one payer: the pending upload that has asked for it, or else the user's own account.
  */
+
 import { assert, type Clock, type Generation } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Table, TableEntry } from '../../mapper/index.ts';
@@ -39,6 +40,7 @@ import { hashOf } from '../piece-codec.ts';
 import { countedBytes, type PostedRecord, postedEntry, postedOf } from '../posted-codec.ts';
 import { enforceLimit } from './account-counts.ts';
 import { type HashIndex, newPieceKeys } from './hash-index.ts';
+import type { MaintenanceTask } from './maintenance.ts';
 import { adoptCharge, chooseCharge, hasPayer, NO_CHARGE, payerKeys } from './pending/payers.ts';
 import type { PendingIndex } from './pending/pending-index.ts';
 import {
@@ -120,6 +122,7 @@ export interface PostedCalls extends PendingUploadCalls {
 }
 
 export class PostedBlocks {
+  readonly task: MaintenanceTask;
   private readonly table: Table;
   private readonly clock: Clock;
   private readonly steps: Steps;
@@ -134,7 +137,9 @@ export class PostedBlocks {
     steps: Steps,
     hashes: HashIndex,
     pending: PendingIndex,
+    task: MaintenanceTask,
   ) {
+    this.task = task;
     this.pending = pending;
     this.table = table;
     this.clock = clock;
@@ -290,16 +295,13 @@ export class PostedBlocks {
 
   /** Scans up to `limit` entries and removes the expired ones. Returns true if the pass has more. */
   async dropExpired(limit: number): Promise<boolean> {
-    const { table, clock } = this;
+    const { task, clock } = this;
     if (clock.nowMs() < this.nextScanMs) return false;
     const isPending = this.cursor[0] === PENDING[0];
     const to = prefixEnd(isPending ? PENDING : POSTED);
-    const { entries, next } = await table.scan({ from: this.cursor, to, limit });
-    if (isPending) await Promise.all(entries.map((entry) => this.pending.review(entry)));
-    else {
-      await this.detachEnded(entries, TOMBSTONE_MS);
-      await this.drop(entries, ({ expiresAtMs }) => expiresAtMs <= clock.wallMs());
-    }
+    const { entries, next } = await task.scan({ from: this.cursor, to, limit });
+    if (isPending) await task.each(entries, (entry) => this.pending.review(entry));
+    else await this.cleanUp(entries, TOMBSTONE_MS, ({ expiresAtMs }) => expiresAtMs <= clock.wallMs());
     this.cursor = next ?? (isPending ? POSTED : PENDING);
     if (next !== null) return true;
     if (isPending) return this.dropExpired(limit);
@@ -309,12 +311,17 @@ export class PostedBlocks {
 
   /** Removes the entries that have no payer, and that no upload waits for. */
   async dropTaken(): Promise<void> {
-    for await (const entries of entryPages(this.table, PENDING))
-      await Promise.all(entries.map((entry) => this.pending.review(entry)));
-    for await (const entries of entryPages(this.table, POSTED)) {
-      await this.detachEnded(entries, 0);
-      await this.drop(entries, ({ isCounted, uploads }) => !isCounted && uploads.length === 0);
-    }
+    for await (const entries of entryPages(this.task, PENDING))
+      await this.task.each(entries, (entry) => this.pending.review(entry));
+    for await (const entries of entryPages(this.task, POSTED))
+      await this.cleanUp(entries, 0, ({ isCounted, uploads }) => !isCounted && uploads.length === 0);
+  }
+
+  private cleanUp(scanned: readonly TableEntry[], graceMs: number, isDue: (record: PostedRecord) => boolean) {
+    return this.task.batch(scanned, async (entries) => {
+      await this.detachEnded(entries, graceMs);
+      await this.drop(entries, isDue);
+    });
   }
 
   /**

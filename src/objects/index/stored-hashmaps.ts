@@ -1,4 +1,5 @@
 /** The pages of computed hashmaps in the object index. `core/hashmaps.ts` has their keys. */
+
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { Request } from '../calls.ts';
@@ -7,6 +8,7 @@ import { objectKey, prefixEnd } from '../core/keys.ts';
 import { ZERO_HASH } from '../core/pieces.ts';
 import { objectOf } from '../object-codec.ts';
 import { encodeBytes, recordCodec } from '../record-codec.ts';
+import type { MaintenanceTask } from './maintenance.ts';
 import { entryPages, firstEntry } from './scans.ts';
 import type { Steps } from './step.ts';
 
@@ -23,10 +25,12 @@ export function hashmapPageOf(entry: TableEntry | null): { tag: string; hashes: 
 }
 
 export class StoredHashmaps {
+  private readonly task: MaintenanceTask;
   private readonly table: Table;
   private readonly steps: Steps;
 
-  constructor(table: Table, steps: Steps) {
+  constructor(table: Table, steps: Steps, task: MaintenanceTask) {
+    this.task = task;
     this.table = table;
     this.steps = steps;
   }
@@ -57,11 +61,14 @@ export class StoredHashmaps {
    */
   async removeOrphans(records: () => Promise<readonly VolumeRecord[]>): Promise<void> {
     const ofSnapshots = new Set<string>();
-    for (let entry = await firstEntry(this.table, HASHMAPS); entry !== null; ) {
+    for (let entry = await firstEntry(this.task, HASHMAPS); entry !== null; ) {
       const { prefix, object } = parseHashmapKey(entry.key);
       if (object === null) ofSnapshots.add(prefix);
-      else if (objectOf(await this.table.get(objectKey(object)))?.upload !== object.upload) await this.remove(prefix);
-      entry = await firstEntry(this.table, HASHMAPS, prefixEnd(Buffer.from(prefix)));
+      else
+        await this.task.attempt(objectKey(object), async () => {
+          if (objectOf(await this.table.get(objectKey(object)))?.upload !== object.upload) await this.remove(prefix);
+        });
+      entry = await firstEntry(this.task, HASHMAPS, prefixEnd(Buffer.from(prefix)));
     }
     if (ofSnapshots.size === 0) return;
     // The registry is read after the scan, so it has each snapshot whose hashmap the scan has found.
@@ -70,7 +77,7 @@ export class StoredHashmaps {
   }
 
   private async remove(prefix: string): Promise<void> {
-    for await (const entries of entryPages(this.table, Buffer.from(prefix)))
+    for await (const entries of entryPages(this.task, Buffer.from(prefix)))
       await this.steps.run(null, [], (step) => {
         for (const { key } of entries) step.remove(key);
       });

@@ -1,4 +1,5 @@
 /** Tombstones keep the data of replaced and deleted objects for downloads in flight, until they are purged. */
+
 import type { TableEntry } from '../../mapper/index.ts';
 import { snapshotReferenceOf } from '../codec.ts';
 import {
@@ -16,6 +17,7 @@ import type { ObjectRecord } from '../core/records.ts';
 import { isMd5, tombstoneEntry, tombstoneOf } from '../object-codec.ts';
 import { addToCount } from './account-counts.ts';
 import { type IndexClock, isAfter } from './index-clock.ts';
+import type { MaintenanceTask } from './maintenance.ts';
 import type { ObjectServiceOptions } from './object-service.ts';
 import { contentKeys, type PieceLists } from './piece-lists.ts';
 import { entryPages } from './scans.ts';
@@ -27,6 +29,7 @@ export const TOMBSTONE_MS = 2 * 3_600_000;
 const SCAN_EVERY_MS = 10 * 60_000;
 
 export class Tombstones {
+  readonly task: MaintenanceTask;
   private readonly options: ObjectServiceOptions;
   private readonly indexClock: IndexClock;
   private readonly steps: Steps;
@@ -35,7 +38,14 @@ export class Tombstones {
   private cursor: Uint8Array = TOMBSTONES;
   private nextScanMs = 0;
 
-  constructor(options: ObjectServiceOptions, indexClock: IndexClock, steps: Steps, lists: PieceLists) {
+  constructor(
+    options: ObjectServiceOptions,
+    indexClock: IndexClock,
+    steps: Steps,
+    lists: PieceLists,
+    task: MaintenanceTask,
+  ) {
+    this.task = task;
     this.options = options;
     this.indexClock = indexClock;
     this.steps = steps;
@@ -55,12 +65,12 @@ export class Tombstones {
 
   /** Scans up to `limit` tombstones and removes those that had expired at `atMs`. Returns true if the pass has more. */
   async purgeExpired(limit: number, atMs: number): Promise<boolean> {
-    const { table, clock } = this.options;
+    const { clock } = this.options;
     if (clock.nowMs() < this.nextScanMs) return false;
-    const { entries, next } = await table.scan({ from: this.cursor, to: prefixEnd(TOMBSTONES), limit });
+    const { entries, next } = await this.task.scan({ from: this.cursor, to: prefixEnd(TOMBSTONES), limit });
     const newestExpired = await this.indexClock.before(TOMBSTONE_MS, atMs);
-    const expired = entries.filter((entry) => !isAfter(tombstoneOf(entry)!, newestExpired));
-    await this.purge(expired, false);
+    const isExpired = (entry: TableEntry) => !isAfter(tombstoneOf(entry)!, newestExpired);
+    await this.task.batch(entries, (some) => this.purge(some.filter(isExpired), false));
     this.cursor = next ?? TOMBSTONES;
     if (next === null) this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
     return next !== null;
@@ -68,15 +78,14 @@ export class Tombstones {
 
   /** Releases the data of all tombstones from before `atMs`. The records stay, because they identify retries. */
   async releaseData(atMs: number): Promise<void> {
-    const { table, epoch } = this.options;
-    for await (const entries of entryPages(table, TOMBSTONES)) {
-      const withData = entries.filter((entry) => {
-        const tombstone = tombstoneOf(entry)!;
-        const hasData = entry.blocks.length > 0 || tombstone.snapshot !== null || hasPieces(tombstone);
-        return hasData && isAfter({ epoch, atMs }, tombstone);
-      });
-      await this.purge(withData, true);
-    }
+    const { epoch } = this.options;
+    const isDue = (entry: TableEntry) => {
+      const tombstone = tombstoneOf(entry)!;
+      const hasData = entry.blocks.length > 0 || tombstone.snapshot !== null || hasPieces(tombstone);
+      return hasData && isAfter({ epoch, atMs }, tombstone);
+    };
+    for await (const entries of entryPages(this.task, TOMBSTONES))
+      await this.task.batch(entries, (some) => this.purge(some.filter(isDue), true));
   }
 
   /** Releases the content of the tombstones, and removes their disk layouts and snapshots. */

@@ -2,7 +2,8 @@
  * One run of the scrub: objects with their older versions, then snapshots, then the users of damaged blocks. It holds
  * no data against GC. A failed read therefore counts as damage only if the holder of the data still exists afterwards.
  */
-import { abbreviate, BoundedMap, type Log, type VolumeId } from '../../base/index.ts';
+
+import { type ArchipelagoError, abbreviate, BoundedMap, type Log, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import { type BlockEntry, searchFor } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
@@ -17,10 +18,11 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
+import { isolate } from '../core/isolation.ts';
 import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
 import { describeCopiedDamage } from '../damage/samples.ts';
-import { contentsFrom, type ScannedContent } from '../data/scanned-content.ts';
+import { contentsFrom, type ScannedContent, type UnreadableContent } from '../data/scanned-content.ts';
 import { type Advance, type Verification, Verifier, type VerifierOptions } from '../data/verifier.ts';
 import { positionAfter } from '../index/content-scan.ts';
 
@@ -51,6 +53,7 @@ export class Scrub {
   private readonly options: ScrubOptions;
   private readonly verifier: Verifier;
   private progress: ScrubProgress;
+  private hasSkipped = false;
   /** The keys of the damaged blocks that this process has recorded as in use. */
   private readonly recorded = new BoundedMap<string, true>(MAX_DAMAGE_ENTRIES);
 
@@ -76,8 +79,8 @@ export class Scrub {
     return this.progress.position.stage;
   }
 
-  private contentsFrom(position: string): AsyncGenerator<ScannedContent> {
-    return contentsFrom(this.options.index, position, () => this.pace(0));
+  private contentsFrom(position: string, skip: (content: UnreadableContent) => Promise<void>) {
+    return contentsFrom(this.options.index, position, () => this.pace(0), skip);
   }
 
   /** The report shows that the scrub is not stalled. */
@@ -87,13 +90,37 @@ export class Scrub {
   }
 
   private async verifyObjects(): Promise<void> {
-    for await (const content of this.contentsFrom(this.progress.position.key)) await this.verifyObject(content);
+    const contents = this.contentsFrom(this.progress.position.key, (content) => this.skipUnreadable(content));
+    for await (const content of contents) await this.verifyObject(content);
     this.moveTo('snapshots', '');
+  }
+
+  private async skipUnreadable({ account, container, name, position, problem }: UnreadableContent): Promise<void> {
+    await this.beforeSkip();
+    const path = `/${account}/${container}/${name}`;
+    this.addDamage({ kind: 'object', name: path, problem: `the object index is unreadable at this name: ${problem}` });
+    this.moveTo('objects', positionAfter(position));
+  }
+
+  private readonly unverifiable = async ({ message }: ArchipelagoError): Promise<Verification> => {
+    await this.beforeSkip();
+    return { problem: `it cannot be verified: ${message}`, blocks: [], isUnhashed: false };
+  };
+
+  /** Fails if the whole store or index is unreadable, for which no single item must be reported. */
+  private async beforeSkip(): Promise<void> {
+    const { expectStore, index, healer } = this.options;
+    await expectStore();
+    await index.scanContents({ from: '', limit: 1, skipsDamage: true });
+    // The item may use any of the damaged blocks.
+    if (!this.hasSkipped) await healer.record.keep(healer.record.damaged());
+    this.hasSkipped = true;
   }
 
   private async verifyObject(content: ScannedContent): Promise<void> {
     const { part, position, record } = content;
-    const verdict = await this.verifier.object(record, this.offsetIn(position), this.advanceIn(position));
+    const verify = () => this.verifier.object(record, this.offsetIn(position), this.advanceIn(position));
+    const verdict = await isolate(verify, this.unverifiable);
     if (verdict.problem !== null) {
       const exists = await this.isUnchanged(content);
       await this.recordBlocks(verdict.blocks, exists);
@@ -106,7 +133,7 @@ export class Scrub {
 
   /** A conversion keeps the upload id, but releases the blocks of zeros. */
   private async isUnchanged({ position, record }: ScannedContent): Promise<boolean> {
-    const [now] = (await this.options.index.scanContents({ from: position, limit: 1 })).contents;
+    const [now] = (await this.options.index.scanContents({ from: position, limit: 1, skipsDamage: true })).contents;
     return now?.position === position && now.record.upload === record.upload && now.record.merkle === record.merkle;
   }
 
@@ -114,7 +141,8 @@ export class Scrub {
     for await (const record of this.remainingVolumes()) {
       if (record.kind !== 'snapshot' || isHidden(record.name)) continue;
       const key = String(record.id);
-      const verdict = await this.verifier.snapshot(record, this.offsetIn(key), this.advanceIn(key));
+      const verify = () => this.verifier.snapshot(record, this.offsetIn(key), this.advanceIn(key));
+      const verdict = await isolate(verify, this.unverifiable);
       if (verdict.problem !== null) {
         await this.recordBlocks(verdict.blocks, (await this.current(record)) !== null);
         await this.addVolumeDamage(record, verdict.problem);
@@ -144,7 +172,12 @@ export class Scrub {
     for (const entry of healer.record.damaged()) {
       if (entry.sha256 === null) continue;
       await this.pace(BLOCK_BYTES);
-      if (!(await healer.heal(entry, entry.sha256, entry))) await healer.healFromIndex(entry);
+      const { sha256 } = entry;
+      await isolate<unknown>(
+        async () => (await healer.heal(entry, sha256, entry)) || healer.healFromIndex(entry),
+        // The block stays on record, so the next stage names its users.
+        ({ message }) => this.options.log.error({ ...nameOf(entry), error: message }, 'the scrub cannot heal a block'),
+      );
     }
   }
 
@@ -157,15 +190,19 @@ export class Scrub {
     if (wanted.length === 0) return;
     const search = searchFor(this.options.blockStore, wanted, () => this.pace(0));
     const hiddenMaps = new Map<string, string>();
-    for await (const record of this.remainingVolumes()) {
+    const problemOf = async (record: VolumeRecord) => {
       const partials: BlockEntry[] = [];
       const found = await search(record.root, record.kind === 'snapshot' ? null : logOf(record), partials);
       const uses = found.uses.filter(({ name }) => !damage.entryOf(name)?.isHealed);
       // An unreadable map may use any block.
       await damage.keep(this.unrecorded(found.isComplete ? uses.map(({ name }) => name) : blocks));
-      const problem = uses[0]
+      return uses[0]
         ? this.describeUse(uses[0].name, uses[0].block * record.blockSizeBytes)
-        : await this.findCopiedDamage(record, partials);
+        : this.findCopiedDamage(record, partials);
+    };
+    const skip = async (error: ArchipelagoError) => (await this.unverifiable(error)).problem;
+    for await (const record of this.remainingVolumes()) {
+      const problem = await isolate(() => problemOf(record), skip);
       if (problem && isHidden(record.name) && record.kind === 'snapshot')
         hiddenMaps.set(hashmapPrefix(record), problem);
       else if (problem && !this.isNamed(record)) await this.addVolumeDamage(record, problem);
@@ -195,7 +232,8 @@ export class Scrub {
 
   /** Names the objects that hidden snapshots back. `problems` is keyed by `hashmapPrefix`. */
   private async findSnapshotCopies(problems: ReadonlyMap<string, string>): Promise<void> {
-    for await (const content of this.contentsFrom('')) {
+    // The first stage has reported the unreadable records.
+    for await (const content of this.contentsFrom('', async () => undefined)) {
       const map = snapshotMapOf(content.record);
       const problem = map && problems.get(hashmapPrefix(map));
       if (problem && !this.isNamed(itemOf(content))) this.addDamage({ ...itemOf(content), problem });
@@ -253,7 +291,8 @@ export class Scrub {
 
   private add(counter: Exclude<keyof Findings, 'damaged'>, amount: number): void {
     const { findings } = this.progress;
-    this.progress = { ...this.progress, findings: { ...findings, [counter]: findings[counter] + amount } };
+    const sum = Math.min(findings[counter] + amount, Number.MAX_SAFE_INTEGER);
+    this.progress = { ...this.progress, findings: { ...findings, [counter]: sum } };
   }
 
   private offsetIn(key: string): number {

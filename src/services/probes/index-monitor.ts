@@ -20,7 +20,7 @@ const NO_CHANGE: IndexCall = { name: 'keepGenerations', request: { generations: 
 
 export interface IndexMonitorOptions {
   readonly node: string;
-  readonly owner: Pick<IndexOwner, 'record' | 'openError' | 'handle'>;
+  readonly owner: Pick<IndexOwner, 'record' | 'openError' | 'failingTasks' | 'handle'>;
   readonly registry: RegistryPort;
   readonly clock: Clock;
   readonly log: Log;
@@ -62,7 +62,7 @@ export class IndexMonitor {
   /** Must be called every `SAMPLE_MS`. */
   sample(): IndexProbe {
     const { node } = this.options;
-    const { record, openError } = this.options.owner;
+    const { record, openError, failingTasks } = this.options.owner;
     const owner = record?.owner?.node ?? null;
     // One failure of the store fails all requests in flight, so they count once.
     if (this.hasStoreFailed) this.storeFailures.add();
@@ -75,7 +75,7 @@ export class IndexMonitor {
       return { state: 'failing', error: `it cannot be opened: ${openError.message}` };
     }
     if (this.storeFailures.isRecurring) return { state: 'failing', error: 'its requests to the store keep failing' };
-    return { state: owner === node ? 'serving' : 'idle' };
+    return { state: owner === node ? 'serving' : 'idle', ...(failingTasks.length > 0 && { failingTasks }) };
   }
 
   private readonly endTiming = (): void => {

@@ -92,6 +92,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'gc-disabled': { check: 'gc', reason: SPACE_IS_KEPT },
   'scrub-stalled': { check: 'data', reason: 'The store or the object index is unreadable.' },
   'registry-backup-stale': WORKER,
+  'index-maintenance-failing': { check: 'objects' },
   'worker-failing': WORKER,
   'worker-stalled': WORKER,
   'zone-majority': { check: 'zones' },

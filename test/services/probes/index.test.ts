@@ -9,7 +9,12 @@ import { objectIndexState } from '../../../src/services/probes/index-state.ts';
 function setUp() {
   const clock = new ManualClock();
   const record = { id: 1, owner: { node: 'n1' } as object | null, labels: {} };
-  const owner = { record, openError: null as Error | null, handle: async (): Promise<unknown> => null };
+  const owner = {
+    record,
+    failingTasks: [],
+    openError: null as Error | null,
+    handle: async (): Promise<unknown> => null,
+  };
   const propose = async ({ labels }: { labels: object }) => {
     record.labels = Object.fromEntries(Object.entries(labels).filter(([, value]) => value !== null));
   };

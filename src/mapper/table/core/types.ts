@@ -1,5 +1,6 @@
 /** Data types of tables: sorted keys, each with a value and the blocks that it references. */
 
+import type { ArchipelagoError } from '../../../base/index.ts';
 import type { BlockRun } from '../../core/types.ts';
 import type { ByteString } from './byte-string.ts';
 
@@ -19,6 +20,8 @@ export interface ScanQuery {
   readonly limit: number;
   /** Scan in descending order. */
   readonly reverse?: boolean;
+  /** Makes the scan skip a corrupt page or cell. `key` is the lowest one of the scan that is affected. */
+  readonly onDamage?: (key: Uint8Array, error: ArchipelagoError) => void;
 }
 
 /** An entry without its blocks, in the table's own representation, which needs no array allocation. */

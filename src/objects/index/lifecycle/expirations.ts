@@ -3,7 +3,6 @@
  * removes one reads the rules' revision, the version and all that its expiry depends on again.
  */
 
-import { settleAll } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { containerOf } from '../../codec.ts';
 import { containerKey, type ObjectKey, objectKey, placeOf } from '../../core/keys.ts';
@@ -21,6 +20,7 @@ import {
 import { parseUploadKey, uploadKey, uploadOf } from '../../multipart/records.ts';
 import { objectOf } from '../../object-codec.ts';
 import { historyKey, historyOf, oldVersionOf, type VersionHistory, versionKey } from '../../version-codec.ts';
+import type { MaintenanceTask } from '../maintenance.ts';
 import { endUpload, uploadKeys } from '../multipart/upload-steps.ts';
 import type { ObjectService } from '../object-service.ts';
 import { OldVersions } from '../old-versions.ts';
@@ -49,9 +49,11 @@ export interface NewerVersions {
 
 export class Expirations {
   private readonly service: ObjectService;
+  private readonly task: MaintenanceTask;
   private readonly judgement: Judgement;
 
-  constructor(service: ObjectService, judgement: Judgement) {
+  constructor(service: ObjectService, task: MaintenanceTask, judgement: Judgement) {
+    this.task = task;
     this.service = service;
     this.judgement = judgement;
   }
@@ -59,54 +61,53 @@ export class Expirations {
   /** Deletes as a request without a version id does: with versioning, it adds a delete marker. */
   async ofObjects(entries: readonly TableEntry[]): Promise<void> {
     const { service } = this;
-    const due = entries.filter((entry) => this.isObjectDue(placeOf(entry.key).name, objectOf(entry)));
-    await settleAll(
-      due.map(({ key }) =>
-        service.onObject(placeOf(key), null, [], (step, state) => {
-          if (this.hasRules(state.container) && this.isObjectDue(state.key.name, state.object))
-            replaceObject(service, step, state, null);
-          return null;
-        }),
-      ),
-    );
+    await this.task.each(entries, async (entry) => {
+      const key = placeOf(entry.key);
+      if (!this.isObjectDue(key.name, objectOf(entry))) return;
+      await service.onObject(key, null, [], (step, state) => {
+        if (this.hasRules(state.container) && this.isObjectDue(key.name, state.object))
+          replaceObject(service, step, state, null);
+        return null;
+      });
+    });
   }
 
   async ofUploads(entries: readonly TableEntry[]): Promise<void> {
     const { steps, clock } = this.service;
-    const due = entries.filter((entry) => this.isUploadDue(entry)).map(({ key }) => parseUploadKey(key));
-    await settleAll(
-      due.map((key) =>
-        steps.run(null, uploadKeys(key), (step) => {
-          const container = containerOf(step.get(containerKey(key.account, key.container)));
-          if (this.hasRules(container) && this.isUploadDue(step.get(uploadKey(key)))) endUpload(step, clock, key, null);
-          return null;
-        }),
-      ),
-    );
+    await this.task.each(entries, async (entry) => {
+      if (!this.isUploadDue(entry)) return;
+      const key = parseUploadKey(entry.key);
+      await steps.run(null, uploadKeys(key), (step) => {
+        const container = containerOf(step.get(containerKey(key.account, key.container)));
+        if (this.hasRules(container) && this.isUploadDue(step.get(uploadKey(key)))) endUpload(step, clock, key, null);
+        return null;
+      });
+    });
   }
 
   /** `seen` is the result for the preceding entries, because a name can have any number of versions. */
   async ofOldVersions(entries: readonly TableEntry[], seen: NewerVersions | null): Promise<NewerVersions | null> {
     const mostKept = Math.max(...this.judgement.rules.map(({ noncurrent }) => noncurrent?.keptVersions ?? 0));
-    const removals: (() => Promise<unknown>)[] = [];
+    const removals: { readonly key: Uint8Array; readonly remove: () => Promise<unknown> }[] = [];
     let newer = seen;
-    for (const entry of entries) {
+    const select = async (entry: TableEntry) => {
       const key = placeOf(entry.key);
       const version = oldVersionOf(entry);
-      if (version === null) continue;
+      if (version === null) return;
       if (newer?.name !== key.name) newer = await this.startName(key);
       const { history, successor, kept } = newer;
       const number = numberOf(version);
       if (this.isOldVersionDue(key.name, version, history, successor, kept.length)) {
         const proof = { successor: successor && numberOf(successor), kept: [...kept] };
-        removals.push(() => this.removeOldVersion(key, number, proof));
+        removals.push({ key: entry.key, remove: () => this.removeOldVersion(key, number, proof) });
       } else {
         newer.successor = { version: number, modifiedAtMs: version.modifiedAtMs };
         if (!version.isMarker && kept.length < mostKept) kept.push(number);
       }
-    }
+    };
+    for (const entry of entries) await this.task.attempt(entry.key, () => select(entry));
     // Object lock refuses a step without failing it.
-    await settleAll(removals.map((remove) => remove()));
+    await this.task.each(removals, ({ remove }) => remove());
     return newer;
   }
 

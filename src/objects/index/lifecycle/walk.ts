@@ -2,6 +2,7 @@
  * The paced walk that applies lifecycle rules. The buckets take turns with one slice each, so a huge bucket delays no
  * other. An index without rules costs one empty scan for each run, and is never changed.
  */
+
 import { crc32 } from 'node:zlib';
 import { BoundedMap, type Log, nextTurn } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
@@ -15,6 +16,7 @@ import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } fr
 import { UPLOADS } from '../../multipart/records.ts';
 import type { ContainerName } from '../../sharing/records.ts';
 import { VERSIONS } from '../../version-codec.ts';
+import type { MaintenanceTask } from '../maintenance.ts';
 import type { ObjectService } from '../object-service.ts';
 import { Expirations, type NewerVersions } from './expirations.ts';
 
@@ -47,11 +49,13 @@ interface Walk extends Occasion {
   cursor: Uint8Array | null;
   entries: number;
   newer: NewerVersions | null;
+  hasSkipped?: boolean;
 }
 
 export class LifecycleWalk {
   private readonly service: ObjectService;
   private readonly log: Log;
+  private readonly task: MaintenanceTask;
   /** In the order of their turns. */
   private readonly walks = new Map<string, Walk>();
   private readonly rests = new BoundedMap<string, Occasion & { readonly untilMs: number }>(MAX_RESTS);
@@ -68,20 +72,23 @@ export class LifecycleWalk {
   constructor(service: ObjectService, log: Log) {
     this.service = service;
     this.log = log;
+    this.task = service.maintenance.task('lifecycle');
     this.advancedMs = service.clock.nowMs();
   }
 
   /** Does a limited amount of work. Needs feature level 4. Runs must not overlap. */
   async run(isStopped: () => boolean): Promise<void> {
-    const { table, clock } = this.service.options;
+    const { clock } = this.service.options;
+    const { task } = this;
+    const { errors } = task;
     if (!this.isLoaded) await this.load();
-    const { entries, next } = await table.scan({
+    const { entries, next } = await task.scan({
       from: this.search,
       to: prefixEnd(CONFIGURATIONS),
       limit: SEARCHED_AT_ONCE,
     });
-    if (entries.length === 0 && next === null && Buffer.compare(this.search, CONFIGURATIONS) === 0)
-      return this.forget();
+    const isWhole = next === null && task.errors === errors && Buffer.compare(this.search, CONFIGURATIONS) === 0;
+    if (entries.length === 0 && isWhole) return this.forget();
     const time = await this.advance();
     const waiting = entries.find((entry) => !this.admit(entry));
     this.search = waiting?.key ?? next ?? CONFIGURATIONS;
@@ -97,9 +104,11 @@ export class LifecycleWalk {
   }
 
   private async load(): Promise<void> {
-    const progress = progressOf(await this.service.options.table.get(LIFECYCLE_PROGRESS));
+    const { table } = this.service.options;
+    // Without a readable record the walk starts afresh, as it does after a repair.
+    const progress = await this.task.attempt(LIFECYCLE_PROGRESS, () => table.get(LIFECYCLE_PROGRESS).then(progressOf));
     this.isLoaded = true;
-    if (progress === null) return;
+    if (!progress) return;
     [this.time, this.search] = [progress.time, progress.search];
     for (const cursor of progress.cursors) {
       const { account, container } = placeOf(cursor);
@@ -158,18 +167,17 @@ export class LifecycleWalk {
   }
 
   private async takeTurn(id: string, walk: Walk, time: LifecycleTime): Promise<void> {
-    const restMs = await this.applySlice(walk, time).then(
-      (hasMore) =>
-        hasMore ? null : Math.max(REST_MS.least, walk.entries * REST_MS.perEntry, this.rests.size * REST_MS.perBucket),
-      (error: unknown) => {
-        this.log.warn({ ...walk.place, error: String(error) }, 'the lifecycle rules of a bucket were not applied');
-        return REST_MS.afterFailure;
-      },
-    );
+    const { task, rests } = this;
+    const { errors } = task;
+    const hasMore = await task.run(() => this.applySlice(walk, time), configurationKey('lifecycle', walk.place));
+    walk.hasSkipped ||= task.errors > errors;
+    const restMs = walk.hasSkipped
+      ? REST_MS.afterFailure
+      : Math.max(REST_MS.least, walk.entries * REST_MS.perEntry, rests.size * REST_MS.perBucket);
     this.walks.delete(id);
-    this.rests.delete(id);
-    if (restMs === null) this.walks.set(id, walk);
-    else this.rests.set(id, { checksum: walk.checksum, day: walk.day, untilMs: this.service.clock.nowMs() + restMs });
+    rests.delete(id);
+    if (hasMore) this.walks.set(id, walk);
+    else rests.set(id, { checksum: walk.checksum, day: walk.day, untilMs: this.service.clock.nowMs() + restMs });
   }
 
   /** Returns true if the walk has more. */
@@ -185,8 +193,8 @@ export class LifecycleWalk {
     );
     if (range === undefined) return false;
     const from = cursor !== null && Buffer.compare(cursor, range) > 0 ? cursor : range;
-    const { entries, next } = await table.scan({ from, to: prefixEnd(range), limit: SLICE_ENTRIES });
-    const expirations = new Expirations(this.service, {
+    const { entries, next } = await this.task.scan({ from, to: prefixEnd(range), limit: SLICE_ENTRIES });
+    const expirations = new Expirations(this.service, this.task, {
       rules,
       revision: configuration.revision,
       // The clock may be set back during the run.

@@ -1,5 +1,6 @@
 /** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
-import { ArchipelagoError, supports } from '../../../base/index.ts';
+
+import { supports } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { configurationKey, type ObjectKey, prefixEnd } from '../../core/keys.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../core/limits.ts';
@@ -7,6 +8,7 @@ import { decodeLifecycle, uploadExpiry } from '../../lifecycle/rules.ts';
 import { ENDED_UPLOADS, endedOf, parseUploadKey, partsOf, UPLOADS, uploadOf } from '../../multipart/records.ts';
 import { objectOf } from '../../object-codec.ts';
 import { readConfiguration } from '../buckets/bucket-steps.ts';
+import type { MaintenanceTask } from '../maintenance.ts';
 import type { ObjectService } from '../object-service.ts';
 import { contentKeys } from '../piece-lists.ts';
 import { entryPages } from '../scans.ts';
@@ -23,6 +25,7 @@ const SCAN_EVERY_MS = 10 * 60_000;
 const PARTS_A_STEP = 16;
 
 export class UploadCleanup {
+  readonly task: MaintenanceTask;
   private readonly service: ObjectService;
   /** The key at which the current pass continues. A pass covers the unfinished uploads, then the ended ones. */
   private cursor: Uint8Array = UPLOADS;
@@ -30,6 +33,7 @@ export class UploadCleanup {
 
   constructor(service: ObjectService) {
     this.service = service;
+    this.task = service.maintenance.task('multipart-uploads');
   }
 
   private get isSupported(): boolean {
@@ -38,12 +42,12 @@ export class UploadCleanup {
 
   /** Scans up to `limit` uploads. Returns true if the pass has more. */
   async sweep(limit: number): Promise<boolean> {
-    const { table, clock } = this.service.options;
+    const { clock } = this.service.options;
     if (clock.nowMs() < this.nextScanMs || !this.isSupported) return false;
     const isEnded = this.cursor[0] === ENDED_UPLOADS[0];
     const to = prefixEnd(isEnded ? ENDED_UPLOADS : UPLOADS);
-    const { entries, next } = await table.scan({ from: this.cursor, to, limit });
-    await Promise.all(entries.map((entry) => (isEnded ? this.clear(entry) : this.abortIfAbandoned(entry))));
+    const { entries, next } = await this.task.scan({ from: this.cursor, to, limit });
+    await this.task.each(entries, (entry) => (isEnded ? this.clear(entry) : this.abortIfAbandoned(entry)));
     this.cursor = next ?? (isEnded ? UPLOADS : ENDED_UPLOADS);
     if (next !== null || !isEnded) return true;
     this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
@@ -53,8 +57,8 @@ export class UploadCleanup {
   /** Removes the parts of all ended uploads without waiting for the next pass. */
   async clearEnded(): Promise<void> {
     if (!this.isSupported) return;
-    for await (const entries of entryPages(this.service.options.table, ENDED_UPLOADS))
-      await Promise.all(entries.map((entry) => this.clear(entry)));
+    for await (const entries of entryPages(this.task, ENDED_UPLOADS))
+      await this.task.each(entries, (entry) => this.clear(entry));
   }
 
   private async abortIfAbandoned(scanned: TableEntry): Promise<void> {
@@ -92,12 +96,6 @@ export class UploadCleanup {
 
 /** Whether a lifecycle rule sets the time at which the upload is aborted. */
 function hasAbortRule(step: Step, { name, ...container }: ObjectKey): boolean {
-  try {
-    const stored = readConfiguration(step, { ...container, kind: 'lifecycle' });
-    return stored !== null && uploadExpiry(decodeLifecycle(stored.text), name, 0) !== null;
-  } catch (error) {
-    if (!(error instanceof ArchipelagoError)) throw error;
-    // Rules that cannot be read may allow more time. The lifecycle walk reports them.
-    return true;
-  }
+  const stored = readConfiguration(step, { ...container, kind: 'lifecycle' });
+  return stored !== null && uploadExpiry(decodeLifecycle(stored.text), name, 0) !== null;
 }
