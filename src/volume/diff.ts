@@ -2,12 +2,16 @@
  * Computes the extents that differ between a snapshot and another snapshot or a volume. Uses only the maps and reads no
  * data.
  */
-import { ArchipelagoError, type PageRef } from '../base/index.ts';
+import { ArchipelagoError, type PageRef, Windows } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { type DiffStep, diffMaps, SUB_BLOCKS } from '../mapper/index.ts';
+import { mapTurns, SCANS_AT_ONCE } from './map-turns.ts';
 
 /** Maximum number of extents in one response. */
 const PAGE_EXTENTS = 1000;
+
+/** By store, and then by the root of the newer side. */
+const comparisons = new WeakMap<BlockStore, Windows<string>>();
 
 export interface DiffRequest {
   readonly from: PageRef | null;
@@ -37,7 +41,13 @@ export interface DiffPage {
  * Returns the next extents in ascending order, with adjacent ones joined. Memory use is proportional to the height of
  * the maps, however much differs.
  */
-export async function diffPage(
+export function diffPage(store: BlockStore, request: DiffRequest): Promise<DiffPage> {
+  const windows = comparisons.get(store) ?? new Windows<string>(() => SCANS_AT_ONCE);
+  comparisons.set(store, windows);
+  return windows.run(`${request.to?.generation}/${request.to?.sequence}`, () => compare(store, request));
+}
+
+async function compare(
   store: BlockStore,
   { from, to, sizeBytes, blockSizeBytes, start }: DiffRequest,
 ): Promise<DiffPage> {
@@ -47,7 +57,10 @@ export async function diffPage(
   for (let step = steps.next(); step.done !== true; ) {
     const { value } = step;
     if (value.kind === 'page') {
-      step = steps.next(await readPage(store, value));
+      const bytes = await readPage(store, value);
+      // The roots are all that a small map has.
+      if (value.page.level !== null) await mapTurns.next();
+      step = steps.next(bytes);
       continue;
     }
     const offset = value.first * subBlockBytes;

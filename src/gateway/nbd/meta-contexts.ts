@@ -1,5 +1,5 @@
 /** The metadata contexts `base:allocation` and `qemu:dirty-bitmap:SNAPSHOT`: their negotiation, and their extents. */
-import { ArchipelagoError, Turns, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import * as nbd from '../../nbd/protocol.ts';
 import type { Device, Extent } from '../../volume/index.ts';
 import type { ClientExports } from './client-exports.ts';
@@ -68,8 +68,6 @@ export class BlockStatus {
   readonly selection: ContextSelection;
   private readonly device: Device;
   private readonly exports: ClientExports;
-  /** A comparison can take milliseconds, and a client may request hundreds at once. */
-  private readonly turns = new Turns();
 
   constructor(device: Device, exports: ClientExports, { baseAllocation, bitmapBases }: ContextSelection) {
     this.device = device;
@@ -90,7 +88,6 @@ export class BlockStatus {
       payloads.push(encodeStatus(ALLOCATION_ID, extents, 0, nbd.STATE_HOLE | nbd.STATE_ZERO));
     }
     for (const [place, id] of selection.bitmapBases.entries()) {
-      await this.turns.next();
       const rootOfBase = () => exports.rootOfBase(id, device.blockSizeBytes);
       // If the base is removed meanwhile, its missing pages must not be reported as corruption.
       const extents = await device.extents(offset, length, maxExtents, rootOfBase()).finally(rootOfBase);

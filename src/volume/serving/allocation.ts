@@ -2,14 +2,21 @@
  * Finds the allocated extents of a volume from its map alone: a block with an entry is data, even if parts of it read
  * as zeros, and a block without one is a hole. No block object is read or fenced.
  */
-import { ArchipelagoError, type PageRef } from '../../base/index.ts';
+import { ArchipelagoError, type PageRef, Windows } from '../../base/index.ts';
 import { END, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { type Extent, VolumeIo } from '../device.ts';
+import { mapTurns, SCANS_AT_ONCE } from '../map-turns.ts';
 import { compareAt } from './changed-ranges.ts';
 
-/** Maximum entries that one call visits, so that it does not delay other I/O. The caller requests the rest. */
+/** Maximum entries that one call visits, so that other calls get their turn. The caller requests the rest. */
 const MAX_ENTRIES = 4096;
 const MAX_COMPARISONS = 1024;
+/** A call that visits no more entries than this waits for nothing. */
+export const UNPACED_ENTRIES = 16;
+export const ENTRIES_PER_TURN = 512;
+export const COMPARISONS_PER_TURN = 128;
+
+const scans = new Windows<ScannedVolume>(() => SCANS_AT_ONCE);
 
 export interface ScannedVolume {
   readonly pages: PagedTree;
@@ -67,41 +74,63 @@ export async function findExtents(
   base: PageRef | null = null,
 ): Promise<Extent[]> {
   const end = Math.min(offsetBytes + lengthBytes, volume.sizeBytes);
-  const basePages = base && volume.pages.openOther(base);
   try {
-    if (basePages === null) return await scan(volume, offsetBytes, end, maxExtents);
-    return await scanChanges(volume, basePages, offsetBytes, end, maxExtents);
+    if (base === null) return await scan(volume, offsetBytes, end, maxExtents);
+    return await scans.run(volume, () => {
+      const basePages = volume.pages.openOther(base);
+      return scanChanges(volume, basePages, offsetBytes, end, maxExtents).finally(() => basePages.close());
+    });
   } finally {
-    basePages?.close();
     // This validates an error too: the successor of a paused owner may have superseded pages, and GC removed them.
     await confirmOwnership(volume);
   }
 }
 
 async function scan(volume: ScannedVolume, start: number, end: number, maxExtents: number): Promise<Extent[]> {
-  const { blockSizeBytes, pages } = volume;
   const found = new Extents(maxExtents);
-  for (let at = start, entries = 0; at < end && entries < MAX_ENTRIES; ) {
+  let at = await scanEntries(volume, found, start, end, UNPACED_ENTRIES);
+  if (at >= end) return found.list;
+  return scans.run(volume, async () => {
+    for (let left = MAX_ENTRIES - UNPACED_ENTRIES; at < end && left > 0; left -= ENTRIES_PER_TURN) {
+      await takeTurn(volume);
+      at = await scanEntries(volume, found, at, end, Math.min(left, ENTRIES_PER_TURN));
+    }
+    return found.list;
+  });
+}
+
+/** Returns the offset at which the scan continues, or `end` if `found` is full. */
+async function scanEntries(volume: ScannedVolume, found: Extents, start: number, end: number, maxEntries: number) {
+  const { blockSizeBytes, pages } = volume;
+  let at = start;
+  for (let entries = 0; at < end && entries < maxEntries; ) {
     const index = Math.floor(at / blockSizeBytes);
     const next = await pages.nextAllocated(index);
     const allocated = next === index;
     const to = next === END ? end : Math.min(end, (allocated ? index + 1 : next) * blockSizeBytes);
-    if (!found.add(to - at, allocated)) break;
+    if (!found.add(to - at, allocated)) return end;
     if (allocated) entries++;
     at = to;
   }
-  return found.list;
+  return at;
+}
+
+async function takeTurn(volume: ScannedVolume): Promise<void> {
+  await mapTurns.next();
+  if (!volume.admits) throw notServedNow();
 }
 
 async function scanChanges(
-  { blockSizeBytes, pages }: ScannedVolume,
+  volume: ScannedVolume,
   base: PagedTree,
   start: number,
   end: number,
   maxExtents: number,
 ): Promise<Extent[]> {
+  const { blockSizeBytes, pages } = volume;
   const found = new Extents(maxExtents);
   for (let at = start, comparisons = 0; at < end && comparisons < MAX_COMPARISONS; comparisons++) {
+    if (comparisons % COMPARISONS_PER_TURN === 0) await takeTurn(volume);
     for (const run of await compareAt(pages, base, Math.floor(at / blockSizeBytes))) {
       const to = Math.min(end, run.end * (blockSizeBytes / SUB_BLOCKS));
       if (to <= at) continue;

@@ -4,8 +4,9 @@
  *
  * Later I/O that overlaps a range which has not started waits behind it, so overlapping I/O keeps its order.
  */
-import { type ArchipelagoError, Turns } from '../../base/index.ts';
+import type { ArchipelagoError } from '../../base/index.ts';
 import { abandonedError, IO_ZERO, VolumeIo } from '../device.ts';
+import { mapTurns } from '../map-turns.ts';
 import type { Responses } from './responses.ts';
 
 /** A request up to this size starts at once. */
@@ -13,9 +14,6 @@ const MAX_UNPACED_BLOCKS = 4;
 export const MAX_PARTS_IN_FLIGHT = 256;
 /** Bounds the parts that complete synchronously, as those in holes do. */
 export const MAX_PARTS_PER_TURN = 4096;
-
-/** Shared by all volumes, so that the work in one event loop iteration does not grow with their number. */
-const turns = new Turns();
 
 export interface BacklogOwner {
   readonly blockSizeBytes: number;
@@ -104,7 +102,7 @@ export class ZeroBacklog {
   private schedule(): void {
     if (this.isScheduled || !this.mayAdvance) return;
     this.isScheduled = true;
-    void turns.next().then(() => this.takeTurn());
+    void mapTurns.next().then(() => this.takeTurn());
   }
 
   private takeTurn(): void {
