@@ -1,3 +1,4 @@
+export { AccountOverload, AccountScheduler, chargedAccount } from './account-scheduler.ts';
 export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl, TEMPORARY_URL_KEY } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
@@ -152,6 +153,7 @@ export {
   targetOf,
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
+export { runBulkChange, takeTurn } from './operations/pacing.ts';
 export { abortHashmaps, abortOwnHashmap, listHashmaps } from './operations/pending-uploads.ts';
 export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';

@@ -25,6 +25,10 @@ export class Connections {
     return this.all.size;
   }
 
+  requestsTo(account: string): number {
+    return this.requestsByAccount.get(account) ?? 0;
+  }
+
   private add(socket: Duplex): void {
     this.all.add(socket);
     this.idle.add(socket);
@@ -46,7 +50,7 @@ export class Connections {
    * the connections already.
    */
   admit(account: string): (() => void) | null {
-    const count = this.requestsByAccount.get(account) ?? 0;
+    const count = this.requestsTo(account);
     // The connection of this request is not idle any more, and counts as free.
     const free = this.limit - (this.all.size - this.idle.size) + 1;
     if (count > 0 && count >= MAX_SHARE_RATIO * free) return null;

@@ -5,18 +5,20 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/node-http.ts';
-import { ArchipelagoError, countGarbage, isSystemError, type Log } from '../../base/index.ts';
-import { SegmentError } from '../../objects/index.ts';
+import { ArchipelagoError, countGarbage, type FairTurns, isSystemError, type Log } from '../../base/index.ts';
+import { AccountOverload, SegmentError } from '../../objects/index.ts';
 import { type TlsFiles, tlsServer } from '../../sockets/certificates.ts';
 import { limitConnections } from '../../sockets/connection-limit.ts';
 import { listenAt } from '../../sockets/listeners.ts';
 import { loggablePath } from './access-log.ts';
 import { Connections } from './connections.ts';
-import { type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
+import { type HttpRequest, type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
 import { type RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
 const MAX_CONNECTIONS = 1024;
+/** Per account. Hundreds of requests can arrive in one event loop iteration, and each has a signature to verify. */
+const MAX_UNPACED_REQUESTS = 32;
 /** With TLS, this multiple of the connection limit includes the sockets that have not completed their handshake. */
 const SOCKETS_PER_CONNECTION = 2;
 /** The time limit for the headers of a request. */
@@ -47,6 +49,8 @@ export interface ObjectServerOptions extends ProxyOptions {
   readonly handler: ProtocolHandler;
   readonly log: Log;
   readonly monitor?: RequestMonitor;
+  /** Paces the start of requests beyond `MAX_UNPACED_REQUESTS`. */
+  readonly turns?: FairTurns;
   /** 1024 by default. */
   readonly maxConnections?: number;
 }
@@ -84,21 +88,9 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     // Otherwise the connection would stay busy with a body that is discarded.
     if (release === null) response.shouldKeepAlive = false;
     const body = bodyOf(request, response, expectsContinue, paused, record);
-    const pending =
-      release === null
-        ? Promise.resolve(ACCOUNT_BUSY)
-        : handler.handle({
-            method,
-            url,
-            origin,
-            headers,
-            rawHeaders,
-            address,
-            isSecure,
-            body,
-            keepAlive: keepAliveOf(request, response),
-            trace: record,
-          });
+    const keepAlive = keepAliveOf(request, response);
+    const received = { method, url, origin, headers, rawHeaders, address, isSecure, body, keepAlive, trace: record };
+    const pending = release === null ? Promise.resolve(ACCOUNT_BUSY) : handle(options, connections, account, received);
     pending
       .then((reply) => {
         record.requestId = reply.requestId ?? null;
@@ -150,10 +142,20 @@ function recordFailure(log: Log, record: RequestRecord, error: Error | undefined
   if (error === undefined) return;
   const { method, url, requestId } = record;
   const { code, message, hint } = ArchipelagoError.from(error, 'sending the response');
-  // A tenant can break its own large object, and a full store has its own finding.
-  record.hasFailed = !(error instanceof SegmentError) && code !== 'no-space';
+  // A tenant can break its own large object or fill its own queue, and a full store has its own finding.
+  record.hasFailed = !(error instanceof SegmentError || error instanceof AccountOverload) && code !== 'no-space';
   const fields = { method, path: loggablePath(url), transaction: requestId, code, error: message };
   log.warn({ ...fields, ...(hint !== null && { hint }) }, event);
+}
+
+function handle(
+  { handler, turns }: ObjectServerOptions,
+  connections: Connections,
+  account: string | null,
+  request: HttpRequest,
+): Promise<HttpResponse> {
+  const isPaced = turns !== undefined && account !== null && connections.requestsTo(account) > MAX_UNPACED_REQUESTS;
+  return isPaced ? turns.next(account).then(() => handler.handle(request)) : handler.handle(request);
 }
 
 /** Only a client that asks for it gets `102 Processing`: Python's HTTP client takes it for the final response. */

@@ -17,13 +17,17 @@ export async function readDocument(request: S3Request, maxBytes: number): Promis
       if (bytes > maxBytes) throw tooLong();
       chunks.push(chunk);
     }
+    await request.core.scheduler?.turns.next(senderOf(request));
     const document = Buffer.concat(chunks);
     if (md5 !== undefined && md5 !== hash('md5', document)) throw new S3Error('BadDigest');
     return document;
   });
 }
 
-/** Counts the request's document as being in memory during `work`. All anonymous clients together have one share. */
+/** The account that is charged for a document. All anonymous clients together have one share. */
+export const senderOf = ({ identity }: Pick<S3Request, 'identity'>): string => identity?.account ?? '/';
+
+/** Counts the request's document as being in memory during `work`. */
 export async function withDocumentMemory<Result>(
   { core, identity, body }: S3Request,
   maxBytes: number,
@@ -31,7 +35,7 @@ export async function withDocumentMemory<Result>(
 ): Promise<Result> {
   let release: () => void;
   try {
-    release = core.data.manifests.reserve(identity?.account ?? '/', body.length ?? maxBytes);
+    release = core.data.manifests.reserve(senderOf({ identity }), body.length ?? maxBytes);
   } catch (error) {
     if (!(error instanceof ArchipelagoError)) throw error;
     throw new S3Error('SlowDown', 'Too many requests with large documents are in flight. Send the request again.');

@@ -38,7 +38,7 @@ export async function handleBulkDelete(request: SwiftRequest, context: core.Requ
   const outcome: Outcome = { removed: 0, missing: 0, errors: [] };
   let count = 0;
   let batch: string[] = [];
-  for await (const line of linesOf(core.whileAuthorized(context, request.body))) {
+  for await (const line of linesOf(context, core.whileAuthorized(context, request.body))) {
     if (++count > MAX_REMOVED)
       return text(
         413,
@@ -77,9 +77,10 @@ function parseTarget(line: string): core.DeleteTarget | null {
 }
 
 /** Each character of a line is one byte, as `decoded` expects. */
-async function* linesOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+async function* linesOf(context: core.RequestContext, body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let rest = '';
   for await (const piece of body) {
+    await core.takeTurn(context);
     const lines = (rest + Buffer.from(piece).toString('latin1')).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length > MAX_LINE_BYTES)

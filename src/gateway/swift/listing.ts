@@ -1,4 +1,5 @@
 /** Listings of containers and objects: their query parameters, and Swift's three output formats. */
+import { batchesOf, nextTurn } from '../../base/index.ts';
 import type { ListedContainer, ListedObject, ListQuery, Sharer, Subdirectory } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { element, escapeXml, type Fields } from '../object-http/xml.ts';
@@ -7,6 +8,7 @@ import { isTrue, type SwiftRequest } from './parsing.ts';
 export type ListForm = 'json' | 'xml' | 'plain';
 
 export const MAX_LISTED = 10_000;
+const FORMATTED_PER_TURN = 500;
 
 export const FORMS: Readonly<Record<ListForm, string>> = {
   plain: 'text/plain; charset=utf-8',
@@ -28,7 +30,7 @@ export async function listResponse<Row>(
   request: SwiftRequest,
   headers: HttpResponse['headers'],
   list: (query: ListQuery) => Promise<Row[]>,
-  format: (rows: readonly Row[], form: ListForm) => string,
+  format: (rows: readonly Row[], form: ListForm) => Promise<string>,
 ): Promise<HttpResponse> {
   const [form, query] = [formOf(request), listQueryOf(request.query)];
   if (form === null) return NOT_ACCEPTABLE;
@@ -36,7 +38,7 @@ export async function listResponse<Row>(
   const rows = await list(query);
   // An empty listing has no content as plain text, but is still a document in JSON and XML.
   const status = rows.length === 0 && form === 'plain' ? 204 : 200;
-  return { status, headers: { ...headers, 'content-type': FORMS[form] }, body: format(rows, form) };
+  return { status, headers: { ...headers, 'content-type': FORMS[form] }, body: await format(rows, form) };
 }
 
 /** Returns null if the client accepts none of the formats. */
@@ -97,13 +99,13 @@ export function formatContainers(
   account: string,
   entries: readonly (ListedContainer | Subdirectory)[],
   form: ListForm,
-): string {
+): Promise<string> {
   return formatted('account', account, 'container', entries, form, ({ name, objects, bytes, modifiedAtMs }) => {
     return { name, count: objects, bytes, last_modified: time(modifiedAtMs) };
   });
 }
 
-export function formatSharers(sharers: readonly Sharer[], form: ListForm): string {
+export function formatSharers(sharers: readonly Sharer[], form: ListForm): Promise<string> {
   const fields = ({ name, modifiedAtMs }: Sharer) => ({ name, last_modified: time(modifiedAtMs) });
   return formatted('accounts', '', 'account', sharers, form, fields);
 }
@@ -114,7 +116,7 @@ export function formatObjects<Row extends ListedObject>(
   entries: readonly (Row | Subdirectory)[],
   form: ListForm,
   more?: (row: Row) => Fields,
-): string {
+): Promise<string> {
   return formatted('container', container, 'object', entries, form, (row) =>
     more === undefined ? objectFields(row, form) : { ...objectFields(row, form), ...more(row) },
   );
@@ -130,21 +132,40 @@ export function objectFields(
   return merkle === undefined ? row : Object.assign(row, { x_object_hash: merkle });
 }
 
-function formatted<Row extends { readonly name: string }>(
+async function formatted<Row extends { readonly name: string }>(
   kind: string,
   name: string,
   rowKind: string,
   entries: readonly (Row | Subdirectory)[],
   form: ListForm,
   fields: (row: Row) => Fields,
-): string {
+): Promise<string> {
   if (form === 'plain') return lines(entries.map((entry) => ('subdir' in entry ? entry.subdir : entry.name)));
-  if (form === 'json') return JSON.stringify(entries.map((entry) => ('subdir' in entry ? entry : fields(entry))));
-  const rows = entries.map((entry) => {
+  if (form === 'json') return formatJson(entries, fields);
+  const toXml = (entry: Row | Subdirectory) => {
     if (!('subdir' in entry)) return element(rowKind, fields(entry));
     return `<subdir name="${escapeXml(entry.subdir)}"><name>${escapeXml(entry.subdir)}</name></subdir>`;
-  });
-  return document(kind, name, rows);
+  };
+  return document(kind, name, await inTurns(entries, (batch) => batch.map(toXml).join('')));
+}
+
+export async function formatJson<Row extends { readonly name: string }>(
+  entries: readonly (Row | Subdirectory)[],
+  fields: (row: Row) => object,
+): Promise<string> {
+  const arrays = await inTurns(entries, (batch) =>
+    JSON.stringify(batch.map((entry) => ('subdir' in entry ? entry : fields(entry)))),
+  );
+  return arrays.length === 1 ? arrays[0]! : `[${arrays.map((array) => array.slice(1, -1)).join()}]`;
+}
+
+async function inTurns<Entry>(entries: readonly Entry[], format: (batch: Entry[]) => string): Promise<string[]> {
+  const parts: string[] = [];
+  for (const batch of batchesOf(entries, FORMATTED_PER_TURN)) {
+    if (parts.length > 0) await nextTurn();
+    parts.push(format(batch));
+  }
+  return parts;
 }
 
 const DAY_MS = 86_400_000;

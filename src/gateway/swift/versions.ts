@@ -3,7 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { conditionsOf, firstHeader, type HttpResponse, json, text } from '../object-http/exchange.ts';
 import { deleteLargeObject } from './large-objects.ts';
-import { formOf, listResponse, objectFields } from './listing.ts';
+import { formatJson, formOf, listResponse, objectFields } from './listing.ts';
 import { ACCOUNT_PREFIX, isCopy, isReading, isTrue, type SwiftRequest } from './parsing.ts';
 import { empty, timestamp } from './responses.ts';
 
@@ -106,7 +106,7 @@ export async function versionListing(
     asJson,
     headers,
     (range) => list(range, versionMarker),
-    (rows) => JSON.stringify(rows.map((row) => ('subdir' in row ? row : versionFields(row)))),
+    (rows) => formatJson(rows, versionFields),
   );
 }
 

@@ -4,7 +4,7 @@
  */
 import { createServer, Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Log } from '../../base/index.ts';
+import { FairTurns, type Log } from '../../base/index.ts';
 import { INDEX_CLIENT, INDEX_SOCKET, type LocalIndexMethods, PARENT_DESCRIPTOR } from '../../cluster/index-methods.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -27,7 +27,7 @@ serveIndex(parent, systemClock, async ({ config }) => {
   // GC restores the store's reserve from the space that it frees.
   const store = await openStore(config, true, log, { reserve: 'maintain' });
   lowerCpuPriority();
-  return { store, log, listen: (files) => listen(config, { files }, log) };
+  return { store, log, turns: new FairTurns(systemClock), listen: (files) => listen(config, { files }, log) };
 });
 
 async function listen(config: NodeConfig, handlers: Handlers<LocalIndexMethods>, log: Log): Promise<string | null> {

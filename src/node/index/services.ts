@@ -3,6 +3,7 @@
 import {
   type Clock,
   CoalescedRuns,
+  type FairTurns,
   type FeatureCheck,
   featureCheck,
   type LivenessEpoch,
@@ -21,7 +22,7 @@ import {
 import type { IndexCall, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { IndexOwner, IndexRepairs, type IndexReport } from '../../objects/index.ts';
+import { chargedAccount, IndexOwner, IndexRepairs, type IndexReport } from '../../objects/index.ts';
 import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
@@ -36,6 +37,8 @@ export const NEWEST_INDEX_FEATURE = 'accountLimits';
 export interface IndexEnvironment {
   readonly store: BlockStore;
   readonly log: Log;
+  /** Orders the calls of all gateways by account. Absent in a simulation, in which work takes no time. */
+  readonly turns?: FairTurns;
   /** Serves the clients on this node. Returns the path of the socket, or null if there is none. */
   readonly listen: (serve: (call: IndexCall) => Promise<unknown>) => Promise<string | null>;
 }
@@ -102,13 +105,15 @@ class IndexServices {
   readonly repairs: IndexRepairs;
   readonly monitor: IndexMonitor;
   readonly gcRuns: GcRuns;
+  private readonly turns: FairTurns | undefined;
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly scopes = new ScopeMembers();
   private livenessEpoch = 0 as LivenessEpoch;
   private level = 0;
   private readonly confirm: FeatureCheck;
 
-  constructor({ config, bootId, store, clock, log, request }: IndexServicesOptions) {
+  constructor({ config, bootId, store, clock, log, request, turns }: IndexServicesOptions) {
+    this.turns = turns;
     this.store = store;
     const barriers = new CoalescedRuns(() => request('barrier', {}));
     this.confirm = featureCheck(
@@ -192,9 +197,14 @@ class IndexServices {
 
   /** The steps of the index read the level synchronously, so it must be current before a call starts. */
   serve(call: IndexCall): Promise<unknown> {
-    if (supports(this.level, NEWEST_INDEX_FEATURE)) return this.monitor.serve(call);
+    if (supports(this.level, NEWEST_INDEX_FEATURE)) return this.serveInTurn(call);
     return this.confirm(NEWEST_INDEX_FEATURE).then(() =>
-      call.name === 'stamp' && !supports(this.level, 'receipts') ? null : this.monitor.serve(call),
+      call.name === 'stamp' && !supports(this.level, 'receipts') ? null : this.serveInTurn(call),
     );
+  }
+
+  private serveInTurn(call: IndexCall): Promise<unknown> {
+    if (this.turns === undefined) return this.monitor.serve(call);
+    return this.turns.next(chargedAccount(call.name, call.request)).then(() => this.monitor.serve(call));
   }
 }

@@ -5,7 +5,7 @@
 
 import { join } from 'node:path';
 import { s3HostIdOf } from '../../api/s3-host-id.ts';
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError, FairTurns, supports } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
 import {
@@ -33,6 +33,7 @@ import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
   AccountRateLimiter,
+  AccountScheduler,
   Authentication,
   DamageRecord,
   DigestThreads,
@@ -120,7 +121,8 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const pageCache = new PageCache();
   const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
   const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
-  const index = objectCalls(files);
+  const scheduler = new AccountScheduler(systemClock);
+  const index = objectCalls(scheduler.schedule(files));
   const generations = new GatewayGenerations(files, systemClock, log);
   const data = new ObjectData({
     blockStore,
@@ -141,14 +143,16 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     rateLimiter = new AccountRateLimiter((budget) => send('takeRequests', { budget }), systemClock);
   // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
   data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
-  const core = { authentication, rateLimiter, index, data, virtual, clock: systemClock };
+  const core = { authentication, rateLimiter, scheduler, index, data, virtual, clock: systemClock };
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
   // `/info` only reports the features, and must work without a quorum.
   const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
   const handler = eitherProtocol(new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) }), swift);
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
-  const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor });
+  // The server has only the account that a request claims, which must not use up that account's share.
+  const turns = new FairTurns(systemClock);
+  const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor, turns });
   listening = { server, monitor, accessLog, data };
   // Not earlier: the command that creates the first user waits for this start, also on a busy host.
   lowerCpuPriority();

@@ -1,11 +1,15 @@
 /** Deletes many objects and containers of one account for an owner. */
-import { forEachBounded } from '../../base/index.ts';
-import type { DeleteTarget, Refusal } from '../calls.ts';
+
+import { batchesOf, forEachBounded, settleAll } from '../../base/index.ts';
+import type { DeleteTarget, Refusal, Refused } from '../calls.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
+import { runBulkChange } from './pacing.ts';
 import { hasPolicy } from './policy-lookups.ts';
 import { ObjectError } from './types.ts';
 
 const PARALLEL_LOOKUPS = 16;
+/** The index owner starts all targets of a call at once. */
+const TARGETS_PER_CALL = 32;
 
 /** Deletes up to `REMOVED_AT_ONCE` targets. Returns a result for each, in order. */
 export async function deleteMany(
@@ -13,14 +17,36 @@ export async function deleteMany(
   targets: readonly DeleteTarget[],
 ): Promise<({ readonly refused: Refusal | 'forbidden' } | null)[]> {
   enforce(context, 'administer');
+  return runBulkChange(context, targets.length, () => deleteAllowed(context, targets));
+}
+
+async function deleteAllowed(context: RequestContext, targets: readonly DeleteTarget[]): ReturnType<typeof deleteMany> {
   const denied = await deniedTargets(context, targets);
   const doomed = targets.filter((target) => !denied.has(target));
-  const { account } = context.resource;
-  const refusals = await context.core.index.removeAll({ account, doomed });
-  for (const [place, refusal] of refusals.entries())
-    if (refusal === null) context.trace?.deleted?.add({ account, ...doomed[place]! });
-  const results = refusals.values();
+  const results = (await removeInBatches(context, doomed)).values();
   return targets.map((target) => (denied.has(target) ? { refused: 'forbidden' } : results.next().value!));
+}
+
+/** Containers come last, so one request can remove a container together with its objects. */
+async function removeInBatches(
+  { core, trace, resource: { account } }: RequestContext,
+  targets: readonly DeleteTarget[],
+) {
+  const results: (Refused | null)[] = [];
+  const remove = async (places: readonly number[]) => {
+    const removed = await core.index.removeAll({ account, doomed: places.map((place) => targets[place]!) });
+    for (const [at, place] of places.entries()) {
+      results[place] = removed[at]!;
+      if (removed[at] === null) trace?.deleted?.add({ account, ...targets[place]! });
+    }
+  };
+  if (targets.length <= TARGETS_PER_CALL) return remove([...targets.keys()]).then(() => results);
+  const { objects = [], containers = [] } = Object.groupBy(targets.keys(), (place) =>
+    targets[place]!.name === null ? 'containers' : 'objects',
+  );
+  await settleAll(Array.from(batchesOf(objects, TARGETS_PER_CALL), remove));
+  for (const batch of batchesOf(containers, TARGETS_PER_CALL)) await remove(batch);
+  return results;
 }
 
 async function deniedTargets(context: RequestContext, targets: readonly DeleteTarget[]): Promise<Set<DeleteTarget>> {

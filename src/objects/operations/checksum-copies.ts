@@ -7,6 +7,7 @@ import type { Checksum } from '../core/records.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import type { CopyOptions } from './copy.ts';
 import { type ObjectContext, putObject } from './objects.ts';
+import { pacedChunks } from './pacing.ts';
 import { ObjectError } from './types.ts';
 
 export interface Checksummer {
@@ -28,7 +29,7 @@ export async function copyWithChecksum(
   const own = source.large?.manifest ?? source;
   const inherited = own.metadata ?? { headers: {}, contentType: source.contentType, deleteAt: null };
   async function* read() {
-    for await (const chunk of source.read(0, source.bytes)) {
+    for await (const chunk of pacedChunks(target, source.read(0, source.bytes))) {
       checksummer.update(chunk);
       yield chunk;
     }

@@ -17,6 +17,7 @@ import {
   type RequestContext,
   requireObjectFeature,
 } from './context.ts';
+import { type ChargedRequest, readPages } from './pacing.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export const MAX_CONTAINER_BYTES = 256;
@@ -40,8 +41,11 @@ export async function getAccount(context: RequestContext) {
     createdAtMs,
     quota,
     async list(query: ListQuery): Promise<(ListedContainer | Subdirectory)[]> {
-      const stored = await inPages(query, (page) => core.index.containers({ account, query: page }).then(containersIn));
+      const stored = await inPages(context, query, (page) =>
+        core.index.containers({ account, query: page }).then(containersIn),
+      );
       const more = listRows(virtual, query).filter((row) => !stored.some((each) => nameOf(each) === nameOf(row)));
+      if (more.length === 0) return stored;
       const sign = query.reverse ? -1 : 1;
       return [...stored, ...more]
         .sort((a, b) => sign * Buffer.compare(Buffer.from(nameOf(a)), Buffer.from(nameOf(b))))
@@ -71,7 +75,7 @@ export async function getContainer(context: ContainerContext) {
   const { objects, bytes, versionBytes = 0, headers, ...times } = found.container;
   const list = async (query: ListQuery) => {
     enforceListing(context, 'read', query, 's3:ListBucket');
-    return inPages(query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
+    return inPages(context, query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
   };
   // A policy or a canned ACL opens the listing, perhaps only for a prefix, and nothing else about the container.
   if (!allows(baseVerdictOf(whole, 'read'))) return { objects: 0, bytes: 0, record: { ...times, headers: {} }, list };
@@ -118,16 +122,18 @@ export async function deleteContainer(context: ContainerContext): Promise<void> 
 const nameOf = (row: { readonly name: string } | Subdirectory) => ('subdir' in row ? row.subdir : row.name);
 
 export async function inPages<Row extends { readonly name: string } | Subdirectory>(
+  request: ChargedRequest,
   query: ListQuery,
   list: (page: ListQuery) => Promise<Row[]>,
   pageRows = LISTED_AT_ONCE,
 ): Promise<Row[]> {
   const all: Row[] = [];
-  for (let { marker } = query; ; ) {
+  if (query.limit === 0) return all;
+  await readPages(request, async () => {
     const limit = Math.min(pageRows, query.limit - all.length);
-    const page = limit === 0 ? [] : await list({ ...query, limit, marker });
+    const page = await list({ ...query, limit, marker: all.length === 0 ? query.marker : nameOf(all.at(-1)!) });
     all.push(...page);
-    if (page.length === 0 || page.length < limit) return all;
-    marker = nameOf(page.at(-1)!);
-  }
+    return page.length >= limit && all.length < query.limit;
+  });
+  return all;
 }

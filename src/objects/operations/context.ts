@@ -4,6 +4,7 @@
  */
 
 import type { Clock, Feature } from '../../base/index.ts';
+import type { AccountScheduler } from '../account-scheduler.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
@@ -34,6 +35,8 @@ export interface ObjectCore {
   readonly authentication: Authentication;
   /** Absent without a rate limit. */
   readonly rateLimiter?: AccountRateLimiter | undefined;
+  /** Absent in a simulation. `index` must pass through it too. */
+  readonly scheduler?: AccountScheduler;
   /** The owner of the object index, which has the records. The bytes go straight to the store through `data`. */
   readonly index: ObjectCalls;
   readonly data: ObjectData;

@@ -30,6 +30,7 @@ import {
   writerOf,
 } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
+import { pacedChunks } from './pacing.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 import { openVersion } from './versions.ts';
@@ -219,7 +220,7 @@ async function copy(
       }),
     );
   } else {
-    const body = source.read(start, end);
+    const body = pacedChunks(target, source.read(start, end));
     copied = await data.write(
       body,
       end - start,
@@ -268,7 +269,7 @@ async function copyLarge(
       return await putStaticManifest(target, { ...fields, entries, etag: undefined });
     }
     if (large === undefined || !isWhole || !(await canShareSegments(source.bytes, large))) {
-      const body = source.read(range.start, range.end);
+      const body = pacedChunks(target, source.read(range.start, range.end));
       return await putObject(target, { ...fields, body, length: range.end - range.start, md5: undefined });
     }
     if (source.bytes > MAX_OBJECT_BYTES) throw new ObjectError('too-large');

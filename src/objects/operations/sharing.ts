@@ -132,7 +132,7 @@ export function listSharedObjects(context: ContainerContext, query: ListQuery) {
   enforceListing(context, 'browse', query, 's3:ListBucket');
   const { account, container } = context.resource;
   const reader = readerOf(context.principal.identity!);
-  return inPages(query, (page) =>
+  return inPages(context, query, (page) =>
     context.core.index.objects({ account, container, reader, query: page }).then(objectsIn),
   );
 }
@@ -153,7 +153,7 @@ export async function listSharedContainers(
   const filter = await filterOf(context, linksOnly);
   const { account } = context.resource;
   if (filter === null) return [];
-  return inPages(query, (page) => context.core.index.sharedContainers({ account, ...filter, query: page }));
+  return inPages(context, query, (page) => context.core.index.sharedContainers({ account, ...filter, query: page }));
 }
 
 /** Lists the shared paths themselves. A path without an object appears as an empty folder. */
@@ -165,7 +165,7 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
   const list = (page: ListQuery) => context.core.index.sharedPaths({ account, container, ...filter, query: page });
   const audiences = filter.reader && audiencesOf(filter.reader, context.found.account?.headers ?? {});
   const folder = { bytes: 0, etag: '', contentType: 'application/directory', modifiedAtMs: 0 };
-  return (await inPages(query, list, PATHS_AT_ONCE)).map((row) => {
+  return (await inPages(context, query, list, PATHS_AT_ONCE)).map((row) => {
     if ('subdir' in row) return row;
     const { name, object, grants, link } = row;
     // Without the row, the path would seem private.

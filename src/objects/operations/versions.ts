@@ -21,6 +21,7 @@ import {
 } from './context.ts';
 import { bypassOf } from './locks.ts';
 import { getObject, type ObjectContext } from './objects.ts';
+import { readPages } from './pacing.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The most versions that `versionsOf` returns. */
@@ -86,15 +87,18 @@ export async function versionLister(context: ContainerContext) {
         'name' in row ? { ...row, isLatest: true } : row,
       );
     const all: (ListedVersion | Subdirectory)[] = [];
-    for (let [marker, versionMarker] = [query.marker, start]; all.length < query.limit; ) {
+    if (query.limit === 0) return all;
+    let [marker, versionMarker] = [query.marker, start];
+    await readPages(context, async () => {
       const limit = Math.min(LISTED_AT_ONCE, query.limit - all.length);
       const page = { query: { ...query, limit, marker }, ...(versionMarker !== undefined && { versionMarker }) };
       const { rows, hasMore } = await context.core.index.versions({ account, container, ...page });
       all.push(...rows);
       const last = rows.at(-1);
-      if (!hasMore || last === undefined) break;
+      if (!hasMore || last === undefined) return false;
       [marker, versionMarker] = 'subdir' in last ? [last.subdir, undefined] : [last.name, numberOf(last)];
-    }
+      return all.length < query.limit;
+    });
     return all;
   };
 }

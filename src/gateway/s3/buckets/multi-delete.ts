@@ -41,7 +41,9 @@ async function deleteObjects(request: S3Request, context: core.ContainerContext)
   if (context.found.container === null && !core.isVirtual(context.core, context.resource))
     throw new S3Error('NoSuchBucket');
   const { deletions, isQuiet } = parseDelete(await readXml(request, 'Delete', MAX_DOCUMENT_BYTES, MAX_ELEMENTS));
-  return withDocumentMemory(request, MAX_DOCUMENT_BYTES, () => deleteAll(request, context, deletions, isQuiet));
+  return withDocumentMemory(request, MAX_DOCUMENT_BYTES, () =>
+    core.runBulkChange(context, deletions.length, () => deleteAll(request, context, deletions, isQuiet)),
+  );
 }
 
 async function deleteAll(request: S3Request, context: core.ContainerContext, deletions: Deletion[], isQuiet: boolean) {

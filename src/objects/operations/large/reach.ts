@@ -68,6 +68,7 @@ async function* staticManifestsBelow({ core, resource }: Writer, container: stri
 async function sharesBelow({ core, resource: { account, container, name }, found }: Writer) {
   if (!found.sharing?.share) return [];
   const rows = await inPages(
+    { core, resource: { account } },
     { ...PLAIN_LISTING, prefix: name, limit: SHARING_LIMITS.paths },
     (query) => core.index.sharedPaths({ account, container, query, reader: null, linksOnly: false }),
     PATHS_AT_ONCE,

@@ -13,6 +13,7 @@ import type { ObjectRecord } from '../../core/records.ts';
 import type { Segment, StoredObject } from '../../data/stored-object.ts';
 import { inspectOther, openOther, type RequestContext } from '../context.ts';
 import { getOwnContent, objectWith } from '../own-content.ts';
+import { type ChargedRequest, takeTurn } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
 import { mayReadSegment, writerToAuthorize } from './writer.ts';
 
@@ -41,13 +42,17 @@ export function overlap(wanted: ByteRange, offset: number, length: number): Byte
 }
 
 /** The caller must have reserved the memory. */
-export async function readEntries(manifest: Pick<StoredObject, 'bytes' | 'etag' | 'read'>): Promise<ManifestEntry[]> {
+export async function readEntries(
+  manifest: Pick<StoredObject, 'bytes' | 'etag' | 'read'>,
+  request?: ChargedRequest,
+): Promise<ManifestEntry[]> {
   const content = Buffer.alloc(manifest.bytes);
   let filled = 0;
   for await (const chunk of manifest.read(0, manifest.bytes)) {
     content.set(chunk, filled);
     filled += chunk.byteLength;
   }
+  if (request !== undefined) await takeTurn(request);
   return decodeManifest(content, manifest.etag);
 }
 
@@ -55,7 +60,7 @@ export async function readEntries(manifest: Pick<StoredObject, 'bytes' | 'etag' 
 export async function* entriesOf({ core, resource }: RequestContext, manifest: StoredObject) {
   const release = core.data.manifests.reserve(resource.account, manifest.bytes);
   try {
-    yield* await readEntries(manifest);
+    yield* await readEntries(manifest, { core, resource });
   } finally {
     release();
   }

@@ -6,6 +6,7 @@ import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
 import type { CommitIds, UploadTarget } from '../../data/object-data.ts';
 import type { LargeObject, Segment, StoredObject } from '../../data/stored-object.ts';
 import type { ObjectCore } from '../context.ts';
+import { pacedChunks } from '../pacing.ts';
 import { SegmentError } from './segments.ts';
 
 /** Smaller segments are written again, or the copy would be read in as many small pieces for its whole life. */
@@ -27,18 +28,20 @@ export async function canShareSegments(bytes: number, large: LargeObject): Promi
 }
 
 export function shareSegments<Result extends object>(
-  { data }: ObjectCore,
+  core: ObjectCore,
   target: UploadTarget,
   source: StoredObject,
   commit: (content: NewContent & CommitIds & { readonly etag: string }) => Promise<Result | Refused>,
 ): Promise<Result | Refused> {
+  const { data } = core;
+  const read = (object: StoredObject) => pacedChunks({ core, resource: target }, object.read(0, object.bytes));
   const md5 = source.bytes <= MAX_MD5_BYTES ? createHash('md5') : null;
   let count = 0;
   async function* pieces(): AsyncGenerator<NewPiece> {
     for await (const segment of source.large!.segments()) {
       const { key, object } = segment;
       if (!isShareable(segment)) throw new SegmentError(key!, 'is a segment that has changed');
-      if (md5 !== null) for await (const chunk of object.read(0, object.bytes)) md5.update(chunk);
+      if (md5 !== null) for await (const chunk of read(object)) md5.update(chunk);
       yield* data.reader.pieces(object.record!, holderOf(objectKey(key!)));
       count++;
     }

@@ -1,4 +1,5 @@
 /** Copies a range of an object into a part. If the range consists of whole pieces, the part shares their blocks. */
+
 import { createHash } from 'node:crypto';
 import type { PieceCalls, Refused } from '../../calls.ts';
 import { type Conditions, evaluateConditions } from '../../core/conditions.ts';
@@ -11,6 +12,7 @@ import type { StoredObject } from '../../data/stored-object.ts';
 import { versionKey } from '../../version-codec.ts';
 import { confirmAuthorized, openOther } from '../context.ts';
 import { getObject, targetOf } from '../objects.ts';
+import { pacedChunks } from '../pacing.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
 import { openVersion } from '../versions.ts';
 import { checkPart, type OpenUpload, putPart, type StoredPart } from './uploads.ts';
@@ -65,7 +67,7 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
     return { ...unlessRefused<StoredPart>(shared), source };
   const checksum = copy.createChecksum?.();
   async function* body() {
-    for await (const chunk of source.read(range.start, range.end)) {
+    for await (const chunk of pacedChunks(upload.context, source.read(range.start, range.end))) {
       copy.progress?.();
       checksum?.update(chunk);
       yield chunk;
@@ -115,7 +117,7 @@ async function digestsOf(upload: OpenUpload, copy: PartCopy, source: StoredObjec
     if (algorithm === stored?.algorithm) return { etag: source.etag, checksum: stored };
   }
   const [md5, hasher] = [createHash('md5'), copy.createChecksum?.()];
-  for await (const chunk of source.read(range.start, range.end)) {
+  for await (const chunk of pacedChunks(upload.context, source.read(range.start, range.end))) {
     copy.progress?.();
     md5.update(chunk);
     hasher?.update(chunk);
