@@ -150,11 +150,6 @@ export const FEATURES = {
 
 export type Feature = keyof typeof FEATURES;
 
-/** The features that have the same level as `Known`. */
-export type FeatureAtLevelOf<Known extends Feature> = {
-  [Each in Feature]: (typeof FEATURES)[Each] extends (typeof FEATURES)[Known] ? Each : never;
-}[Feature];
-
 /** Returns true if a cluster at `level` may use the feature. */
 export function supports(level: number, feature: Feature): boolean {
   return level >= FEATURES[feature];

@@ -4,16 +4,7 @@
  * There is no handover, because the next owner reads the log.
  */
 
-import {
-  ArchipelagoError,
-  assert,
-  type Epoch,
-  FEATURES,
-  type Generation,
-  type Log,
-  supports,
-  type VolumeId,
-} from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Generation, type Log, type VolumeId } from '../../base/index.ts';
 import { OpenTable, type TableState } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
@@ -118,15 +109,6 @@ export class IndexOwner {
     name: Name,
     request: Parameters<IndexCalls[Name]>[0],
   ): Promise<Awaited<ReturnType<IndexCalls[Name]>>> {
-    if ((name === 'stamp' || name === 'once') && !supports(this.context.level(), 'receipts')) {
-      throw new ArchipelagoError(
-        'unavailable',
-        `node ${this.context.node} has not applied feature level ${FEATURES.receipts} yet`,
-        {
-          hint: 'try again',
-        },
-      );
-    }
     const owned = await this.ensureOpen(false);
     const call = owned.calls[name] as (request: unknown) => ReturnType<IndexCalls[Name]>;
     const result = call(request);
