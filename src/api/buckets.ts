@@ -6,9 +6,17 @@ import type { Infer, Operations, Zod } from './operation.ts';
 const MAX_PAGE_ROWS = 400;
 const MAX_NAME_LENGTH = 1024;
 
+export const publicFlag = (z: Zod) =>
+  z.boolean().nullable().describe('its policy or ACL admits every client or every user; null if unknown');
+
 export type BucketView = Infer<typeof bucketView>;
 const bucketView = (z: Zod) =>
-  z.object({ name: z.string(), objects: z.number(), bytes: z.number().describe('the sum of the object sizes') });
+  z.object({
+    name: z.string(),
+    objects: z.number(),
+    bytes: z.number().describe('the sum of the object sizes'),
+    public: publicFlag(z).exactOptional(),
+  });
 
 export type ObjectEntryView = Infer<typeof objectEntryView>;
 const objectEntryView = (z: Zod) =>

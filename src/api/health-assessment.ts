@@ -1,16 +1,18 @@
 /** The one health assessment: facts in, coded findings out. It is pure, and runs in nodes, the CLI and browsers. */
 import { type HealthFinding, type HealthView, MAX_AFFECTED, votersOf } from './health.ts';
+import { checkClocks } from './health-clock-rules.ts';
 import { HEALTH_CODES, SEVERITIES } from './health-codes.ts';
 import { checkData } from './health-data-rules.ts';
 import type { HealthFacts } from './health-facts.ts';
 import { checkGaps } from './health-gap-rules.ts';
+import { checkGateways } from './health-gateway-rules.ts';
 import { checkIo } from './health-io-rules.ts';
 import { checkMembers } from './health-member-rules.ts';
 import { checkProbes } from './health-probe-rules.ts';
 import type { HealthProblem } from './health-problem.ts';
 import { checkWorkers } from './health-worker-rules.ts';
 
-const RULES = [checkMembers, checkProbes, checkIo, checkData, checkWorkers, checkGaps];
+const RULES = [checkMembers, checkClocks, checkProbes, checkGateways, checkIo, checkData, checkWorkers, checkGaps];
 const CODES = Object.keys(HEALTH_CODES);
 
 const STARTING: HealthProblem = {

@@ -25,6 +25,7 @@ export async function healthOf(cluster: ClusterView, request: AdminRequest, nowM
   return assessHealth({
     nowMs,
     cluster,
+    clocks: typeof diagnostics === 'string' ? [] : diagnostics.nodes,
     summary,
     scrub,
     schedules,

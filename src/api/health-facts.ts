@@ -2,6 +2,7 @@
 import type { ClusterView, SummaryView } from './cluster.ts';
 import type { NodeDiagnostics } from './diagnostics.ts';
 import type { GcView } from './gc.ts';
+import type { ClockReading } from './health-clock-rules.ts';
 import type { ScheduleView } from './schedules.ts';
 import type { ScrubView } from './scrub.ts';
 
@@ -15,6 +16,8 @@ export interface HealthFacts {
   readonly isLagging?: boolean;
   /** The nodes whose leases the leader has not expired. One late heartbeat of theirs is no finding. */
   readonly liveNodes?: ReadonlySet<string>;
+  /** Of the nodes that have responded. */
+  readonly clocks?: readonly ClockReading[];
   readonly isIndexDoubtful?: boolean;
   readonly isRestoreUnconfirmed?: boolean;
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;

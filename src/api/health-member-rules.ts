@@ -37,10 +37,12 @@ function startHint(nodes: readonly NodeView[]): string {
 function checkQuorum(cluster: ClusterView, isLagging: boolean): HealthProblem | false {
   if (cluster.quorum && !isLagging) return false;
   const { all, up, down, needed } = votersOf(cluster);
-  const consequence =
+  const volumes =
     cluster.level < SEAL_LEVEL
       ? 'Client I/O is blocked, and no volume can be created, changed or moved.'
       : 'No volume can be created, changed or moved, and none can fail over.';
+  const hasObjects = cluster.objectIndex !== undefined && cluster.objectIndex.state !== 'unused';
+  const consequence = hasObjects ? `${volumes} Objects are unavailable.` : volumes;
   if (up >= needed)
     return {
       code: 'no-leader',

@@ -54,7 +54,7 @@ export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): R
 }
 
 /** Returns one probe of each node that has reported it, with the node's name. */
-function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates'>>({ nodes }: ClusterView, key: Key) {
+export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates'>>({ nodes }: ClusterView, key: Key) {
   return nodes.flatMap(({ name, probes }) => (probes === undefined ? [] : [{ ...probes[key], name }]));
 }
 
@@ -146,6 +146,13 @@ function checkOsds({ store: { downOsds = [] } }: ClusterView): HealthProblem | f
   }));
 }
 
+/** A node without probes may have a working gateway. */
+export function mayServeObjects({ nodes }: ClusterView): boolean {
+  return nodes.some(({ up, probes }) =>
+    probes === undefined ? up : probes.gateway.servingProcesses > 0 && probes.gateway.notReady === undefined,
+  );
+}
+
 function checkProcesses(cluster: ClusterView): RuleResults {
   const isFaulty = ({ state }: { state: string }) => state in FAULTS;
   const where = (probes: readonly { name: string; state: string }[]) =>
@@ -155,10 +162,7 @@ function checkProcesses(cluster: ClusterView): RuleResults {
   const gateways = probesOf(cluster, 'gateway');
   const fronts = probesOf(cluster, 'front');
   const outdated = fronts.filter((front) => front.outdated);
-  // A node without probes may have a working gateway.
-  const mayServe =
-    gateways.some(({ servingProcesses }) => servingProcesses > 0) ||
-    cluster.nodes.some(({ up, probes }) => up && probes === undefined);
+  const mayServe = mayServeObjects(cluster);
   return [
     problemOf('data-process-failing', 'node', probesOf(cluster, 'dataProcess').filter(isFaulty), (nodes) => ({
       message: `The data process fails on ${where(nodes)}. Client I/O is stalled there.${causeOf(nodes)}`,

@@ -1,4 +1,5 @@
-/** The current and recent I/O load of the cluster, its nodes and its volumes. */
+/** The current and recent I/O load of the cluster, its nodes, its volumes and its object storage. */
+import { publicFlag } from './buckets.ts';
 import { timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { nameOnly } from './volumes.ts';
@@ -64,18 +65,51 @@ const loadHistoryView = (z: Zod) =>
     missing: z.array(z.string()).describe('nodes that did not report in time, or run a version before 0.5.0'),
   });
 
+export type ObjectRates = Infer<typeof objectRates>;
+const objectRates = (z: Zod) =>
+  z.object({
+    requestsPerSecond: z.number(),
+    errorsPerSecond: z.number().describe('faults of the server, without limits and unsupported requests'),
+    readBytesPerSecond: z.number().describe('response bodies'),
+    writeBytesPerSecond: z.number().describe('request bodies'),
+    latencyMs: z.number().nullable().describe('the mean duration of a request with its transfer; null without any'),
+  });
+
+export type ObjectLoadView = Infer<typeof objectLoadView>;
+const objectLoadView = (z: Zod) =>
+  z.object({
+    time: timestamp(z),
+    total: objectRates(z),
+    nodes: z.array(objectRates(z).extend({ name: z.string() })).describe('those that run an object gateway'),
+    accounts: z.array(objectRates(z).extend({ name: z.string() })).describe('busiest first, up to 100'),
+    buckets: z
+      .array(objectRates(z).extend({ account: z.string(), name: z.string(), public: publicFlag(z) }))
+      .exactOptional()
+      .describe('busiest first, up to 20; only for admins'),
+    missing: z.array(z.string()).describe('nodes that did not report in time, or run a version before 0.6.0'),
+  });
+
+const loadQuery = (z: Zod) =>
+  z.strictObject({
+    limit: z.coerce.number().int().min(1).max(MAX_LOAD_VOLUMES).default(DEFAULT_LOAD_VOLUMES),
+    sort: z.enum(LOAD_ORDERS).default('iops').describe('what counts as busy; `latency` is the mean'),
+  });
+
 export const loadOperations = {
   clusterLoad: {
     route: 'GET /v1/load',
     summary: 'Show the IOPS, throughput and latency of the cluster, its nodes and its busiest volumes; needs no quorum',
     role: 'reader',
-    query: (z) =>
-      z.strictObject({
-        limit: z.coerce.number().int().min(1).max(MAX_LOAD_VOLUMES).default(DEFAULT_LOAD_VOLUMES),
-        sort: z.enum(LOAD_ORDERS).default('iops').describe('what makes a volume busy; `latency` is the mean'),
-      }),
+    query: loadQuery,
     response: loadView,
     olderNodeHint: 'upgrade it, or select another node with --node NAME',
+  },
+  objectLoad: {
+    route: 'GET /v1/load/objects',
+    summary: 'Show the S3 and Swift traffic of the gateways, and the busiest accounts and buckets; needs no quorum',
+    role: 'reader',
+    query: loadQuery,
+    response: objectLoadView,
   },
   loadHistory: {
     route: 'GET /v1/load/history',

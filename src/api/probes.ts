@@ -20,8 +20,13 @@ const gatewayProbe = (z: Zod) =>
     url: z.string().nullable().describe('null without `objects.listen`'),
     processes: z.number().describe('the configured number'),
     servingProcesses: z.number(),
-    requestsPerSecond: z.number().nullable().describe('a recent average; null if unknown'),
+    requestsPerSecond: z.number().nullable().describe('a recent average, without health checks; null if unknown'),
     errorsPerSecond: z.number().nullable().describe('of those, the responses with a status of 500 or more'),
+    notReady: z.string().exactOptional().describe('why running processes cannot serve requests; since 0.6.0'),
+    lastMinute: z
+      .object({ requests: z.number(), failures: z.number() })
+      .exactOptional()
+      .describe('failures are faults of the server, without limits and unsupported requests; since 0.6.0'),
     error: cause(z),
   });
 

@@ -146,6 +146,8 @@ export const FEATURES = {
   clusterDevices: 6,
   /** The registry refuses a command that would store an invalid record, instead of stopping the node. */
   commandRollback: 6,
+  /** Every node reports its object traffic by account and bucket. */
+  objectLoad: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -5,6 +5,7 @@ import { type Feature, type FeatureCheck, featureCheck } from '../base/index.ts'
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { OperationStatistics } from '../gateway/object-http/monitor.ts';
+import type { TrafficOrder, TrafficReport } from '../gateway/object-http/traffic.ts';
 import type { DamageCommand, DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../objects/index.ts';
 import type { DamageEntry, User, VolumeRecord } from '../registry/index.ts';
 import { type Caller, method, type None } from '../rpc/index.ts';
@@ -29,6 +30,8 @@ export const GATEWAY_CONTROL = {
     >(LOOKUP),
     /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
     level: method<{ feature?: Feature }, number>(LOOKUP),
+    /** Returns why the node cannot serve objects, or null. It needs no quorum. */
+    readiness: method<None, string | null>({ timeoutMs: 4000, idempotent: true }),
     /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */
     takeRequests: method<{ budget: string }, RequestGrant>({ timeoutMs: Number.POSITIVE_INFINITY }),
     /** An upload that heals a block waits for this call, and continues after its timeout. */
@@ -68,6 +71,8 @@ export const OBJECT_GATEWAY = {
     /** Responds once the owner of the object index has all generations that no upload is using. */
     releaseGenerations: method<None>({ timeoutMs: 1000, idempotent: true }),
     probe: method<None, GatewaySample>(ESSENTIAL),
+    /** Must follow the response to `start`. */
+    traffic: method<{ order: TrafficOrder }, TrafficReport>({ timeoutMs: 2000, idempotent: true }),
     /** Fails with `unavailable` until the gateway listens. */
     statistics: method<None, GatewayStatistics>({ timeoutMs: 1000, idempotent: true }),
     /**
@@ -95,6 +100,10 @@ export interface GatewaySample {
   /** The requests that have ended since the process started, and those of them with a status of 500 or more. */
   readonly requests: number;
   readonly errors: number;
+  /** The requests that have failed by a fault of the server. */
+  readonly failures: number;
+  /** The result of the readiness checks of load balancers. */
+  readonly indexProblem: string | null;
   readonly certificates: CertificateProbe[];
 }
 

@@ -18,6 +18,7 @@ import {
 import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
+import type { TrafficOrder, TrafficReport } from '../gateway/object-http/traffic.ts';
 import type { BlockSearch, GcProgress } from '../mapper/index.ts';
 import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences, UserRoles } from '../objects/index.ts';
 import type {
@@ -399,6 +400,12 @@ export const NODE_METHODS = {
     ...SMALL_QUERY,
     timeoutMs: 3000,
     level: FEATURES.diagnostics,
+  }),
+  /** Returns null if the node runs no object gateway. Also called below its level, where an older node is missing. */
+  objectLoad: method<{ order: TrafficOrder }, TrafficReport | null>({
+    ...QUERY,
+    timeoutMs: 2000,
+    level: FEATURES.objectLoad,
   }),
   /** Returns a recent assessment, or null while the node is starting. */
   health: method<None, HealthView | null>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: FEATURES.sharedHealth }),

@@ -30,6 +30,13 @@ const fullStore = (change: Partial<NodeProbes>) =>
 const failedIo = (...names: string[]) => ({
   ioErrors: names.map((name) => ({ kind: 'volume' as const, name, code: 'corrupt' })),
 });
+const NOT_READY = { gateway: { ...PROBES.gateway, notReady: 'the node has no lease' } };
+const failed = (failures: number, requests: number) => ({
+  gateway: { ...PROBES.gateway, lastMinute: { requests, failures } },
+});
+const clocks = (...offsetsMs: number[]) => ({
+  clocks: offsetsMs.map((clockOffsetMs, at) => ({ name: `n${at + 1}`, clockOffsetMs, roundTripMs: 100 })),
+});
 const summary = (change: object) => ({ summary: { ...HEALTHY.summary, ...change } });
 
 function schedule(change: Partial<ScheduleView>, run = {}) {
@@ -138,6 +145,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['critical object-index-failing', 'doubtful', { isIndexDoubtful: true }],
   ['warning gateway-failing', 'n2 (unresponsive)', probes({}, HUNG)],
   ['critical gateway-failing', 'No gateway', probes(HUNG, HUNG)],
+  ['warning gateway-not-ready', 'node n2. Its requests fail. Cause: the node has no lease', probes({}, NOT_READY)],
+  ['critical gateway-failing, critical gateway-not-ready', 'No gateway', probes(HUNG, NOT_READY)],
+  ['warning gateway-errors', 'node n2 (90%)', probes(failed(0, 100), failed(9, 10))],
+  ['critical gateway-errors', 'n1 (50%)', probes(failed(5, 10))],
+  ['warning clock-skew', 'node n1 is 3600 s ahead.', clocks(0, -3_600_000, -3_600_020)],
   ['critical certificate-expired', 'nbd on n1', certificate(day(0))],
   ['warning certificate-expiring', '2026-02-13', certificate(day(13))],
   ['warning certificate-unusable', 'no key', certificate(day(99), { error: 'no key' })],
@@ -227,6 +239,8 @@ it.each(FAULTS)('reports %s: %s', (expected, text, facts) => {
 it.each<[string, Partial<HealthFacts>]>([
   ['three nodes', {}],
   ['one node', nodes({})],
+  ['few or rare server errors', probes(failed(4, 4), failed(49, 1000))],
+  ['a clock offset within the error of its measurement', clocks(0, 0, 1100)],
   ['one late heartbeat', { ...nodes({}, { lease: false }), liveNodes: new Set(['n1', 'n2']) }],
   ['one slow call to the store', store({ silent: true })],
   ['free space that only other nodes have measured', store({ location: '', availableBytes: null })],

@@ -18,6 +18,7 @@ export const RELAYED_METHODS = [
   'load',
   'loadHistory',
   'measure',
+  'objectLoad',
   'releaseGenerations',
   'settle',
   'stats',

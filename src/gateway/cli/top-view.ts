@@ -1,26 +1,28 @@
 /** Renders the cluster's load as text, for a terminal of a given size or for a pipe. */
-import type { LoadView, Rates } from '../../api/admin.ts';
-import type { LOAD_ORDERS } from '../../api/load.ts';
+import type { LoadView, ObjectLoadView, Rates } from '../../api/admin.ts';
 import type { ScreenLine } from '../../terminal/screen.ts';
 import { formatSize } from '../../terminal/sizes.ts';
-import { shorten, visible, width } from '../../terminal/text.ts';
+import { shorten } from '../../terminal/text.ts';
+import { objectLines } from './top-objects.ts';
+import {
+  type Column,
+  chooseColumns,
+  formatIops,
+  formatLatency,
+  MIN_NAME_COLUMNS,
+  missingLines,
+  NOTHING,
+  type Order,
+  type Size,
+  tableLines,
+} from './top-tables.ts';
 
-export type Order = (typeof LOAD_ORDERS)[number];
-
-interface Size {
-  readonly columns: number;
-  readonly rows: number;
-}
+/** A node before 0.6.0 reports no `objects`. */
+export type TopView = LoadView & { readonly objects?: ObjectLoadView };
 
 const UNLIMITED: Size = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
-const NOTHING = '-';
-const GAP = 2;
-/** Columns are dropped before names are shortened to less than this. */
-const MIN_NAME_COLUMNS = 16;
-/** The nodes get at most this part of the rows. */
+/** Unless everything fits, the nodes get at most this part of the rows. */
 const NODES_PART = 1 / 3;
-/** More nodes without a report are only counted. */
-const MAX_NAMED_NODES = 3;
 
 const LOAD_OF: Record<Order, (rates: Rates) => number> = {
   iops: (rates) => rates.readIops + rates.writeIops,
@@ -34,17 +36,7 @@ interface Row extends Rates {
   readonly clients?: number;
 }
 
-interface Column {
-  readonly title: string;
-  /** The minimum, so that columns stay in place while their values change. */
-  readonly width: number;
-  /** A narrow terminal loses the column with the lowest priority first. */
-  readonly priority: number;
-  readonly order?: Order;
-  readonly text: (row: Row) => string;
-}
-
-const COLUMNS: readonly Column[] = [
+const COLUMNS: readonly Column<Row>[] = [
   { title: 'R-IOPS', width: 6, priority: 9, order: 'iops', text: (row) => formatIops(row.readIops) },
   { title: 'W-IOPS', width: 6, priority: 9, order: 'iops', text: (row) => formatIops(row.writeIops) },
   { title: 'OTHER', width: 5, priority: 1, text: (row) => formatIops(row.otherIops) },
@@ -56,73 +48,41 @@ const COLUMNS: readonly Column[] = [
 ];
 
 /** These follow the others, so that the tables of nodes and volumes line up. */
-const VOLUME_COLUMNS: readonly Column[] = [
+const VOLUME_COLUMNS: readonly Column<Row>[] = [
   { title: 'OWNER', width: 5, priority: 4, text: (row) => shorten(row.owner ?? NOTHING, MIN_NAME_COLUMNS) },
   { title: 'CLIENTS', width: 7, priority: 2, text: (row) => String(row.clients ?? NOTHING) },
 ];
 
 /** Returns at most `size.rows` lines. They exceed `size.columns` only if even one column does not fit. */
-export function loadLines(view: LoadView, order: Order, size = UNLIMITED): ScreenLine[] {
-  const maxNodes = Math.floor(size.rows * NODES_PART);
+export function loadLines(view: TopView, order: Order, size = UNLIMITED): ScreenLine[] {
+  // Objects get half of the rows, and those that the volumes leave.
+  const rows = Math.max(Math.floor(size.rows / 2), size.rows - volumeLines(view, order, size).length);
+  const objects = view.objects === undefined ? [] : objectLines(view.objects, order, { ...size, rows });
+  return [...volumeLines(view, order, { ...size, rows: size.rows - objects.length }), ...objects];
+}
+
+function volumeLines(view: LoadView, order: Order, size: Size): ScreenLine[] {
+  const spareRows = size.rows - view.volumes.length - 4 - Math.min(1, view.missing.length);
+  const maxNodes = view.nodes.length <= spareRows ? spareRows : Math.floor(size.rows * NODES_PART);
   const busiest = view.nodes.toSorted((a, b) => LOAD_OF[order](b) - LOAD_OF[order](a));
   const nodes = view.nodes.length <= maxNodes ? view.nodes : busiest.slice(0, maxNodes);
   const nodeRows = [...nodes, { name: nodes === view.nodes ? 'total' : `all ${view.nodes.length}`, ...view.total }];
-  const warnings = view.missing.length === 0 ? [] : [missingText(view.missing)];
+  const warnings = missingLines(view.missing, 'the I/O', size.columns);
   const volumes = view.volumes.slice(0, Math.max(0, size.rows - warnings.length - nodeRows.length - 3));
-  const { nameWidth, columns } = chooseColumns([...nodeRows, ...volumes], order, size.columns);
-  const table = (title: string, rows: readonly Row[], shown: readonly Column[]): ScreenLine[] => {
-    const line = (name: string, cell: (column: Column) => string) => {
-      const short = shorten(visible(name), nameWidth);
-      const cells = shown.map((column) => cell(column).padStart(column.width + GAP));
-      return short + ' '.repeat(nameWidth - width(short)) + cells.join('');
-    };
-    const header: ScreenLine = { text: line(title, (column) => column.title), isHeader: true };
-    return [header, ...rows.map((row) => ({ text: line(row.name, (column) => column.text(row)) }))];
-  };
+  const { nameWidth, columns } = chooseColumns(
+    'VOLUME',
+    [...COLUMNS, ...VOLUME_COLUMNS],
+    [...nodeRows, ...volumes],
+    order,
+    size.columns,
+  );
   const nodeColumns = columns.filter(({ title }) => COLUMNS.some((column) => column.title === title));
   return [
-    ...warnings.map((text) => ({ text: shorten(visible(text), size.columns) })),
-    ...table('NODE', nodeRows, nodeColumns),
+    ...warnings,
+    ...tableLines('NODE', nodeRows, nodeColumns, nameWidth),
     { text: '' },
     ...(view.volumes.length === 0
       ? [{ text: shorten('No client is attached to any volume.', size.columns) }]
-      : table('VOLUME', volumes, columns)),
+      : tableLines('VOLUME', volumes, columns, nameWidth)),
   ].slice(0, size.rows);
-}
-
-function missingText(nodes: readonly string[]): string {
-  const whose = nodes.length === 1 ? 'its' : 'their';
-  const names = nodes.length > MAX_NAMED_NODES ? `${nodes.length} nodes` : nodes.join(', ');
-  return `No report from ${names}: the I/O of ${whose} clients is not counted.`;
-}
-
-/** Drops columns, never those of the sort order, until the names have enough space. */
-function chooseColumns(
-  rows: readonly Row[],
-  order: Order,
-  available: number,
-): { nameWidth: number; columns: Column[] } {
-  const longest = Math.max('VOLUME'.length, ...rows.map(({ name }) => width(visible(name))));
-  let columns = [...COLUMNS, ...VOLUME_COLUMNS].map((column) => ({
-    ...column,
-    width: Math.max(column.width, ...rows.map((row) => column.text(row).length)),
-  }));
-  const remaining = () => available - columns.reduce((sum, column) => sum + column.width + GAP, 0);
-  while (remaining() < Math.min(longest, MIN_NAME_COLUMNS) && columns.some((column) => column.order !== order)) {
-    const lowest = Math.min(...columns.flatMap((column) => (column.order === order ? [] : column.priority)));
-    columns = columns.filter((column) => column.order === order || column.priority > lowest);
-  }
-  return { nameWidth: Math.max(1, Math.min(longest, remaining())), columns };
-}
-
-function formatIops(iops: number): string {
-  if (iops < 9999.5) return String(iops < 1 ? iops : Math.round(iops));
-  if (iops < 999_500) return `${(iops / 1000).toPrecision(3)}k`;
-  return `${(iops / 1_000_000).toFixed(2)}M`;
-}
-
-function formatLatency(latencyMs: number | null): string {
-  if (latencyMs === null) return NOTHING;
-  if (latencyMs < 999.5) return `${latencyMs < 1 ? latencyMs.toFixed(2) : latencyMs.toPrecision(3)}ms`;
-  return `${(latencyMs / 1000).toFixed(1)}s`;
 }

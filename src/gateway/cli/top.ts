@@ -1,32 +1,33 @@
-/** `archipelago top`: the I/O load of nodes and volumes, live on a terminal or as one sample. */
+/** `archipelago top`: the I/O load of nodes, volumes and object storage, live on a terminal or as one sample. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { LoadView } from '../../api/admin.ts';
 import { DEFAULT_LOAD_VOLUMES, LOAD_ORDERS, MAX_LOAD_VOLUMES } from '../../api/load.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { hasScreen, Screen } from '../../terminal/screen.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { loadLines, type Order } from './top-view.ts';
+import type { Order } from './top-tables.ts';
+import { loadLines, type TopView } from './top-view.ts';
 
 const REFRESH_MS = 1000;
 /** A node responds within three seconds, whatever the other nodes do. */
 const TIMEOUT_MS = 5000;
 const ORDER_KEYS: Readonly<Record<string, Order>> = { i: 'iops', t: 'throughput', l: 'latency' };
 
-type Sample = (order: Order, signal?: AbortSignal) => Promise<LoadView>;
+type Sample = (order: Order, signal?: AbortSignal) => Promise<TopView>;
 
 export function addTopCommand(program: Command, session: CliSession): void {
   addLeaf<{ sort: Order; limit: number; once?: true }>(program, session, {
     usage: 'top',
-    summary: 'Show the IOPS, throughput and latency of nodes and of the busiest volumes',
+    summary: 'Show the load of nodes, and the busiest volumes, accounts and buckets',
     details:
       'On a terminal, the display refreshes every second: press i, t or l to sort by IOPS, throughput or latency, ' +
       'and q to quit. In a pipe or with --json, the command prints one sample of about a second. A node shows the ' +
       'I/O of the clients that are attached to it. OTHER counts flush, trim and write-zeroes requests. R-LAT and ' +
-      'W-LAT are mean latencies, and P99 covers reads and writes.',
+      'W-LAT are mean latencies, and P99 covers reads and writes. Object traffic is the average of the last ten ' +
+      'seconds, and ERR/S counts server errors. Only admins see buckets, and which of them are public.',
     options: [
-      new Option('--sort <order>', 'what makes a volume busy').choices(LOAD_ORDERS).default('iops'),
-      new Option('--limit <count>', `show at most this many volumes, up to ${MAX_LOAD_VOLUMES}`)
+      new Option('--sort <order>', 'what counts as busy').choices(LOAD_ORDERS).default('iops'),
+      new Option('--limit <count>', `show at most this many rows of each list, up to ${MAX_LOAD_VOLUMES}`)
         .argParser(parseLimit)
         .default(DEFAULT_LOAD_VOLUMES),
       new Option('--once', 'print one sample, also on a terminal'),
@@ -34,8 +35,18 @@ export function addTopCommand(program: Command, session: CliSession): void {
     examples: ['top', 'top --sort latency --once', 'top --limit 5 --json'],
     async run({ options: { sort, limit, once }, client, clock, asJson }) {
       // The node is located for each sample, so that the display survives its failure.
-      const sample: Sample = async (order, signal) =>
-        (await client()).request('clusterLoad', { query: { limit, sort: order } }, { timeoutMs: TIMEOUT_MS, signal });
+      const sample: Sample = async (order, signal) => {
+        const { request } = await client();
+        const [input, options] = [{ query: { limit, sort: order } }, { timeoutMs: TIMEOUT_MS, signal }];
+        const [volumes, objects] = await Promise.all([
+          request('clusterLoad', input, options),
+          request('objectLoad', input, options).catch((error: ArchipelagoError) =>
+            // A node before 0.6.0 lacks the route.
+            error.code === 'not-found' ? null : Promise.reject(error),
+          ),
+        ]);
+        return { ...volumes, ...(objects && { objects }) };
+      };
       const view = await sample(sort);
       if (asJson || once || !hasScreen()) {
         const lines = loadLines(view, sort).map(({ text }) => text);
@@ -62,9 +73,9 @@ class LiveTop {
   private wake = new AbortController();
   private order: Order;
   /** A failure replaces the figures, which would otherwise look current. */
-  private latest: LoadView | ArchipelagoError;
+  private latest: TopView | ArchipelagoError;
 
-  constructor(sample: Sample, clock: Clock, order: Order, first: LoadView) {
+  constructor(sample: Sample, clock: Clock, order: Order, first: TopView) {
     this.sample = sample;
     this.clock = clock;
     this.order = order;

@@ -3,6 +3,7 @@ import { type Clock, type TimingStatistics, Timings } from '../../base/index.ts'
 import type { RequestTrace } from '../../objects/index.ts';
 import type { AccessLog } from './access-log.ts';
 import { DeletedNames } from './logged-names.ts';
+import { TrafficMeter } from './traffic.ts';
 
 /** One request. The server updates it until the response has ended. */
 export class RequestRecord implements RequestTrace {
@@ -23,6 +24,9 @@ export class RequestRecord implements RequestTrace {
   /** The bytes of the bodies so far, without headers and framing. */
   receivedBytes = 0;
   sentBytes = 0;
+  /** The part of them that the traffic meter has counted. */
+  meteredReceivedBytes = 0;
+  meteredSentBytes = 0;
   account: string | null = null;
   resource: RequestTrace['resource'] = null;
   copy: RequestTrace['copy'] = null;
@@ -58,8 +62,9 @@ class OperationTotals {
 }
 
 export class RequestMonitor {
-  /** The requests that have ended, and the server errors among them. */
-  readonly ended = { requests: 0, errors: 0 };
+  /** The requests that have ended, without health checks, and the server errors among them. */
+  readonly ended = { requests: 0, errors: 0, failures: 0 };
+  readonly traffic: TrafficMeter;
   private readonly clock: Clock;
   private readonly accessLog: Pick<AccessLog, 'write'> | null;
   private readonly operations = new Map<string, OperationTotals>();
@@ -67,6 +72,9 @@ export class RequestMonitor {
   constructor(clock: Clock, accessLog: Pick<AccessLog, 'write'> | null = null) {
     this.clock = clock;
     this.accessLog = accessLog;
+    this.traffic = new TrafficMeter(clock, () =>
+      [...this.operations.values()].flatMap(({ inFlight }) => [...inFlight.keys()]),
+    );
   }
 
   start(record: RequestRecord): void {
@@ -81,12 +89,15 @@ export class RequestMonitor {
     const outcome = record.aborted ? 'aborted' : String(record.status);
     totals.inFlight.delete(record);
     totals.requests[outcome] = (totals.requests[outcome] ?? 0) + 1;
-    this.ended.requests++;
-    if (Number(outcome) >= 500) this.ended.errors++;
     totals.latency.add(0, durationMs);
     totals.receivedBytes += record.receivedBytes;
     totals.sentBytes += record.sentBytes;
     this.accessLog?.write(record, durationMs);
+    if (record.operation === 'healthcheck') return;
+    this.traffic.count(record, durationMs);
+    this.ended.requests++;
+    if (Number(outcome) >= 500) this.ended.errors++;
+    if (record.hasFailed) this.ended.failures++;
   }
 
   statistics(): OperationStatistics[] {

@@ -41,6 +41,7 @@ import { drainCandidates } from '../../services/nodes/drain-candidates.ts';
 import { DrainedLeader } from '../../services/nodes/drained-leader.ts';
 import { StatusReporter } from '../../services/nodes/status.ts';
 import { ObjectGateway } from '../../services/object-gateway/gateway.ts';
+import { NodeReadiness } from '../../services/object-gateway/node-readiness.ts';
 import type { Prober } from '../../services/probes/prober.ts';
 import { ClientNotes } from '../../services/volumes/client-notes.ts';
 import { activateDataProcess } from './activation.ts';
@@ -142,7 +143,9 @@ export class Components {
       started: (channel) => activateDataProcess(this, channel),
     });
     this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
-    this.objectGateway = new ObjectGateway({ ...shared, barrier }, (command) => propose<typeof command.type>(command));
+    this.objectGateway = new ObjectGateway({ ...shared, barrier }, this.createReadiness(), (command) =>
+      propose<typeof command.type>(command),
+    );
     this.liveness = new NodeLiveness({
       ...shared,
       leases: () => this.leases,
@@ -195,6 +198,17 @@ export class Components {
   private membershipChanged(): void {
     this.addresses.membersChanged();
     this.membership.membersChanged();
+  }
+
+  private createReadiness(): NodeReadiness {
+    return new NodeReadiness({
+      node: this.config.name,
+      hasLease: this.isReady,
+      voters: () => this.raft.status().voters,
+      isConnected: (node) => this.links.isConnected(node),
+      store: () => this.prober?.storeState().state ?? 'unknown',
+      clocks: (nodes) => this.diagnostics.clocks(nodes),
+    });
   }
 
   private createMountCheck(): MountCheck {

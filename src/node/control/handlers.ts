@@ -17,6 +17,7 @@ import { healthHandlers } from '../../services/health/handlers.ts';
 import type { HealthMonitor } from '../../services/health/monitor.ts';
 import { jobHandlers } from '../../services/jobs/handlers.ts';
 import { type ClusterOptions, clusterHandlers } from '../../services/nodes/handlers.ts';
+import { objectLoadHandlers } from '../../services/object-gateway/load.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules/handlers.ts';
 import { scrubHandlers } from '../../services/scrub/handlers.ts';
 import { siteHandlers } from '../../services/site/handlers.ts';
@@ -51,6 +52,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...guardAccounts(cluster, { ...volumeHandlers(cluster, options), ...cloneHandlers(cluster, options) }),
     ...lockHandlers(cluster),
     ...load,
+    ...objectLoadHandlers(cluster, options.files),
     ...volumeListHandlers(cluster, load.clusterLoad),
     ...groupSnapshotHandlers(cluster),
     ...ioLimitHandlers(cluster),

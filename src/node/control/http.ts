@@ -15,7 +15,8 @@ import type { Components } from './components.ts';
 export async function serveHttp(node: Components): Promise<void> {
   const { config, raft, links, services, log } = node;
   const { cluster } = services;
-  const health = new HealthMonitor({ cluster, raft, links, status: () => clusterStatus(cluster, node) });
+  const { clocks } = node.diagnostics;
+  const health = new HealthMonitor({ cluster, raft, links, clocks, status: () => clusterStatus(cluster, node) });
   node.health = health;
   const handlers = services.createAdmin({
     health,

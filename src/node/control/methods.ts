@@ -26,6 +26,7 @@ export function nodeMethods(node: Components): Handlers<NodeMethods> {
       reaches: ({ node: name }) => node.links.isConnected(name),
       findVoters: ({ node: name }) => node.membership?.standingOf(name) ?? { removed: false },
       removeNode: ({ node: name, force }) => node.members.removeForItself(name, force),
+      objectLoad: ({ order }) => node.objectGateway.traffic(order),
       releaseGenerations: () => node.objectGateway.releaseGenerations(),
       heartbeat: (heartbeat) => {
         node.fanout.reports.receive(heartbeat.report);

@@ -27,6 +27,7 @@ import { VERSION } from '../../daemon/version.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
 import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
 import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
+import { Readiness } from '../../gateway/object-http/readiness.ts';
 import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
 import { S3 } from '../../gateway/s3/s3.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
@@ -55,6 +56,7 @@ const tasks = new Tasks();
 let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
   null;
 let rateLimiter: AccountRateLimiter | undefined;
+let readiness: Readiness | undefined;
 let store: NodeStore | undefined;
 const damage: DamageRecord = new DamageRecord((command) => channel.request('changeDamage', command));
 let releaseGenerations = async (): Promise<void> => undefined;
@@ -66,8 +68,10 @@ const handlers: Handlers<GatewayMethods> = {
   probe() {
     // A gateway that only reads must notice a new mount too.
     void store?.pin?.check();
+    listening?.monitor.traffic.sample();
     return {
-      ...(listening?.monitor.ended ?? { requests: 0, errors: 0 }),
+      ...(listening?.monitor.ended ?? { requests: 0, errors: 0, failures: 0 }),
+      indexProblem: readiness?.sample() ?? null,
       certificates: certificatesInUse(systemClock.wallMs()),
     };
   },
@@ -85,6 +89,7 @@ const handlers: Handlers<GatewayMethods> = {
       operations: monitor.statistics(),
     };
   },
+  traffic: ({ order }) => listening!.monitor.traffic.report(order),
   collected: () => store?.closeIdle(),
   damageEntries({ entries }) {
     damage.replace(entries);
@@ -147,7 +152,14 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   disks.resolve(new DiskLayouts({ blockStore, core, files }));
   // `/info` only reports the features, and must work without a quorum.
   const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
-  const handler = eitherProtocol(new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) }), swift);
+  readiness = new Readiness({
+    nodeProblem: () => send('readiness', {}),
+    // A real name would count as an active tenant.
+    lookUp: () => index.look({ account: '', container: null, name: null }),
+    clock: systemClock,
+  });
+  const s3 = new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) });
+  const handler = eitherProtocol(s3, eitherProtocol(readiness, swift));
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
   const monitor = new RequestMonitor(systemClock, accessLog);
   // The server has only the account that a request claims, which must not use up that account's share.

@@ -1,13 +1,15 @@
 /** Operations on the policy and the canned ACL of a bucket. */
 import { aclOf, isPublicEntry, namesAnyAccount, opensToAnyReferrer } from '../auth/acl.ts';
+import type { ObjectCalls } from '../calls.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
 import { parsePolicy } from '../policy/parse.ts';
-import { isPublicPolicy } from '../policy/policy.ts';
+import { isPublicPolicy, type Policy } from '../policy/policy.ts';
 import { checkPrincipals } from '../policy/principals.ts';
 import { putConfiguration } from './configurations.ts';
 import type { ContainerContext } from './containers.ts';
 import { enforce, isVirtual, openOther, withConditionValues } from './context.ts';
+import { withPolicy } from './policy-lookups.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** Throws `InvalidPolicy`. The text is stored as it is. */
@@ -22,8 +24,17 @@ export async function putPolicy(context: ContainerContext, text: string): Promis
 /** Whether a policy or an ACL opens anything in the bucket to every client or every user. Object ACLs do not count. */
 export function isPublicBucket(context: ContainerContext): boolean {
   enforce(context, 'administer', 's3:GetBucketPolicyStatus');
-  const headers = headersOf(context);
-  const { policy } = context.found;
+  return opensToPublic(headersOf(context), context.found.policy);
+}
+
+/** Like `isPublicBucket`, for the admin API: it authorizes nothing. A missing bucket is not public. */
+export async function lookUpPublicAccess(index: ObjectCalls, account: string, container: string): Promise<boolean> {
+  const resource = { account, container, name: null };
+  const found = await withPolicy(index, resource, await index.look(resource));
+  return opensToPublic(found.container?.headers ?? {}, found.policy);
+}
+
+function opensToPublic(headers: Headers, policy: Policy | undefined): boolean {
   const [read, write] = [aclOf(headers, 'read'), aclOf(headers, 'write')];
   if (opensToAnyReferrer(read) || [...read, ...write].some(namesAnyAccount)) return true;
   return headers[CANNED_ACL_HEADER] !== undefined || (policy !== undefined && isPublicPolicy(policy));

@@ -13,12 +13,14 @@ import {
   type Subdirectory,
 } from '../../objects/index.ts';
 import { ACCOUNT_LABEL } from '../../registry/index.ts';
+import { publicFlags } from './public-buckets.ts';
 
 /** Allows for a failover of the object index. */
 const INDEX_TIMEOUT_MS = 10_000;
 
 export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
   const { registry, clock } = cluster;
+  const flagsOf = publicFlags(files, clock, INDEX_TIMEOUT_MS);
 
   /** Returns null if the cluster has no object index: a request would create it. */
   async function readIndex<Result>(subject: string, read: () => Promise<Result>): Promise<Result | null> {
@@ -52,7 +54,8 @@ export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
         });
       const { rows, next } = pageOf(found ?? [], query.limit);
       const buckets = rows.filter((row) => 'name' in row).map(({ name, objects, bytes }) => ({ name, objects, bytes }));
-      return { buckets, next };
+      const flags = await flagsOf(buckets.map(({ name }) => ({ account, name })));
+      return { buckets: buckets.map((bucket, place) => ({ ...bucket, public: flags[place] ?? null })), next };
     },
     async listObjects({ account, query }) {
       const key = { account, container: query.bucket };

@@ -4,6 +4,7 @@
  */
 import type { ClusterView, HealthView } from '../../api/admin.ts';
 import { votersOf } from '../../api/health.ts';
+import type { ClockReading } from '../../api/health-clock-rules.ts';
 import type { HealthFacts } from '../../api/health-facts.ts';
 import { CoalescedRuns, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -19,6 +20,8 @@ const MIN_CALL_MS = 500;
 const LEADER_GRACE_MS = 30_000;
 /** In a large cluster, scrapes reuse the responses of the nodes for this long. */
 const SCRAPE_REUSE_MS = 5000;
+/** Unlike the status, the clocks take a call to every node. A large cluster reuses them for this long. */
+const CLOCK_REUSE_MS = 60_000;
 
 export interface HealthMonitorOptions {
   readonly cluster: Pick<ClusterAccess, 'node' | 'clock' | 'registry' | 'tryNode' | 'members'>;
@@ -28,6 +31,7 @@ export interface HealthMonitorOptions {
   readonly links: Pick<ClusterLinks, 'isConnected'>;
   /** Returns the cluster status, without `health`. */
   readonly status: () => Promise<ClusterView>;
+  readonly clocks: (nodes: readonly string[]) => Promise<ClockReading[]>;
 }
 
 /** The facts that need calls to other nodes. */
@@ -38,6 +42,7 @@ export class HealthMonitor {
   private readonly surveys = new CoalescedRuns(() => this.survey());
   private latest: { readonly survey: Survey; readonly atMs: number } | null = null;
   private lastResponse: { readonly node: string; readonly fact: Survey['leader']; readonly atMs: number } | null = null;
+  private lastClocks: { readonly clocks: ClockReading[]; readonly atMs: number } | null = null;
 
   constructor(options: HealthMonitorOptions) {
     this.options = options;
@@ -83,11 +88,24 @@ export class HealthMonitor {
 
   private async survey(): Promise<void> {
     const { node, clock } = this.options.cluster;
-    const [cluster, { leader, hasTimedOut }] = await Promise.all([this.options.status(), this.queryLeader()]);
+    const [cluster, { leader, hasTimedOut }, clocks] = await Promise.all([
+      this.options.status(),
+      this.queryLeader(),
+      this.readClocks(),
+    ]);
     // With a valid lease and a majority that is up, the leader was only slow.
     const hasLease = cluster.nodes.some(({ name, lease }) => name === node && lease);
     const isLagging = hasTimedOut && (!hasLease || votersOf(cluster).spare < 0);
-    this.latest = { survey: { cluster, leader, isLagging }, atMs: clock.nowMs() };
+    this.latest = { survey: { cluster, leader, isLagging, clocks }, atMs: clock.nowMs() };
+  }
+
+  private async readClocks(): Promise<ClockReading[]> {
+    const { cluster, clocks } = this.options;
+    const [members, atMs] = [cluster.members(), cluster.clock.nowMs()];
+    const reuseMs = members.length > SMALL_CLUSTER_NODES ? CLOCK_REUSE_MS : 0;
+    if (this.lastClocks === null || atMs - this.lastClocks.atMs >= reuseMs)
+      this.lastClocks = { clocks: await clocks(members), atMs };
+    return this.lastClocks.clocks;
   }
 
   private reachableLeader(): string | null {

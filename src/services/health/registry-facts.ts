@@ -7,7 +7,7 @@ import { scheduleViews } from '../schedules/views.ts';
 import { scrubResults } from '../scrub/handlers.ts';
 import { isListed } from '../volumes/filters.ts';
 
-export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'leader'>;
+export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'clocks' | 'leader'>;
 
 export function registryFacts(registry: Registry, nowMs: number): RegistryFacts {
   const { last, wanted, cycle } = registry.collection();

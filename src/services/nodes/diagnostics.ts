@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
+import type { ClockReading } from '../../api/health-clock-rules.ts';
 import { type Clock, supports } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { FanoutRelay } from '../../cluster/fanout/relay.ts';
@@ -15,6 +16,8 @@ import { openFileLimit } from '../../daemon/open-files.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ResultOf } from '../../rpc/index.ts';
 
+/** A paused node must not delay the health assessment. */
+const CLOCK_TIMEOUT_MS = 1000;
 const MAX_SYNCS = 20;
 const MAX_SYNC_AGE_MS = 15 * 60_000;
 
@@ -57,8 +60,7 @@ export class Diagnostics {
   async view(): Promise<DiagnosticsView> {
     const { config, registry, links } = this.options;
     const { wallMs: _, ...own } = this.measure();
-    const peers = supports(registry.level, 'diagnostics') ? links().memberNames() : [];
-    const others = await this.measurePeers(peers.filter((name) => name !== config.name));
+    const others = await this.measurePeers(links().memberNames(), NODE_METHODS.measure.timeoutMs);
     const { suspended = false, wanted, cycle } = registry.collection();
     return {
       configFile: config.file,
@@ -68,11 +70,18 @@ export class Diagnostics {
     };
   }
 
+  /** Returns the clocks of this node, and of those of `nodes` that respond. Never rejects. */
+  readonly clocks = async (nodes: readonly string[]): Promise<ClockReading[]> => [
+    { name: this.options.config.name, clockOffsetMs: 0, roundTripMs: 0 },
+    ...(await this.measurePeers(nodes, CLOCK_TIMEOUT_MS)),
+  ];
+
   /** Omits the nodes that do not respond, which `doctor` reports. */
-  private async measurePeers(names: readonly string[]): Promise<NodeDiagnostics[]> {
-    const { relay, clock } = this.options;
+  private async measurePeers(nodes: readonly string[], timeoutMs: number): Promise<NodeDiagnostics[]> {
+    const { config, registry, relay, clock } = this.options;
+    const names = supports(registry.level, 'diagnostics') ? nodes.filter((name) => name !== config.name) : [];
     const calls = names.map((node) => ({ node, parameters: {} }));
-    const outcomes = await relay.gather({ method: 'measure', calls, timeoutMs: NODE_METHODS.measure.timeoutMs });
+    const outcomes = await relay.gather({ method: 'measure', calls, timeoutMs });
     const endMs = clock.wallMs();
     return outcomes.flatMap((outcome, place) => {
       if ('error' in outcome) return [];

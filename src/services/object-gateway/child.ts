@@ -10,6 +10,7 @@ import type { DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import { type Registry, type RegistryChange, refuseDoubtful } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import { isSnapshotOf, snapshotPage, snapshotTotals } from '../accounts/snapshots.ts';
+import type { NodeReadiness } from './node-readiness.ts';
 import type { GatewaySocket } from './socket.ts';
 
 export interface ObjectChildOptions {
@@ -26,6 +27,7 @@ interface GatewayGroup {
   readonly socket: GatewaySocket;
   /** Null without a rate limit. */
   readonly budgets: RequestBudgets | null;
+  readonly readiness: Pick<NodeReadiness, 'problem'>;
   readonly changeDamage: (command: DamageCommand) => Promise<unknown>;
   /** Called after a process has exited and released the socket. */
   readonly exited: (child: ObjectChild) => void;
@@ -117,6 +119,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       const { tokenSecret, s3Secret } = registry;
       return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret };
     },
+    readiness: () => this.group!.readiness.problem(),
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     changeDamage: (command) => this.group!.changeDamage(command),
     level: async ({ feature }) => {

@@ -4,10 +4,12 @@ import { ArchipelagoError, withTimeout } from '../../base/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { gatewayUrl } from '../../daemon/announced.ts';
 import { runTask } from '../../daemon/tasks.ts';
+import { sumTraffic, type TrafficOrder, type TrafficReport } from '../../gateway/object-http/traffic.ts';
 import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
 import { GatewayTotals } from '../metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './child.ts';
+import type { NodeReadiness } from './node-readiness.ts';
 import { GatewaySocket } from './socket.ts';
 import { GatewayWatch } from './watch.ts';
 
@@ -19,11 +21,17 @@ export class ObjectGateway {
   private readonly totals = new GatewayTotals<ObjectChild>();
   private readonly children: readonly ObjectChild[] = [];
   private readonly socket: GatewaySocket | null = null;
+  private readonly readiness: NodeReadiness;
   private isStopped = false;
   private starting: Promise<void> | null = null;
 
-  constructor(options: ObjectChildOptions, changeDamage: (command: DamageCommand) => Promise<unknown>) {
+  constructor(
+    options: ObjectChildOptions,
+    readiness: NodeReadiness,
+    changeDamage: (command: DamageCommand) => Promise<unknown>,
+  ) {
     this.options = options;
+    this.readiness = readiness;
     const { objects } = options.config;
     if (objects === null) return;
     const { processes, accountRequestsPerSecond: rate } = objects;
@@ -33,7 +41,7 @@ export class ObjectGateway {
     const exited = (child: ObjectChild) => (socket.isOpen ? this.totals.retire(child) : this.totals.reset());
     this.children = Array.from(
       { length: processes },
-      () => new ObjectChild(options, { socket, budgets, exited, changeDamage }),
+      () => new ObjectChild(options, { socket, budgets, exited, readiness, changeDamage }),
     );
   }
 
@@ -45,6 +53,7 @@ export class ObjectGateway {
       children: this.children,
       isNeeded: () => this.starting !== null && !this.isStopped,
       listenError: () => this.socket?.error ?? null,
+      readiness: this.readiness,
       clock,
     });
   }
@@ -101,6 +110,13 @@ export class ObjectGateway {
       responding.push(child);
     });
     return Promise.allSettled(requests).then(() => this.totals.sum(responding));
+  }
+
+  /** Returns null if this node runs no gateway. Fails if a process that listens does not respond. */
+  async traffic(order: TrafficOrder): Promise<TrafficReport | null> {
+    if (this.starting === null || this.children.length === 0) return null;
+    const listening = this.children.filter(({ isStarted }) => isStarted);
+    return sumTraffic(await Promise.all(listening.map((child) => child.request('traffic', { order }))), order);
   }
 
   /** Must be called after each GC cycle: a removed block takes space while a process has it open. */

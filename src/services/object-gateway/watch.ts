@@ -2,13 +2,15 @@
 import type { CertificateProbe, GatewayProbe } from '../../api/probes.ts';
 import type { Clock } from '../../base/index.ts';
 import type { GatewaySample } from '../../cluster/objects-methods.ts';
-import { ProcessWatch, type WatchedProcess } from '../../daemon/process-watch.ts';
+import { ProcessWatch, SAMPLE_MS, type WatchedProcess } from '../../daemon/process-watch.ts';
 import type { ObjectChild } from './child.ts';
+import type { NodeReadiness } from './node-readiness.ts';
 
 /** A start waits for the store, at a low CPU priority. */
 const START_MS = 120_000;
 /** The rates are averages over this many intervals between samples. */
 const RATE_INTERVALS = 5;
+const MINUTE_INTERVALS = 60_000 / SAMPLE_MS;
 const WORST_FIRST = ['crash-looping', 'hung', 'starting', 'serving'] as const;
 
 export interface GatewayWatchOptions {
@@ -17,6 +19,7 @@ export interface GatewayWatchOptions {
   /** False until the first user exists, and while the node stops. */
   readonly isNeeded: () => boolean;
   readonly listenError: () => string | null;
+  readonly readiness: Pick<NodeReadiness, 'sample' | 'problem'>;
   readonly clock: Clock;
 }
 
@@ -24,8 +27,8 @@ export class GatewayWatch {
   private readonly options: GatewayWatchOptions;
   private readonly watches: readonly ProcessWatch<GatewaySample>[];
   /** These include the processes that have exited. */
-  private readonly totals = { requests: 0, errors: 0 };
-  private readonly history: { atMs: number; requests: number; errors: number }[] = [];
+  private readonly totals = { requests: 0, errors: 0, failures: 0 };
+  private readonly history: { atMs: number; requests: number; errors: number; failures: number }[] = [];
 
   constructor(options: GatewayWatchOptions) {
     this.options = options;
@@ -33,8 +36,8 @@ export class GatewayWatch {
       const poll = async () => {
         const before = watch.latest;
         const sample = await child.request('probe', {});
-        this.totals.requests += sample.requests - (before?.requests ?? 0);
-        this.totals.errors += sample.errors - (before?.errors ?? 0);
+        for (const counter of ['requests', 'errors', 'failures'] as const)
+          this.totals[counter] += sample[counter] - (before?.[counter] ?? 0);
         return sample;
       };
       const watch: ProcessWatch<GatewaySample> = new ProcessWatch(child, poll, START_MS);
@@ -45,7 +48,8 @@ export class GatewayWatch {
   sample(): void {
     if (!this.options.isNeeded()) return;
     this.history.push({ atMs: this.options.clock.nowMs(), ...this.totals });
-    if (this.history.length > RATE_INTERVALS + 1) this.history.shift();
+    if (this.history.length > MINUTE_INTERVALS) this.history.shift();
+    if (this.watches.length > 0) this.options.readiness.sample();
     for (const watch of this.watches) watch.sample();
   }
 
@@ -62,6 +66,7 @@ export class GatewayWatch {
       servingProcesses,
       requestsPerSecond: servingProcesses === 0 ? null : this.rateOf('requests'),
       errorsPerSecond: servingProcesses === 0 ? null : this.rateOf('errors'),
+      ...(servingProcesses > 0 && this.service()),
     };
   }
 
@@ -71,8 +76,17 @@ export class GatewayWatch {
     return [...new Map(all.map((each) => [JSON.stringify(each), each])).values()];
   }
 
+  private service(): Pick<GatewayProbe, 'notReady' | 'lastMinute'> {
+    const indexProblem = this.watches.map(({ latest }) => latest?.indexProblem).find(Boolean);
+    const notReady = this.options.readiness.problem() ?? indexProblem;
+    const { totals } = this;
+    const first = this.history[0] ?? totals;
+    const lastMinute = { requests: totals.requests - first.requests, failures: totals.failures - first.failures };
+    return { ...(notReady && { notReady }), lastMinute };
+  }
+
   private rateOf(counter: 'requests' | 'errors'): number | null {
-    const [first, last] = [this.history[0], this.history.at(-1)];
+    const [first, last] = [this.history.at(-RATE_INTERVALS - 1) ?? this.history[0], this.history.at(-1)];
     if (first === undefined || last === undefined || first.atMs === last.atMs) return null;
     return Number(((1000 * (last[counter] - first[counter])) / (last.atMs - first.atMs)).toFixed(2));
   }

@@ -78,8 +78,7 @@ export class Prober {
       front: this.front.probe,
       gateway: gateway.probe,
       objectIndex: isServing && latest !== null ? latest.objectIndex : { state: 'unknown' },
-      // Only the data process accesses the store.
-      store: { ...(isServing ? this.storeState() : { state: 'unknown' }), usedBytes: null, availableBytes: null },
+      store: { ...this.storeState(), usedBytes: null, availableBytes: null },
       logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
       linksDown: { control: this.controlLinks.unreachablePeers, data: this.dataLinks.unreachablePeers },
       linksFlapping: { control: this.controlFlaps.flappingPeers, data: this.dataFlaps.flappingPeers },
@@ -89,7 +88,9 @@ export class Prober {
     };
   }
 
-  private storeState(): Pick<StoreProbe, 'state' | 'error'> {
+  storeState(): Pick<StoreProbe, 'state' | 'error'> {
+    // Only the data process accesses the store.
+    if (this.data.probe.state !== 'serving') return { state: 'unknown' };
     const problem = this.data.latest?.storeProblem;
     if (problem !== undefined) return { state: 'failing', error: problem };
     const { isStoreUnresponsive, storeError } = this.options.admission;

@@ -14,7 +14,7 @@ import { presentHealth, type ReportedNodes } from './health-findings.ts';
 import { checkModules, checkTools } from './host-checks.ts';
 import { checkHostLoss } from './host-loss-check.ts';
 import { findHostNodes, type HostNode } from './host-nodes.ts';
-import { checkClocks, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
+import { checkClockSkew, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
 import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
@@ -148,7 +148,9 @@ async function checkCluster(
     ...checkInstalledVersion(view, local, version, remedies),
     ...presentHealth({ ...view, health }, await reported, remedies),
     ...checkHostLoss(view.nodes, members, local, remedies),
-    ...checkMeasurements(best, remedies),
+    ...checkMeasurements(best, remedies).filter(
+      ({ check }) => check !== 'clock' || !health.findings.some(({ code }) => code === 'clock-skew'),
+    ),
     ...gc,
   ];
 }
@@ -180,7 +182,7 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
     : ['There was no response in time.', 'Run this command again.'];
   return [
     ...limits,
-    ...checkClocks(measured),
+    ...checkClockSkew(measured),
     ...measured.flatMap(checkLogDisk),
     ...(missing.length === 0
       ? []

@@ -1,12 +1,12 @@
 /** Checks of the running nodes' measurements: clock skew, Raft log latency and open file limits. */
 import type { ClusterView } from '../../api/admin.ts';
 import type { NodeDiagnostics } from '../../api/diagnostics.ts';
+import { checkClocks } from '../../api/health-clock-rules.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { error, record, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
-const MAX_SKEW_MS = 1000;
 const SLOW_MEDIAN_MS = 100;
 /** A few syncs that each exceed the default Raft heartbeat interval reveal a slowdown before the median does. */
 const STALL_MS = 250;
@@ -15,25 +15,12 @@ const MIN_OPEN_FILES = 4096;
 /** The descriptors of a control process for its Raft log, admin clients and pending handshakes. */
 const CONTROL_FILES = 256;
 
-/** Returns the upper median for an even count. */
-function median<Value>(values: readonly Value[], key: (value: Value) => number): Value {
-  return values.toSorted((a, b) => key(a) - key(b))[Math.floor(values.length / 2)]!;
-}
-
-/** Compares with the median clock, so that the finding names the outlier regardless of which node was queried. */
-export function checkClocks(nodes: readonly NodeDiagnostics[]): Finding[] {
-  const reference = median(nodes, ({ clockOffsetMs }) => clockOffsetMs);
-  return nodes.flatMap(({ name, clockOffsetMs, roundTripMs }) => {
-    const skewMs = clockOffsetMs - reference.clockOffsetMs;
-    if (Math.abs(skewMs) - (roundTripMs + reference.roundTripMs) / 2 <= MAX_SKEW_MS) return [];
-    return warning(
-      'clock',
-      `Clock skew: node ${name} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ` +
-        `${skewMs > 0 ? 'ahead of' : 'behind'} node ${reference.name}.`,
-      'Tokens, temporary URLs, invitations and objects with an expiry expire early or late. ' +
-        'Leases and fencing do not use the wall clock.',
-      'Synchronize the clocks of all hosts with NTP: `timedatectl set-ntp true`, or install chrony.',
-    );
+/** For a node of version 0.5.0, whose health assessment lacks the clocks. */
+export function checkClockSkew(clocks: readonly NodeDiagnostics[]): Finding[] {
+  return checkClocks({ clocks }).flatMap((problem) => {
+    if (problem === false) return [];
+    const [finding = '', reason = ''] = problem.message.split(/(?<=\.) /);
+    return warning('clock', finding, reason, problem.hint);
   });
 }
 
@@ -49,7 +36,7 @@ export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
       ),
     ];
   }
-  const medianMs = median(logSyncsMs, (ms) => ms);
+  const medianMs = logSyncsMs.toSorted((a, b) => a - b)[Math.floor(logSyncsMs.length / 2)]!;
   if (medianMs <= SLOW_MEDIAN_MS && logSyncsMs.filter((ms) => ms > STALL_MS).length < MIN_STALLS) return [];
   const latency = `${Math.round(medianMs)} ms median and ${Math.round(Math.max(...logSyncsMs))} ms maximum`;
   return [

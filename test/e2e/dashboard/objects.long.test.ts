@@ -1,6 +1,7 @@
 /** Buckets, objects and gateways in the dashboard, in Chromium. */
 import type { Page } from 'playwright-core';
 import { beforeAll, expect } from 'vitest';
+import { gatewayOrigins } from '../../../chaos/process/file-service.ts';
 import { forEachBounded, isSystemError } from '../../../src/base/index.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
@@ -24,7 +25,7 @@ requireTools(['chromium'])('the dashboard', () => {
   const cluster = shareCluster({ nodes: 1 });
   const browser = shareBrowser();
   const open = (route: string) => openDashboard(browser(), cluster(), { route });
-  let put: (path: string, bytes?: number) => Promise<void>;
+  let put: (path: string, bytes?: number, more?: Record<string, string>) => Promise<void>;
 
   beforeAll(async () => {
     const { key, authUrl } = await cluster()
@@ -33,9 +34,12 @@ requireTools(['chromium'])('the dashboard', () => {
     await eventually('the object gateway runs', () => isGatewayUp(authUrl!));
     const session = (await fetch(authUrl!, { headers: { 'x-auth-user': 'demo:anna', 'x-auth-key': key } })).headers;
     const headers = { 'x-auth-token': session.get('x-auth-token')! };
-    put = async (path, bytes = 0) => {
+    put = async (path, bytes = 0, more = {}) => {
       const url = [session.get('x-storage-url'), ...path.split('/').map(encodeURIComponent)].join('/');
-      expect((await fetch(url, { method: 'PUT', headers, body: 'x'.repeat(bytes) })).status, path).toBe(201);
+      expect(
+        (await fetch(url, { method: 'PUT', headers: { ...headers, ...more }, body: 'x'.repeat(bytes) })).status,
+        path,
+      ).toBe(201);
     };
     for (const bucket of [ODD_BUCKET, 'empty', 'images', 'logs']) await put(bucket);
     for (const path of [ODD_PATH, 'images/alpine.raw', 'images/debian/13.raw']) await put(path, 4096);
@@ -131,6 +135,23 @@ requireTools(['chromium'])('the dashboard', () => {
     expect(await page.getByText('No objects').count()).toBe(0);
     signal(cluster().indexPid('n1'), 'SIGCONT');
     await expectNames(page, ['alpine.raw', 'debian/']);
+  });
+
+  daemonTest('shows the busiest accounts and buckets, and marks the public ones', async () => {
+    await eventually('the object gateway runs', () => isGatewayUp(gatewayOrigins(cluster())[0]!));
+    await put('site', 0, { 'x-container-read': '.r:*' });
+    const page = await open('#/');
+    const namesIn = async (name: string) => {
+      await Promise.all([put('site/page', 300_000), put('images/alpine.raw', 4096), put(ODD_PATH, 4096)]);
+      return page.getByRole('table', { name }).locator('td.main').allTextContents();
+    };
+    await expect.poll(() => namesIn('Busiest accounts'), PATIENCE).toEqual(['demo']);
+    await expect
+      .poll(() => namesIn('Busiest buckets'), PATIENCE)
+      .toEqual(expect.arrayContaining(['demo/sitePublic', 'demo/images']));
+    await expectAccessible(page);
+    await page.goto(page.url().replace(/#.*/, '#/accounts/demo'));
+    await expectNames(page, [ODD_BUCKET, 'empty', 'images', 'logs', 'sitePublic']);
   });
 });
 

@@ -46,7 +46,7 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     await restart(cluster, 'n2');
     for (const node of ['n1', 'n2']) {
       expect(await problems(cluster, '--node', node)).toEqual([
-        finding('warning', 'clock', /node n2 is (29\d|30\d)\.\d s behind node n[13]/),
+        finding('warning', 'clock', /node n2 is (29\d|30\d) s behind/),
       ]);
     }
 

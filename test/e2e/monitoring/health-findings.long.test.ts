@@ -15,6 +15,7 @@ import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts'
 import { finding, problems } from '../support/doctor.ts';
 import { objectFaults, WORKER_FAULTS } from '../support/health/data-faults.ts';
 import { type Fault, ownDisk, PATIENCE } from '../support/health/fault.ts';
+import { gatewayFaults } from '../support/health/gateway-faults.ts';
 import { IO_FAULTS, moveToNamespace, prepareIoFaults } from '../support/health/io-faults.ts';
 import {
   LONELY_JOIN,
@@ -147,6 +148,18 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
       expect(error).toMatchObject({ code: 'conflict', message: expect.stringContaining('older version') });
     });
   });
+});
+
+requireTools(['root', 'faketime', 'chattr', ...DISK_TOOLS])('health findings of gateways', () => {
+  const cluster = shareCluster({ store: 'file', prepare: ownDisk('.') });
+  let service: FileService;
+  beforeAll(async () => {
+    service = await serveObjects(cluster(), 'box');
+  });
+  testFaults(
+    gatewayFaults(() => service),
+    cluster,
+  );
 });
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>

@@ -28,6 +28,7 @@ const EXPECTED = {
     'GET /v1/jobs/:id',
     'GET /v1/load',
     'GET /v1/load/history',
+    'GET /v1/load/objects',
     'GET /v1/node',
     'GET /v1/objects/progress',
     'GET /v1/openapi.json',

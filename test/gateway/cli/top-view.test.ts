@@ -72,3 +72,44 @@ it('leaves room for volumes in a large cluster, and shows its busiest nodes', ()
   expect(names).toEqual(['NODE', 'n300', 'n299', 'n298', 'all 300', '', 'VOLUME', 'a', 'b']);
   expect(textOf(view, 'iops', { columns: 80, rows: 0 })).toEqual([]);
 });
+
+function objectsOf(names: readonly string[]) {
+  const total = {
+    requestsPerSecond: 120,
+    errorsPerSecond: 0.5,
+    readBytesPerSecond: 3 << 20,
+    writeBytesPerSecond: 0,
+    latencyMs: 2,
+  };
+  const accounts = names.map((name) => ({ ...total, name }));
+  const buckets = accounts.map((row, at) => ({ ...row, account: 'acme', public: [true, false][at] ?? null }));
+  return { time: '', total, nodes: [{ ...total, name: 'n1' }], accounts, buckets, missing: ['n2'] };
+}
+
+it('shows gateways, accounts and buckets, and marks the public ones', () => {
+  expect(textOf({ ...viewOf([]), objects: objectsOf(['a', 'b', 'c']) }, 'iops').slice(6)).toEqual([
+    'GATEWAY   REQ/S   ERR/S  READ/S  WRITE/S  LATENCY',
+    'n1          120     0.5      3M        0   2.00ms',
+    'total       120     0.5      3M        0   2.00ms',
+    'No report from n2: the object traffic of its clients is not counted.',
+    '',
+    'ACCOUNT   REQ/S   ERR/S  READ/S  WRITE/S  LATENCY',
+    'a           120     0.5      3M        0   2.00ms',
+    'b           120     0.5      3M        0   2.00ms',
+    'c           120     0.5      3M        0   2.00ms',
+    '',
+    'BUCKET    REQ/S   ERR/S  READ/S  WRITE/S  LATENCY   ACCESS',
+    'acme/a      120     0.5      3M        0   2.00ms   public',
+    'acme/b      120     0.5      3M        0   2.00ms        -',
+    'acme/c      120     0.5      3M        0   2.00ms  unknown',
+  ]);
+});
+
+it.each([0, 5, 22, 60])('shares %i rows between many volumes, accounts and buckets', (rows) => {
+  const names = Array.from({ length: 50 }, (_, at) => `\x1b${'x'.repeat(at)}`);
+  const lines = textOf({ ...viewOf(names, 3), objects: objectsOf(names) }, 'iops', { columns: 40, rows });
+  expect(lines).toHaveLength(rows);
+  expect(Math.max(...lines.map(width))).toBeLessThanOrEqual(40);
+  expect(lines.join('')).not.toMatch(/\p{Cc}/u);
+  if (rows >= 22) expect(lines.join('\n')).toMatch(/VOLUME.*ACCOUNT.*BUCKET.*public/s);
+});

@@ -53,8 +53,11 @@ it('lists each name once, whatever the size of the pages', async () => {
     ['a/b/', 'a/d'],
   ]);
   const buckets = (after: string) => admin.request('listBuckets', { account, query: { prefix: 'b', limit: 1, after } });
-  expect(await buckets('')).toEqual({ buckets: [{ name: 'box', objects: 11, bytes: 55 }], next: 'box' });
-  expect(await buckets('box')).toEqual({ buckets: [{ name: 'box2', objects: 0, bytes: 0 }], next: null });
+  expect(await buckets('')).toEqual({ buckets: [{ name: 'box', objects: 11, bytes: 55, public: false }], next: 'box' });
+  expect(await buckets('box')).toEqual({
+    buckets: [{ name: 'box2', objects: 0, bytes: 0, public: false }],
+    next: null,
+  });
 });
 
 it('reads only the rows of a page in a bucket of 100,000 objects', async () => {

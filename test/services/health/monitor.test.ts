@@ -17,7 +17,7 @@ function member(node = 'n2', level = 5) {
   const [clock, harness] = [new ManualClock(), new RegistryHarness()];
   harness.do({ type: 'raiseLevel', level });
   const calls: string[] = [];
-  const world = { view: clusterOf(), hangs: false, catchUp: (): unknown => undefined };
+  const world = { view: clusterOf(), hangs: false, skewMs: 0, catchUp: (): unknown => undefined };
   const respond = async (call: string, timeoutMs = Infinity) => {
     calls.push(call);
     if (!world.hangs) return nextTurn();
@@ -46,7 +46,9 @@ function member(node = 'n2', level = 5) {
     registry: harness.registry,
     livenessEpoch: () => null,
   });
-  const monitor = new HealthMonitor({ cluster, raft, links, status: async () => world.view });
+  const clocks = async () =>
+    [0, 0, world.skewMs].map((clockOffsetMs, at) => ({ name: `n${at + 1}`, clockOffsetMs, roundTripMs: 0 }));
+  const monitor = new HealthMonitor({ cluster, raft, links, clocks, status: async () => world.view });
   const handlers = healthHandlers(cluster, monitor);
   const mute = (code: string) => handlers.muteFinding({ code, body: { durationMs: 60_000 } });
   const doubt = (name: string, reason: string | null = 'stale') => {
@@ -63,6 +65,19 @@ function member(node = 'n2', level = 5) {
 }
 
 describe('gathering', () => {
+  it.each([
+    [3, ['clock-skew']],
+    [65, []],
+  ])('reads the clocks of %i nodes at least once a minute', async (length, atOnce) => {
+    const { world, clock, health } = member();
+    world.view = clusterOf(Array.from({ length }, () => ({})));
+    await health();
+    world.skewMs = 5000;
+    expect(codesOf(await health())).toEqual(atOnce);
+    clock.advance(60_000);
+    expect(codesOf(await health())).toEqual(['clock-skew']);
+  });
+
   it('includes a command that this node had not applied yet', async () => {
     const { world, doubt, health } = member();
     expect(codesOf(await health())).toEqual([]);

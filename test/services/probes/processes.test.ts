@@ -13,7 +13,7 @@ class FakeProcess {
   crashLoop: string | null = null;
   stall: PromiseWithResolvers<void> | null = null;
   calls = 0;
-  readonly sample = { requests: 0, errors: 0, certificates: [], objectIndex: { state: 'idle' } };
+  readonly sample = { requests: 0, errors: 0, failures: 0, certificates: [], objectIndex: { state: 'idle' } };
   readonly request = async () => {
     this.calls++;
     await this.stall?.promise;
@@ -27,7 +27,15 @@ function setUp() {
   const front = { outlives: true, pid: process.pid, version: async (): Promise<string | null> => '0.10.0' };
   const admission = { isStoreUnresponsive: false, storeError: null as string | null };
   const children = [first, second];
-  const gateway = new GatewayWatch({ url: null, children, isNeeded: () => true, listenError: () => null, clock });
+  const readiness = { sample() {}, problem: () => null };
+  const gateway = new GatewayWatch({
+    url: null,
+    children,
+    readiness,
+    isNeeded: () => true,
+    listenError: () => null,
+    clock,
+  });
   const io = {
     links: { disconnected: () => [], losses: () => [] },
     registry: { node: () => null },
@@ -77,6 +85,14 @@ it('sums the request rates of all processes, across a restart', async () => {
   first.sample.requests = 0;
   expect((await after(2, serve)).gateway).toMatchObject({ requestsPerSecond: 12, errorsPerSecond: 0.5 });
   expect((await after(6)).gateway.requestsPerSecond).toBe(0);
+});
+
+it('counts the failures of a gateway for a minute', async () => {
+  const { first, after } = setUp();
+  await after(1);
+  Object.assign(first.sample, { requests: 20, failures: 7 });
+  expect((await after(30)).gateway.lastMinute).toEqual({ requests: 20, failures: 7 });
+  expect((await after(1)).gateway.lastMinute).toEqual({ requests: 0, failures: 0 });
 });
 
 it('blames the store only while the data process responds', async () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { NodeDiagnostics } from '../../../src/api/diagnostics.ts';
 import {
-  checkClocks,
+  checkClockSkew,
   checkFileLimits,
   checkLogDisk,
   checkVoterFileLimit,
@@ -15,9 +15,9 @@ function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnost
 
 it('does not mistake a slow response for clock skew', () => {
   const skew = (roundTripMs: number) =>
-    checkClocks([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
+    checkClockSkew([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
   expect(skew(2800)).toEqual([]);
-  expect(skew(2)).toMatchObject([{ finding: 'Clock skew: node n3 is 1.4 s ahead of node n2.' }]);
+  expect(skew(2)).toMatchObject([{ finding: 'Clock skew: node n3 is 1 s ahead.' }]);
 });
 
 it.each([

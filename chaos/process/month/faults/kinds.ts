@@ -20,7 +20,14 @@ const mortalNodes = ({ cluster }: Month) => cluster.names.slice(1);
 
 /** The findings of a run that a fault has interrupted. They last until the next run. */
 const FAILED_RUNS = ['schedule-failing', 'gc-failing', 'scrub-stalled', 'worker-failing'] as const;
-const ELECTION = ['no-leader', 'node-no-lease', 'check-failed', 'object-index-failing'] as const;
+const ELECTION = [
+  'no-leader',
+  'node-no-lease',
+  'check-failed',
+  'object-index-failing',
+  'gateway-not-ready',
+  'gateway-errors',
+] as const;
 
 function host(month: Month, prng: Prng): Fault {
   const { cluster } = month;
@@ -84,7 +91,7 @@ function fullStore({ ceph, cluster }: Month): Fault {
   return {
     code: 'store-full',
     subjects: [],
-    consequences: [],
+    consequences: ['gateway-errors'],
     aftermath: FAILED_RUNS,
     strike: () => setFull(ceph, true),
     async repair() {

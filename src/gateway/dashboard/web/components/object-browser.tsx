@@ -10,6 +10,7 @@ import { Button } from './button.tsx';
 import { Search } from './form.tsx';
 import { Icon } from './icon.tsx';
 import { CursorPager, showFirstRow } from './pager.tsx';
+import { PublicBadge } from './public-badge.tsx';
 import { Empty, Loaded, Loading } from './states.tsx';
 import { type Column, Table } from './table.tsx';
 import { Name, Time } from './text.tsx';
@@ -125,8 +126,11 @@ function Opener({ text, icon, onClick }: { text: string; icon?: ComponentChildre
 }
 
 function bucketColumns({ location: { account }, onOpen }: BrowserProps): Column<BucketView>[] {
-  const opener = ({ name }: BucketView) => (
-    <Opener text={name} icon={<Icon name="folder" />} onClick={() => onOpen({ account, bucket: name, folder: '' })} />
+  const opener = ({ name, public: flag }: BucketView) => (
+    <div class="row">
+      <Opener text={name} icon={<Icon name="folder" />} onClick={() => onOpen({ account, bucket: name, folder: '' })} />
+      <PublicBadge flag={flag} />
+    </div>
   );
   return [
     { header: 'Bucket', kind: 'main', cell: opener },

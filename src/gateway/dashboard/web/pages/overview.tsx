@@ -6,6 +6,7 @@ import { cluster, connection, load, loadHistory } from '../stream.ts';
 import { Badge, LoadCharts, Page } from '../ui.ts';
 import { Activity, RecentEvents } from './overview/activity.tsx';
 import { FirstSteps } from './overview/first-steps.tsx';
+import { ObjectTraffic } from './overview/object-traffic.tsx';
 import { Capacity, Health } from './overview/status.tsx';
 import { ActiveGateways, BusiestVolumes, Nodes } from './overview/tables.tsx';
 
@@ -41,6 +42,7 @@ export function OverviewPage() {
       <div class="overview">
         <div class="overview-column">
           <BusiestVolumes />
+          <ObjectTraffic />
           <Nodes />
           <ActiveGateways />
         </div>

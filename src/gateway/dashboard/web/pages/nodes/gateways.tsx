@@ -32,12 +32,13 @@ const gatewayOf = ({ probes }: NodeView) => (isStatusCurrent.value ? probes?.gat
 
 function stateOf(node: NodeView): readonly [Tone, string] {
   const gateway = gatewayOf(node);
+  if (gateway?.state === 'serving' && gateway.notReady !== undefined) return ['danger', 'Not ready'];
   return (gateway && GATEWAY_STATES[gateway.state]) ?? UNKNOWN;
 }
 
 function stateCell(node: NodeView) {
   const [tone, text] = stateOf(node);
-  const error = gatewayOf(node)?.error;
+  const error = gatewayOf(node)?.error ?? gatewayOf(node)?.notReady;
   return (
     <span title={error && sentence(error)}>
       <Status tone={tone}>{text}</Status>

@@ -1,0 +1,8 @@
+/** Marks a bucket that is public, or may be. */
+import { Badge } from './text.tsx';
+
+/** A node before 0.6.0 sends no flag. */
+export function PublicBadge({ flag }: { flag: boolean | null | undefined }) {
+  if (flag === null) return <Badge>Access unknown</Badge>;
+  return flag ? <Badge tone="warning">Public</Badge> : null;
+}

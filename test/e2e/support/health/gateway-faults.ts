@@ -1,0 +1,57 @@
+/** Faults with which the processes of an object gateway keep running. */
+import { expect } from 'vitest';
+import { type FileService, gatewayOrigins, requestObject } from '../../../../chaos/process/file-service.ts';
+import type { Cluster } from '../cluster.ts';
+import { run } from '../processes.ts';
+import { type Fault, PATIENCE, restart, storeOf } from './fault.ts';
+
+function expectReadiness(cluster: Cluster, statuses: readonly (number | null)[]): Promise<void> {
+  const check = (origin: string) =>
+    fetch(`${origin}/healthcheck?ready`).then(
+      ({ status }) => status,
+      () => null,
+    );
+  return expect.poll(() => Promise.all(gatewayOrigins(cluster).map(check)), PATIENCE).toEqual(statuses);
+}
+
+/** The cluster must have three nodes and the container `box`. */
+export const gatewayFaults = (service: () => FileService): readonly Fault[] => [
+  {
+    name: 'a clock that is an hour ahead',
+    findings: { 'clock-skew': 'warning', 'gateway-not-ready': 'warning' },
+    affects: 'n3',
+    async cause(cluster) {
+      const library = (await run('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD'])).trim();
+      const settings = ['FAKETIME=+1h', 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0'];
+      cluster.surroundings.set('n3', ['env', `LD_PRELOAD=${library}`, ...settings]);
+      await restart(cluster, 'n3');
+      cluster.surroundings.clear();
+      await expectReadiness(cluster, [200, 200, 503]);
+      return () => restart(cluster, 'n3');
+    },
+  },
+  {
+    name: 'a gateway without a quorum',
+    findings: { 'gateway-not-ready': 'critical' },
+    affects: 'n1',
+    async cause(cluster) {
+      await cluster.kill('n2', 'n3');
+      await expectReadiness(cluster, [503, null, null]);
+      return async () => {
+        await Promise.all([cluster.start('n2'), cluster.start('n3')]);
+        await expectReadiness(cluster, [200, 200, 200]);
+      };
+    },
+  },
+  {
+    name: 'a store that refuses uploads',
+    findings: { 'gateway-errors': 'critical' },
+    affects: 'n1',
+    async cause(cluster) {
+      const request = { method: 'PUT', body: Buffer.alloc(1 << 20, 'content'), timeoutMs: 60_000 };
+      await run('chattr', ['-R', '+i', storeOf(cluster, 'blocks')]);
+      for (let count = 0; count < 10; count++) await requestObject(service(), 0, 'box/file', request);
+      return () => run('chattr', ['-R', '-i', storeOf(cluster, 'blocks')]);
+    },
+  },
+];
