@@ -5,6 +5,7 @@ import { FLEET } from './fleet/scenario.ts';
 import { MODEL_AGED } from './model/aged.ts';
 import { MODEL_BACKUPS } from './model/backups/scenario.ts';
 import { MODEL_IDLE } from './model/idle.ts';
+import { MODEL_LIMITS } from './model/limits.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MODEL_STALLS } from './model/stalls.ts';
@@ -38,6 +39,7 @@ export const SCENARIOS: readonly Scenario[] = [
   FILE_AGED,
   OWNERSHIP_AGED,
   MODEL_AGED,
+  MODEL_LIMITS,
 ];
 
 export function scenarioOf(name: string): Scenario {
