@@ -103,6 +103,7 @@ export {
   isFiltered,
   isOwner,
   isVirtual,
+  MAX_ACCOUNT_NAME_BYTES,
   type ObjectCore,
   openOther,
   openRequest,

@@ -93,6 +93,7 @@ type Failure = readonly [code: S3ErrorCode, message?: string];
 /** The other reasons need requests that only Swift has. */
 const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   'bad-part': ['InvalidPart'],
+  'account-name': ['InvalidArgument'],
   'bad-range': ['InvalidRange'],
   closed: ['ServiceUnavailable', 'The upload expired before it was committed. Send it again.'],
   'container-limit': ['TooManyBuckets'],

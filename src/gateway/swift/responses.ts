@@ -1,6 +1,7 @@
 /** Swift's statuses and texts for the results and errors of the object core. */
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 import {
+  MAX_ACCOUNT_NAME_BYTES,
   MAX_CONTAINER_BYTES,
   MAX_NAME_BYTES,
   ObjectError,
@@ -14,6 +15,7 @@ import { ACCOUNT_PREFIX } from './parsing.ts';
 type Failure = readonly [status: number, message: string];
 
 const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
+  'account-name': [400, `An account name must not exceed ${MAX_ACCOUNT_NAME_BYTES} bytes.`],
   'container-name': [400, `A container name must not exceed ${MAX_CONTAINER_BYTES} bytes.`],
   'object-name': [400, `An object name must not exceed ${MAX_NAME_BYTES} bytes.`],
   'sharing-limit': [400, 'The shares or groups would exceed the limits listed at /info.'],

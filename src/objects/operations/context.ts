@@ -31,6 +31,9 @@ import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import type { RequestTrace } from './trace.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
 
+/** With this limit, every key that is derived from the name of an object fits into the index. */
+export const MAX_ACCOUNT_NAME_BYTES = 256;
+
 export interface ObjectCore {
   readonly authentication: Authentication;
   /** Absent without a rate limit. */
@@ -165,6 +168,9 @@ async function lookUp(request: Request): Promise<Lookup> {
   const resource = { account, container, name };
   if (isVirtual(core, resource)) return NOT_LOOKED_UP;
   let found = await core.index.look(resource);
+  // A superuser can name any account. Those that an earlier version has created stay usable.
+  if (found.account === null && Buffer.byteLength(account) > MAX_ACCOUNT_NAME_BYTES)
+    throw new ObjectError('account-name');
   const { identity } = principal;
   const mayBeShared = identity !== null && (container === null ? found.account : found.container?.hasShares);
   if (mayBeShared && !isOwner(request) && (await core.data.supports('sharing')))

@@ -19,7 +19,7 @@ import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
 
-const users: UserRecord[] = [];
+export const users: UserRecord[] = [];
 const authentication = new Authentication(
   {
     user: async (account, name) => {
