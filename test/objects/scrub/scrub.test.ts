@@ -179,3 +179,20 @@ it('counts all damage, and lists as much as fits into a registry command', async
   expect([damaged.length, damagedCount]).toEqual([20, 61]);
   for (const progress of reports.slice(-5)) encodeCommand({ type: 'recordScrub', run: 1, progress, error: null });
 });
+
+it('names an unreadable record and an unverifiable snapshot, and verifies what follows them', async () => {
+  for (const name of ['a', 'b', 'c']) await fixture.put(name, Buffer.from(name));
+  for (const name of ['a', 'c']) await damageObject(name, null);
+  await hashedSnapshot('first', { 0: 'x' });
+  const unreadable = [fixture.entries('o')[1]!, fixture.entries('m')[0]!];
+  await fixture.damage((await hashedSnapshot('second', { 0: 'y' })).block(0), null);
+  const put = unreadable.map((entry) => ({ ...entry, value: Uint8Array.of(1, 0xff) }));
+  await fixture.world.table.change([], () => ({ put, remove: [], result: null }));
+  expect(await named()).toEqual([
+    'object /demo/box/a: the block at byte 0 is missing',
+    'object /demo/box/b: the object index is unreadable at this name: a stored object record cannot be decoded',
+    'object /demo/box/c: the block at byte 0 is missing',
+    'snapshot first: it cannot be verified: a stored hashmap page record cannot be decoded',
+    expect.stringContaining('snapshot second: '),
+  ]);
+});

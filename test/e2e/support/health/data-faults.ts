@@ -1,10 +1,15 @@
 /** Faults of objects, schedules, garbage collection and recovery on a single node. */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { ACCOUNT, type FileService, requestObject } from '../../../../chaos/process/file-service.ts';
 import { filesBelow } from '../../../../chaos/process/store-files.ts';
 import { volumePath } from '../../../../src/blocker/file/layout.ts';
+import { IndexClient } from '../../../../src/cluster/index-client.ts';
+import { FILES_SOCKET } from '../../../../src/cluster/objects-methods.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
+import { encodeLifecycle } from '../../../../src/objects/lifecycle/rules.ts';
 import type { Cluster } from '../cluster.ts';
 import { finishedRun, runSchedule } from '../schedules.ts';
 import { damageFiles, flipBit, scrub } from '../scrub.ts';
@@ -23,6 +28,18 @@ export const objectFaults = (service: () => FileService): readonly Fault[] => [
       await damageFiles(cluster)(body.subarray(0, 64), flipBit);
       await scrub(cluster);
       return () => upload().then(() => scrub(cluster));
+    },
+  },
+  {
+    name: 'unreadable lifecycle rules',
+    findings: { 'index-maintenance-failing': 'warning' },
+    affects: ACCOUNT,
+    async cause(cluster) {
+      const { call } = new IndexClient(join(cluster.directory, 'n1', FILES_SOCKET), systemClock);
+      const store = (text: string) =>
+        call('changeConfiguration', { account: ACCOUNT, container: 'box', kind: 'lifecycle', text });
+      await store('damaged');
+      return () => store(encodeLifecycle([{ id: 'r', isEnabled: false, filter: {}, expiration: { days: 1 } }]));
     },
   },
   {
