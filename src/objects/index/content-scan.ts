@@ -2,10 +2,10 @@
 
 import type { ArchipelagoError } from '../../base/index.ts';
 import type { Table, TableEntry } from '../../mapper/index.ts';
-import { isolate } from '../core/isolation.ts';
 import { next, placeOf, prefixEnd } from '../core/keys.ts';
 import { idOf } from '../core/versions.ts';
 import type { ScanCalls, ScannedContent, UnreadableContent } from '../data/scanned-content.ts';
+import { isolate } from '../isolation.ts';
 import { PARTS, parseUploadKey, partNumberOf, uploadKey } from '../multipart/records.ts';
 import { objectOf } from '../object-codec.ts';
 import { oldVersionOf, VERSIONS } from '../version-codec.ts';

@@ -4,8 +4,8 @@
  */
 import { ArchipelagoError, type Clock, EMPTY, type ErrorCode, type Log, settleAll } from '../../base/index.ts';
 import { type ByteString, type Table, toByteString, toText } from '../../mapper/index.ts';
-import { isItemError, isolate } from '../core/isolation.ts';
 import { accountOfKey } from '../core/keys.ts';
+import { isItemError, isolate } from '../isolation.ts';
 
 /** Further records of a task are skipped without a log line. */
 const MAX_FAILURES = 100;

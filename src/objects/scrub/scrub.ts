@@ -18,13 +18,13 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { hashmapPrefix, snapshotMapOf } from '../core/hashmaps.ts';
-import { isolate } from '../core/isolation.ts';
 import { BLOCK_BYTES, isSameBlock } from '../core/pieces.ts';
 import { nameOf } from '../damage/record.ts';
 import { describeCopiedDamage } from '../damage/samples.ts';
 import { contentsFrom, type ScannedContent, type UnreadableContent } from '../data/scanned-content.ts';
 import { type Advance, type Verification, Verifier, type VerifierOptions } from '../data/verifier.ts';
 import { positionAfter } from '../index/content-scan.ts';
+import { isolate } from '../isolation.ts';
 
 /** With these limits, the progress fits into one registry command. The log names all damaged items. */
 const MAX_DAMAGED_JSON_BYTES = 40 << 10;

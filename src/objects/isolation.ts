@@ -1,5 +1,5 @@
 /** Keeps the failure of one item with that item, in background work that visits many. */
-import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
+import { ArchipelagoError, type ErrorCode } from '../base/index.ts';
 
 /** These concern the store or the cluster, so the next item would fail too. */
 const SHARED_CODES: readonly ErrorCode[] = [
