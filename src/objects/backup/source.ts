@@ -7,6 +7,7 @@ import { accountOf } from '../codec.ts';
 import { accountKey, containersOf, type ObjectKey, placeOf } from '../core/keys.ts';
 import type { AccountRecord, ConfigurationKind, ContainerRecord, Headers } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
+import { isolate } from '../isolation.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { type ContainerName, sharedPathOf, tallyKey, tallyOf } from '../sharing/records.ts';
 import { withoutUrlKeys } from './access.ts';
@@ -36,8 +37,11 @@ const isEmpty = ({ containers, quota, headers }: AccountRecord) =>
 
 /** Yields the names of the accounts that have rows in a backup. */
 export async function* storedAccounts(index: IndexCaller): AsyncGenerator<string> {
-  for await (const entry of entriesBelow(index, accountKey('')))
-    if (!isEmpty(accountOf(entry)!)) yield placeOf(entry.key).account;
+  for await (const entry of entriesBelow(index, accountKey(''))) {
+    const hasRows = () => !isEmpty(accountOf(entry)!);
+    // The backup has a gap for an unreadable record, and reports it.
+    if (await isolate(hasRows, () => true)) yield placeOf(entry.key).account;
+  }
 }
 
 export class ObjectBackupSource {

@@ -1,7 +1,8 @@
 /** The damage of one account stops no background work for another, and is reported. */
 import { beforeEach, expect, it, vi } from 'vitest';
-import { silentLog } from '../../../src/base/index.ts';
+import { collect, silentLog } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
+import { storedAccounts } from '../../../src/objects/backup/source.ts';
 import { bareEntry } from '../../../src/objects/codec.ts';
 import { containerKey, expiryKey, objectKey, prefixEnd } from '../../../src/objects/core/keys.ts';
 import { encodeLifecycle } from '../../../src/objects/lifecycle/rules.ts';
@@ -116,4 +117,9 @@ it('while generations cannot be closed, objects expire and tombstones keep their
   await node.put('y', { deleteAt: soon() });
   await runAfter(10 * MINUTE_MS);
   expect([await count('o'), await count('g'), failing()]).toEqual([0, 3, ['generations 0 ']]);
+});
+
+it('a site backup lists the accounts that follow a damaged one', async () => {
+  await store([garbage('abad')]);
+  expect(await collect(storedAccounts(node.owner.handle.bind(node.owner) as never))).toEqual(['bad', 'demo']);
 });
