@@ -20,6 +20,10 @@ const MAX = Number.MAX_SAFE_INTEGER;
 const startPrevious = async () =>
   startCluster({ nodes: 1, launcher: join(await earlierVersion(5), 'bin/archipelago.js'), store: 'file' });
 
+/** A cycle fails while the index process is starting. */
+const collectGarbage = (cluster: Cluster) =>
+  eventually('garbage collection succeeds', async () => (await cluster.cli(['gc', 'run'])).status === 0);
+
 async function upgradeAfter(cluster: Cluster, failure: string): Promise<void> {
   const { log } = nodePaths(cluster.directory, 'n1');
   await eventually(`version 0.5.0 logs '${failure}'`, async () => readFileSync(log, 'utf8').includes(failure));
@@ -52,13 +56,13 @@ requireTools(['qemu-io'])('a cluster that version 0.5.0 has stopped', () => {
       await cluster.createVolume(name, '8M');
       await qemuIo(cluster.uri(name, 'n1'), 'write -P 0x11 0 1M');
     }
-    await cluster.json('gc', 'run');
+    await collectGarbage(cluster);
     await cluster.down();
     await setFreedBytes(cluster, MAX - (1 << 19));
     await cluster.up();
     await cluster.cli(['volume', 'rm', 'removed', '--permanent']);
     await upgradeAfter(cluster, 'collection entry to encode is malformed');
-    await cluster.json('gc', 'run');
+    await collectGarbage(cluster);
     expect(await cluster.json('gc', 'status')).toMatchObject({ totals: { freedBytes: MAX } });
     await qemuIo(cluster.uri('kept', 'n1'), 'read -P 0x11 0 1M');
   });
@@ -84,7 +88,7 @@ requireTools(['qemu-io'])('a cluster that version 0.5.0 has stopped', () => {
     expect(await download()).toMatchObject({ status: 200, body });
     expect(await createOverlong()).toMatchObject({ status: 400 });
     expect(await cluster.json('objects', 'check')).toMatchObject({ ok: true });
-    await cluster.json('gc', 'run');
+    await collectGarbage(cluster);
     expect(await download()).toMatchObject({ status: 200, body });
     expect(await cluster.status()).toMatchObject({ objectIndex: { state: 'serving' } });
   });
