@@ -63,7 +63,7 @@ requireTools(['qemu-io'])('a cluster that version 0.5.0 has stopped', () => {
     await cluster.cli(['volume', 'rm', 'removed', '--permanent']);
     await upgradeAfter(cluster, 'collection entry to encode is malformed');
     await collectGarbage(cluster);
-    expect(await cluster.json('gc', 'status')).toMatchObject({ totals: { freedBytes: MAX } });
+    expect(await cluster.json('gc', 'status')).toMatchObject({ freedBytes: MAX });
     await qemuIo(cluster.uri('kept', 'n1'), 'read -P 0x11 0 1M');
   });
 
