@@ -2,9 +2,12 @@
 import { z } from 'zod';
 import type { Output } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, type Generation, type PageRef, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Generation, type PageRef, type VolumeId, Windows } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
+
+/** Per volume. Otherwise hundreds of long responses could arrive in one iteration of the event loop that runs Raft. */
+const PAGES_AT_ONCE = 2;
 
 const counter = z.int().min(0);
 const cursorSchema = z.strictObject({
@@ -24,7 +27,12 @@ interface DiffCursor {
   readonly start: number;
 }
 
-export async function diffVolume(
+export function diffHandler(cluster: ClusterAccess) {
+  const windows = new Windows<string>(() => PAGES_AT_ONCE);
+  return (input: Input<'diffVolume'>) => windows.run(input.query.to, () => diffVolume(cluster, input));
+}
+
+async function diffVolume(
   cluster: ClusterAccess,
   { name, query }: Input<'diffVolume'>,
 ): Promise<Output<'diffVolume'>> {
