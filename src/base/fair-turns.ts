@@ -13,13 +13,21 @@ export const SLICE_MS = 0.25;
 /** How long a tenant counts as active after its last call. */
 export const ACTIVE_MS = 5000;
 
+/** The light tasks of a tenant that start together, so that they share journal appends and system calls. */
+export const BATCH = { alone: 32, contended: 8 };
+
 const RESOLVED = Promise.resolve();
+
+interface Task {
+  readonly start: () => void;
+  readonly isLight: boolean;
+}
 
 interface Share {
   /** The time used, on the scale of `FairTurns.floorMs`. */
   usedMs: number;
   /** The callers bound the number of their requests. */
-  readonly waiting: (() => void)[];
+  readonly waiting: Task[];
 }
 
 export class FairTurns {
@@ -47,12 +55,15 @@ export class FairTurns {
     return this.nowMs < this.contendedUntilMs;
   }
 
-  /** Resolves in call order for each tenant. Work without a tenant has one share, and causes no contention. */
-  next(tenant: string | null): Promise<void> {
-    return new Promise((resolve) => this.enqueue(tenant, resolve));
+  /**
+   * Resolves in call order for each tenant. Work without a tenant has one share, and causes no contention. Light work
+   * takes well under a millisecond.
+   */
+  next(tenant: string | null, isLight = false): Promise<void> {
+    return new Promise((start) => this.enqueue(tenant, { start, isLight }));
   }
 
-  private enqueue(tenant: string | null, start: () => void): void {
+  private enqueue(tenant: string | null, task: Task): void {
     if (!this.isAdmitting) {
       this.isAdmitting = true;
       this.nowMs = this.clock.nowMs();
@@ -68,7 +79,7 @@ export class FairTurns {
       share = { usedMs: this.floorMs, waiting: [] };
       this.shares.set(tenant, share);
     }
-    if (share.waiting.push(start) === 1) this.backlogged.add(share);
+    if (share.waiting.push(task) === 1) this.backlogged.add(share);
   }
 
   /** Node runs a tick that a microtask has scheduled only when no microtask is left. */
@@ -91,11 +102,14 @@ export class FairTurns {
       void nextTurn().then(this.endTurn);
       return;
     }
-    const start = share.waiting.shift()!;
-    if (share.waiting.length === 0) this.backlogged.delete(share);
+    const { waiting } = share;
+    const first = waiting.shift()!;
+    first.start();
+    const batch = this.isContended ? BATCH.contended : BATCH.alone;
+    for (let count = 1; first.isLight && count < batch && waiting[0]?.isLight; count++) waiting.shift()!.start();
+    if (waiting.length === 0) this.backlogged.delete(share);
     this.running = share;
     this.admitAfterMicrotasks();
-    start();
   };
 
   private chargeRunning(): void {

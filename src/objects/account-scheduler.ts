@@ -42,6 +42,8 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
   sharedContainers: 'listing',
   sharers: 'listing',
   listPending: 'listing',
+  pieces: 'listing',
+  hashmapPage: 'listing',
   findHashes: 'listing',
   removeAll: 'batch',
   appendPieces: 'batch',
@@ -69,6 +71,12 @@ export function chargedAccount(name: keyof IndexCalls, request: unknown): string
   const named = (name === 'once' ? (request as OnceRequest | undefined)?.request : request) as Named;
   const account = named?.account ?? named?.reader?.account;
   return typeof account === 'string' && account !== '' ? account : null;
+}
+
+/** Whether a call concerns only a few records. */
+export function isLightCall(name: keyof IndexCalls, request: unknown): boolean {
+  const kind = KINDS[name === 'once' ? ((request as OnceRequest | undefined)?.name ?? name) : name];
+  return kind !== 'listing' && kind !== 'batch';
 }
 
 export class AccountScheduler {
@@ -124,7 +132,8 @@ export class AccountScheduler {
   private async call(ask: IndexCaller, name: keyof IndexCalls, request: never): Promise<unknown> {
     const account = chargedAccount(name, request);
     const kind = KINDS[name];
-    if (account === null || kind === null) return ask(name, request).finally(() => this.turns.next(account));
+    const isLight = isLightCall(name, request);
+    if (account === null || kind === null) return ask(name, request).finally(() => this.turns.next(account, isLight));
     const windows = this.windows[kind ?? 'change'];
     const entered = windows.enter(account);
     if (entered !== null) {
@@ -141,7 +150,7 @@ export class AccountScheduler {
       shareOutage(windows, account, error);
       throw error;
     } finally {
-      await this.turns.next(account);
+      await this.turns.next(account, isLight);
       windows.leave(account);
     }
   }

@@ -1,4 +1,4 @@
-export { AccountOverload, AccountScheduler, chargedAccount } from './account-scheduler.ts';
+export { AccountOverload, AccountScheduler, chargedAccount, isLightCall } from './account-scheduler.ts';
 export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl, TEMPORARY_URL_KEY } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';

@@ -1,7 +1,7 @@
 /** Each task advances the clock by its cost, some microtasks after its turn has begun. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { ACTIVE_MS, FairTurns, SLICE_MS, TURN_MS } from '../../src/base/fair-turns.ts';
+import { ACTIVE_MS, BATCH, FairTurns, SLICE_MS, TURN_MS } from '../../src/base/fair-turns.ts';
 import { nextTurn } from '../../src/base/index.ts';
 import { countsPerTurn } from '../support/turns.ts';
 
@@ -37,6 +37,19 @@ test('a lone tenant gets whole iterations, and short ones while another is activ
   expect(await mostPerTurn()).toBe(1);
   clock.advance(ACTIVE_MS);
   expect(await mostPerTurn()).toBe(TURN_MS / SLICE_MS);
+});
+
+test('light tasks start together, as a journal needs for one append', async () => {
+  const { turns } = prepare();
+  const batches: number[] = [];
+  let pending = 0;
+  const append = () => {
+    batches.push(pending);
+    pending = 0;
+  };
+  const record = (isLight: boolean) => turns.next('busy', isLight).then(() => pending++ || queueMicrotask(append));
+  await Promise.all([...Array<boolean>(BATCH.alone + 3).fill(true), false, true].map(record));
+  expect(batches).toEqual([BATCH.alone, 3, 1, 1]);
 });
 
 test('a new tenant passes the backlog of another', async () => {

@@ -155,7 +155,7 @@ function handle(
   request: HttpRequest,
 ): Promise<HttpResponse> {
   const isPaced = turns !== undefined && account !== null && connections.requestsTo(account) > MAX_UNPACED_REQUESTS;
-  return isPaced ? turns.next(account).then(() => handler.handle(request)) : handler.handle(request);
+  return isPaced ? turns.next(account, true).then(() => handler.handle(request)) : handler.handle(request);
 }
 
 /** Only a client that asks for it gets `102 Processing`: Python's HTTP client takes it for the final response. */

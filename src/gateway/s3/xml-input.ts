@@ -9,7 +9,7 @@ import { parseInThread } from './xml-thread.ts';
 /** The default limit for a document. */
 const MAX_XML_BYTES = 64 << 10;
 /** A longer document would block the event loop for tens of milliseconds. */
-const MAX_INLINE_BYTES = 32 << 10;
+const MAX_INLINE_BYTES = 16 << 10;
 /** The completion of 10,000 parts with checksums has 40,001 elements. */
 const MAX_ELEMENTS = 50_000;
 

@@ -95,8 +95,7 @@ export async function uploadManifest(
   try {
     const body = await readBody(core.whileAuthorized(context, request.body));
     if (body === null) return tooLarge;
-    await core.takeTurn(context);
-    const entries = parseManifest(body, context.resource);
+    const entries = await parseManifest(body, context);
     if (entries.filter((entry) => !('data' in entry)).length > MANIFEST_LIMITS.segments)
       return text(413, `A manifest must not have more than ${MANIFEST_LIMITS.segments} entries with a path.`);
     const stored = core.putStaticManifest(context, { ...fields, entries });

@@ -1,22 +1,38 @@
 /** Parses the body of `PUT ?multipart-manifest=put`. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { type ByteRange, parseSegmentPath, type RequestedEntry } from '../../objects/index.ts';
+import {
+  type ByteRange,
+  type ObjectContext,
+  parseSegmentPath,
+  type RequestedEntry,
+  takeTurn,
+} from '../../objects/index.ts';
 
 const TOO_SMALL = 'only the last segment can be empty, and inline data cannot';
-/** Includes inline data. The gateway processes the entries of a manifest without yielding to other requests. */
+/** Includes inline data. */
 const MAX_ENTRIES = 10_000;
+const TOO_MANY = `The manifest must not have more than ${MAX_ENTRIES} entries.`;
+/** An entry has at most five. Millions fit into a body, and parsing them would block the event loop for a second. */
+const MAX_VALUES = 6 * MAX_ENTRIES;
+const ENTRIES_PER_TURN = 1000;
+const BYTES_PER_TURN = 256 << 10;
+const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
 /** A response names no more invalid entries than this. */
 const MAX_PROBLEMS = 100;
 
-/** Fails with `invalid-argument`, and names the invalid entries. `self` is the path of the manifest. */
-export function parseManifest(body: Buffer, self: { container: string; name: string }): RequestedEntry[] {
+/** Fails with `invalid-argument`, and names the invalid entries. */
+export async function parseManifest(body: Buffer, context: ObjectContext): Promise<RequestedEntry[]> {
+  const self = context.resource;
+  if (body.length > MAX_VALUES && (await countValues(body, context)) > MAX_VALUES) throw invalid([TOO_MANY]);
+  await takeTurn(context);
   const list = parseJson(body);
   if (!Array.isArray(list)) throw invalid(['The manifest must be a JSON array.']);
   if (list.length === 0) throw invalid(['The manifest must have at least one segment.']);
-  if (list.length > MAX_ENTRIES) throw invalid([`The manifest must not have more than ${MAX_ENTRIES} entries.`]);
+  if (list.length > MAX_ENTRIES) throw invalid([TOO_MANY]);
   const entries: RequestedEntry[] = [];
   const problems: string[] = [];
   for (const [index, value] of list.entries()) {
+    if (index % ENTRIES_PER_TURN === 0) await takeTurn(context);
     const entry = parseEntry(value, index === list.length - 1);
     if (typeof entry === 'string') problems.push(`Index ${index}: ${entry}`);
     else if ('name' in entry && entry.container === self.container && entry.name === self.name)
@@ -28,6 +44,22 @@ export function parseManifest(body: Buffer, self: { container: string; name: str
   if (entries.every((entry) => 'data' in entry))
     throw invalid(['At least one entry of the manifest must have a "path".']);
   return entries;
+}
+
+/** Returns an upper bound of the nested values in a JSON text. */
+async function countValues(json: Buffer, context: ObjectContext): Promise<number> {
+  let count = 0;
+  for (let at = 0, turnEnd = 0, isInString = false; at < json.length; at++) {
+    if (at >= turnEnd) {
+      await takeTurn(context);
+      turnEnd += BYTES_PER_TURN;
+    }
+    const byte = json[at];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (byte === BACKSLASH) at++;
+    else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) count++;
+  }
+  return count;
 }
 
 function parseJson(body: Buffer): unknown {

@@ -22,7 +22,7 @@ import {
 import type { IndexCall, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { chargedAccount, IndexOwner, IndexRepairs, type IndexReport } from '../../objects/index.ts';
+import { chargedAccount, IndexOwner, IndexRepairs, type IndexReport, isLightCall } from '../../objects/index.ts';
 import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
@@ -205,6 +205,9 @@ class IndexServices {
 
   private serveInTurn(call: IndexCall): Promise<unknown> {
     if (this.turns === undefined) return this.monitor.serve(call);
-    return this.turns.next(chargedAccount(call.name, call.request)).then(() => this.monitor.serve(call));
+    const { name, request } = call;
+    return this.turns
+      .next(chargedAccount(name, request), isLightCall(name, request))
+      .then(() => this.monitor.serve(call));
   }
 }

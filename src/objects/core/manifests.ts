@@ -3,7 +3,7 @@
  * (SLO) is the object's own content: a JSON list of segments, in the format that Swift returns to its clients.
  */
 import { isUtf8 } from 'node:buffer';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Headers, ObjectRecord, StaticTotals } from './records.ts';
 
@@ -74,7 +74,7 @@ export function rangeOf(entry: ManifestEntry): ByteRange {
   return { start: Number(first), end: Number(last) + 1 };
 }
 
-export const md5Of = (content: Uint8Array | string): string => createHash('md5').update(content).digest('hex');
+export const md5Of = (content: Uint8Array | string): string => hash('md5', content);
 
 /** The ETag is the MD5 of the segments' ETags, each with its range if it has one. Clients compute it too. */
 export function totalsOf(entries: readonly ManifestEntry[]): StaticTotals {

@@ -32,10 +32,7 @@ export function diffHandler(cluster: ClusterAccess) {
   return (input: Input<'diffVolume'>) => windows.run(input.query.to, () => diffVolume(cluster, input));
 }
 
-async function diffVolume(
-  cluster: ClusterAccess,
-  { name, query }: Input<'diffVolume'>,
-): Promise<Output<'diffVolume'>> {
+async function diffVolume(cluster: ClusterAccess, { name, query }: Input<'diffVolume'>): Promise<Output<'diffVolume'>> {
   const from = await cluster.find(name);
   const to = await cluster.find(query.to);
   if (from.kind !== 'snapshot') {

@@ -19,6 +19,7 @@ import { openOther, type RequestContext } from '../context.ts';
 import { enforceEffect } from '../effects.ts';
 import { checkManifestWriter, deleteObject, MAX_OBJECT_BYTES, putObject } from '../objects.ts';
 import { getOwnContent } from '../own-content.ts';
+import { takeTurn } from '../pacing.ts';
 import { ObjectError, type ObjectErrorReason } from '../types.ts';
 import { StaticReach } from './reach.ts';
 import { entriesOf } from './segments.ts';
@@ -79,10 +80,13 @@ export async function putStaticManifest(
   if (problems.length > 0) throw new InvalidSegments(problems.flat());
   const nested = new StaticReach(context);
   for (const entry of entries) if ('sub_slo' in entry) await nested.enforce(parseSegmentPath(entry.name)!);
+  await takeTurn(context);
   const slo = totalsOf(entries);
   if (etag !== undefined && etag !== slo.etag) throw new ObjectError('md5-mismatch');
   if (slo.size > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
+  await takeTurn(context);
   const content = encodeManifest(entries);
+  await takeTurn(context);
   const body = (async function* () {
     yield content;
   })();

@@ -1,0 +1,59 @@
+/** The expensive requests of Swift, over a gateway with a scheduler. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { Swift } from '../../src/gateway/swift/swift.ts';
+import { AccountScheduler, type IndexCaller, type ObjectCalls, objectCalls } from '../../src/objects/index.ts';
+import { type Request, send } from './swift/client.ts';
+import { Users } from './swift/users.ts';
+import { newWorld } from './swift/world.ts';
+
+async function prepare() {
+  const users = new Users(systemClock);
+  const tokens = { busy: await users.add('busy:anna', 'owner'), quiet: await users.add('quiet:bob', 'owner') };
+  const { core, objects } = newWorld(systemClock, { authentication: users.authentication });
+  // Each task seems to take a millisecond.
+  let nowMs = 0;
+  const scheduler = new AccountScheduler({ nowMs: () => nowMs++ });
+  const ask = ((name: keyof ObjectCalls, request: never) => objects[name](request)) as IndexCaller;
+  const swift = new Swift({ ...core, scheduler, index: objectCalls(scheduler.schedule(ask)) }, '1');
+  const request = (each: Request) => send(swift, each, each.path.startsWith('busy') ? tokens.busy : tokens.quiet);
+  for (const path of ['busy/box', 'quiet/box']) await request({ method: 'PUT', path });
+  for (const path of ['busy/box/a', 'quiet/box/a']) await request({ method: 'PUT', path, body: 'content' });
+  await request({ method: 'PUT', path: 'busy/box/large', body: '', headers: { 'x-object-manifest': 'box/a' } });
+  return { request, objects };
+}
+
+const BULK_DELETE = { method: 'POST', path: 'busy?bulk-delete', body: 'box/missing\n'.repeat(40) };
+const MANIFEST = { method: 'PUT', path: 'busy/box/static?multipart-manifest=put', body: '[{"path":"/box/a"}]' };
+
+test.for<Request>([
+  { method: 'GET', path: 'busy/box' },
+  { method: 'COPY', path: 'busy/box/large', headers: { destination: 'box/copy' } },
+  BULK_DELETE,
+  MANIFEST,
+])("a download passes another account's backlog of $method $path", async (expensive) => {
+  const { request, objects } = await prepare();
+  const lookups = vi.spyOn(objects, 'look');
+  const backlog = Array.from({ length: 32 }, () => request(expensive));
+  expect((await request({ method: 'GET', path: 'quiet/box/a' })).status).toBe(200);
+  expect(lookups.mock.calls.findIndex(([{ account }]) => account === 'quiet')).toBeLessThan(backlog.length);
+  for (const { status } of await Promise.all(backlog)) expect(status).toBeLessThan(300);
+});
+
+test('a bulk delete reaches the index in small batches', async () => {
+  const { request, objects } = await prepare();
+  const removals = vi.spyOn(objects, 'removeAll');
+  await request(BULK_DELETE);
+  expect(removals.mock.calls.map(([{ doomed }]) => doomed.length)).toEqual([32, 8]);
+});
+
+test('a manifest with too many values is refused unparsed, and commas in a string are no values', async () => {
+  const { request } = await prepare();
+  const parse = vi.spyOn(JSON, 'parse');
+  onTestFinished(() => parse.mockRestore());
+  const body = JSON.stringify([Array(70_000).fill(0)]);
+  expect((await request({ ...MANIFEST, body })).status).toBe(400);
+  expect(parse.mock.calls.some(([text]) => text === body)).toBe(false);
+  const quoted = await request({ ...MANIFEST, body: JSON.stringify([{ path: '/box/a', etag: `"${body}` }]) });
+  expect(String(quoted.body)).toContain('Etag Mismatch');
+});
