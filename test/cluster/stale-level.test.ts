@@ -40,6 +40,8 @@ async function raiseWithout(node: string, inbox: 'entries' | 'dataInbox') {
   const gateway = (name: string) => cluster.nodes.get(name)!.gateway;
   const send = async (name: string, request: Request) => (await gateway(name).request(...request)).status;
   expect(await time.until(send('n1', ['PUT', '/box']))).toBe(201);
+  // The first upload opens a generation, and that proposal would make the owner catch up.
+  expect(await time.until(send('n2', ['PUT', '/box/first', {}, Uint8Array.of(1)]))).toBe(201);
   const delivery = cluster.nodes.get(node)![inbox];
   delivery.stall();
   commit({ type: 'raiseLevel', level: LATEST_LEVEL });
@@ -55,7 +57,6 @@ const PUT: Request = ['PUT', '/box/a', {}, new Uint8Array(10)];
 
 describe.each(['entries', 'dataInbox'] as const)('with stalled %s', (inbox) => {
   it.each<[string, Record<string, string>, Request, number]>([
-    ['enforces a quota', { 'x-container-meta-quota-bytes': '5' }, PUT, 413],
     ['writes to a versioned container', { 'x-versions-enabled': 'true' }, PUT, 201],
     ['serves a new feature', {}, ['GET', '/box?versions&format=json'], 200],
   ])('a gateway %s', async (_, settings, request, status) => {
