@@ -1,4 +1,6 @@
 /** Finds the process at the other end of a Unix socket. Node lacks that call, so it needs the optional read helper. */
+import { readFileSync } from 'node:fs';
+import { basename } from 'node:path';
 import { installation, type Log } from '../base/index.ts';
 import { loadReadHelper } from '../blocker/index.ts';
 
@@ -14,5 +16,16 @@ export function openPeerPids(log: Log): (fd: number) => number | null {
     const [reason] = (error as Error).message.split('\n');
     log.info({ reason }, 'the processes of NBD clients stay unknown without `npm run build:read-helper`');
     return () => null;
+  }
+}
+
+/** QEMU reconnects by itself. The new connection of any other program counts as deliberate. */
+export function mayBeQemu(pid: number): boolean {
+  try {
+    const [program = ''] = readFileSync(`/proc/${pid}/cmdline`, 'latin1').split('\0');
+    return /qemu|kvm/.test(basename(program));
+  } catch {
+    // `hidepid` or systemd's ProtectProc hides the processes of other users.
+    return true;
   }
 }

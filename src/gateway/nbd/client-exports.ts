@@ -34,8 +34,8 @@ export const TCP_PEER: Peer = { isLocal: false, pid: null };
 export interface WriterLog {
   /** Returns the function that records the client's departure. */
   add(id: VolumeId, name: string, peer: Peer): (departure: Departure) => void;
-  /** Returns an error if the client is reconnecting by the name of a removed volume, which another one may have now. */
-  orphanError(name: string, peer: Peer): ArchipelagoError | null;
+  /** Returns an error if the client is reconnecting by a name that has passed to the volume `id`. */
+  reconnectError(id: VolumeId, name: string, peer: Peer): ArchipelagoError | null;
   /** Resolves when the registry has all clients, or after a short time. */
   whenRecorded(): Promise<void>;
 }
@@ -93,12 +93,13 @@ export class ClientExports {
   async attach(exportName: string): Promise<Device> {
     this.checkCluster(exportName);
     const name = volumeOf(exportName);
-    const orphanError = () => this.registry.writers?.orphanError(name, this.peer);
-    let refusal = orphanError();
+    const errorFor = (id: VolumeId | null) => id !== null && this.registry.writers?.reconnectError(id, name, this.peer);
+    // The retries of a refused guest must not move the volume's ownership.
+    let refusal = errorFor(this.idOf(name));
     if (refusal) throw refusal;
     const device = await this.open(exportName);
-    // The removal may have reached this process only with the read barrier of the open.
-    refusal = orphanError();
+    // The new name may have reached this process only with the read barrier of the open.
+    refusal = errorFor(device.volumeId);
     if (refusal) {
       await device.close();
       throw refusal;

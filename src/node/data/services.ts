@@ -10,6 +10,7 @@ import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts
 import { IndexRoutes } from '../../cluster/index-routes.ts';
 import type { ControlMethods, DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { mayBeQemu } from '../../daemon/peer-pids.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
@@ -123,6 +124,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
       bootId: hostBootId,
       pids: writerPids,
       processExists,
+      reconnectsByItself: mayBeQemu,
       recordOf: (id) => volumes.catalog.visible(id),
       propose: (command) => request('propose', command),
     }),

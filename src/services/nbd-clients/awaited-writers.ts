@@ -23,7 +23,7 @@ export interface AwaitedWritersOptions {
   readonly clock: Clock;
   readonly processExists: (pid: number) => boolean;
   /** Returns true if the wait must continue beyond its time limit. */
-  readonly isDeclaredRunning: (id: VolumeId) => boolean;
+  readonly hasRunningGuest: (id: VolumeId, pids: readonly Pid[]) => boolean;
   /** Called when the last writer has exited, or the time limit has passed. */
   readonly onGone: (use: NameUse) => void;
 }
@@ -75,12 +75,12 @@ export class AwaitedWriters {
   }
 
   private check(): void {
-    const { clock, processExists, isDeclaredRunning, onGone } = this.options;
+    const { clock, processExists, hasRunningGuest, onGone } = this.options;
     const nowMs = clock.nowMs();
     this.nextCheckMs = Number.POSITIVE_INFINITY;
     for (const [key, wait] of this.waits) {
       for (const pid of wait.pids) if (pid !== null && !processExists(pid)) wait.pids.delete(pid);
-      if (nowMs >= wait.untilMs && isDeclaredRunning(wait.id)) wait.untilMs = nowMs + AWAIT_WRITER_MS;
+      if (nowMs >= wait.untilMs && hasRunningGuest(wait.id, [...wait.pids])) wait.untilMs = nowMs + AWAIT_WRITER_MS;
       if (wait.pids.size === 0 || nowMs >= wait.untilMs) {
         this.waits.delete(key);
         onGone(wait);

@@ -33,6 +33,7 @@ export interface NamedWritersOptions {
   /** Absent where the processes of clients are never known. */
   readonly pids?: WriterPids | undefined;
   readonly processExists: (pid: number) => boolean;
+  readonly reconnectsByItself: (pid: number) => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -53,11 +54,13 @@ export class NamedWriters implements WriterLog {
   private isStopped = false;
 
   constructor(options: NamedWritersOptions) {
-    const { node, recordOf } = options;
+    const { node, recordOf, reconnectsByItself } = options;
     this.options = options;
     this.awaited = new AwaitedWriters({
       ...options,
-      isDeclaredRunning: (id) => recordOf(id)?.hold?.holders.some((each) => each.node === node && each.sticky) === true,
+      hasRunningGuest: (id, pids) =>
+        pids.some((pid) => pid !== null && reconnectsByItself(pid)) ||
+        recordOf(id)?.hold?.holders.some((each) => each.node === node && each.sticky) === true,
       onGone: (use) => this.note(use, 'gone'),
     });
   }
@@ -84,17 +87,12 @@ export class NamedWriters implements WriterLog {
     if (pids !== undefined) this.saves = new CoalescedRuns(() => pids.write(this.allProcesses()));
   }
 
-  orphanError(name: string, { pid }: Peer): ArchipelagoError | null {
-    const { recordOf } = this.options;
+  reconnectError(id: VolumeId, name: string, { pid }: Peer): ArchipelagoError | null {
     if (pid === null) return null;
-    const use = this.awaited.all().find((each) => each.pid === pid && each.name === name && recordOf(each.id) === null);
-    if (use === undefined) return null;
-    // A guest keeps trying for as long as it runs.
-    this.awaited.add(use);
-    const message = `process ${pid} has lost its connection to volume '${name}' (id:${use.id}), which was then removed`;
-    return new ArchipelagoError('not-found', message, {
-      hint: 'restart the client, or attach the new volume by its id',
-    });
+    const lost = this.awaited.all().find((each) => each.pid === pid && each.name === name && each.id !== id);
+    if (lost === undefined || !this.options.reconnectsByItself(pid)) return null;
+    const message = `process ${pid} has attached id:${lost.id} as '${name}', but another volume has that name now`;
+    return new ArchipelagoError('not-found', message, { hint: `restart the client, or attach id:${id}` });
   }
 
   add(id: VolumeId, name: string, { isLocal, pid }: Peer): (departure: Departure) => void {

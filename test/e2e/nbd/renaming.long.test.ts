@@ -74,6 +74,8 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () =
     const cluster = await startCluster({ nodes: 1 });
     await create(cluster);
     const guest = await startIdleGuest(cluster, 'web');
+    const connect = () => NbdClient.connect(cluster.uri('web', 'n1'));
+    await connect();
     await cluster.json('volume', 'disconnect', 'web');
     await cluster.json('volume', 'rm', 'web');
     await create(cluster);
@@ -81,9 +83,10 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () =
     await cluster.up();
     guest.startWrite();
     await eventually('the node has refused the guest', () =>
-      readFileSync(join(cluster.directory, 'n1/node.log')).includes('which was then removed'),
+      readFileSync(join(cluster.directory, 'n1/node.log')).includes('has that name now'),
     );
     await qemuIo(cluster.uri('web', 'n1'), 'read -P 0 0 8M');
+    await (await connect()).close();
   });
 
   daemonTest('stays while a front holds the connection, and is free if the guest stops meanwhile', async () => {

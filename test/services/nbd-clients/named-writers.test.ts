@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { silentLog } from '../../../src/base/index.ts';
+import { silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/awaited-writers.ts';
 import { NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
 import { writerPidsIn } from '../../../src/services/nbd-clients/writer-pids.ts';
@@ -29,6 +29,7 @@ async function withGuest() {
       propose: async (command) => commit(command),
       pids: writerPidsIn(directory, 'boot', silentLog),
       processExists: (pid) => running.has(pid),
+      reconnectsByItself: (pid) => pid === GUEST,
       clock: { nowMs: () => clock.nowMs() + skippedMs, wallMs: () => 0, setTimer: clock.setTimer.bind(clock) },
       log: silentLog,
     });
@@ -85,14 +86,18 @@ test('a damaged file leaves the processes unknown', async () => {
   expect(await restart().isOnRecordAfter(60_000)).toBe(true);
 });
 
-test("a removed volume's guest is refused that name while it retries, also after a restart", async () => {
+test('a running guest is refused another volume of its name, also after a restart; other programs are not', async () => {
   const { node, leave, restart, api } = await withGuest();
+  const other = (DISK + 100) as VolumeId;
   leave(LOST);
-  expect(node.writers.orphanError('disk', peer(GUEST))).toBeNull();
+  node.attach(TOOL)(LOST);
+  await node.writers.whenRecorded();
   await api('removeVolume', { name: 'disk', query: { permanent: true } });
-  for (const { writers, isOnRecordAfter } of [node, node, restart()]) {
-    await isOnRecordAfter(AWAIT_WRITER_MS * 0.6);
-    expect(writers.orphanError('disk', peer(GUEST))).toMatchObject({ code: 'not-found' });
-    expect([writers.orphanError('disk', peer(TOOL)), writers.orphanError('other', peer(GUEST))]).toEqual([null, null]);
+  for (const { writers, isOnRecordAfter } of [node, restart()]) {
+    await isOnRecordAfter(2 * AWAIT_WRITER_MS);
+    expect(writers.reconnectError(other, 'disk', peer(GUEST))).toMatchObject({ code: 'not-found' });
+    expect(writers.reconnectError(DISK, 'disk', peer(GUEST))).toBeNull();
+    expect(writers.reconnectError(other, 'other', peer(GUEST))).toBeNull();
+    expect(writers.reconnectError(other, 'disk', peer(TOOL))).toBeNull();
   }
 });

@@ -219,6 +219,7 @@ test.each([
     livenessEpoch: () => livenessOf('n3').livenessEpoch,
     propose: async (command) => commit(command),
     processExists: () => true,
+    reconnectsByItself: () => true,
     clock,
     log: silentLog,
   }).begin([registry.byId(DISK)!]);
