@@ -67,7 +67,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-copy-does-not-hold-its-list',
     mistake: 'a copy names the list of its source without being counted',
-    seed: 53,
+    seed: 11,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service: { lists } }) => {
       const hold = lists.hold.bind(lists);
@@ -80,7 +80,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'pieces-drafts-are-never-removed',
     mistake: 'the draft of an upload that failed stays for ever',
-    seed: 2,
+    seed: 1,
     caughtBy: 'index-is-consistent',
     hooks: whenOpen(({ service: { lists, options } }) => {
       const inside = lists as unknown as { abandon(list: string): Promise<string | null> };

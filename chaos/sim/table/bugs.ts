@@ -100,7 +100,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-commit-closed-names',
     mistake: "an upload is committed after its gateway's generation was closed",
-    seed: 1,
+    seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
       Object.assign(service.options, { isOpen: () => true });
@@ -137,7 +137,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-outlive-what-they-count-on',
     mistake: 'a change is journaled although an earlier one was not',
-    seed: 247,
+    seed: 42,
     caughtBy: 'assertion: what is counted was counted before',
     hooks: whenOpen((owned) => {
       insideTable(owned).names.isOrdered = false;
@@ -186,7 +186,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-give-up-what-maps-need',
     mistake: 'tombstones are purged on a full disk while the deleted objects can still be cloned',
-    seed: 242,
+    seed: 143,
     level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
