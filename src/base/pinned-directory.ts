@@ -100,7 +100,7 @@ export class PinnedDirectory implements Pin {
     if (this.problem !== null) throw displacedError(this.problem);
   }
 
-  /** Updates `problem`, by a check that starts after this call. Never rejects, and a hung mount blocks only one call. */
+  /** Updates `problem`, by a check that starts after this call. Never rejects. A hung mount blocks one thread. */
   check(): Promise<void> {
     return this.checks.run();
   }

@@ -14,6 +14,7 @@ async function serveDisk() {
   const departures: Departure[] = [];
   const writers: WriterLog = {
     add: () => (departure) => departures.push(departure),
+    reconnectError: () => null,
     whenRecorded: async () => undefined,
   };
   const catalog = new VolumeCatalog(new Map([[record.id, record]]), ids);
