@@ -119,9 +119,9 @@ export class MaintenanceTask {
   status(): FailingTask | null {
     const nowMs = this.options.clock.nowMs();
     for (const [key, { lastMs }] of this.failures) if (nowMs - lastMs >= FAILURE_EXPIRY_MS) this.failures.delete(key);
-    const first = this.failures
-      .values()
-      .find(({ error, firstMs, lastMs }) => isItemError(error) || lastMs - firstMs >= FAILING_AFTER_MS);
+    const first = [...this.failures.values()].find(
+      ({ error, firstMs, lastMs }) => isItemError(error) || lastMs - firstMs >= FAILING_AFTER_MS,
+    );
     if (first === undefined) return null;
     const keys = [...this.failures.keys()].filter((key) => key !== WHOLE_TASK);
     const accounts = new Set(keys.flatMap((key) => accountOfKey(toText(key)) ?? []));

@@ -41,7 +41,7 @@ async function setFreedBytes(cluster: Cluster, bytes: number): Promise<void> {
     if (key === 'u/g')
       changes.set(key, Buffer.from(`${Buffer.from(value)}`.replace(/(?<="totals".*Bytes":)\d+/, `${bytes}`)));
   await storage.write({
-    applied: { changes, at: storage.meta.applied },
+    applied: { changes, at: storage['meta'].applied },
     entries: [],
     hardState: null,
     compactTo: null,
