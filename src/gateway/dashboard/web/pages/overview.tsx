@@ -19,8 +19,12 @@ const CONNECTION_BADGES = {
   cut: ['neutral', 'Not live'],
 } as const;
 
-/** All nodes report that they have no client. */
-const isUnused = computed(() => cluster.value?.nodes.every(({ clients }) => clients?.attached === 0) === true);
+/** All nodes report that they have no client, and object storage was never used. */
+const isUnused = computed(
+  () =>
+    cluster.value?.nodes.every(({ clients }) => clients?.attached === 0) === true &&
+    (cluster.value.objectIndex?.state ?? 'unused') === 'unused',
+);
 
 export function OverviewPage() {
   const summary = useResource((signal) => api('clusterSummary', {}, signal), [], {

@@ -12,14 +12,10 @@ const REFRESH_MS = 2000;
 
 const RATE_COLUMNS: Column<ObjectRates>[] = [
   { header: 'Requests/s', kind: 'number', cell: (row) => formatRate(row.requestsPerSecond) },
-  { header: 'Errors/s', kind: 'number', hide: 'narrow', cell: (row) => formatRate(row.errorsPerSecond) },
-  {
-    header: 'Throughput',
-    kind: 'number',
-    hide: 'narrow',
-    cell: (row) => formatThroughput(row.readBytesPerSecond + row.writeBytesPerSecond),
-  },
-  { header: 'Latency', kind: 'number', hide: 'narrow', cell: (row) => formatLatency(row.latencyMs) },
+  { header: 'Errors/s', kind: 'number', cell: (row) => formatRate(row.errorsPerSecond) },
+  { header: 'Download', kind: 'number', hide: 'narrow', cell: (row) => formatThroughput(row.readBytesPerSecond) },
+  { header: 'Upload', kind: 'number', hide: 'narrow', cell: (row) => formatThroughput(row.writeBytesPerSecond) },
+  { header: 'Latency', kind: 'number', cell: (row) => formatLatency(row.latencyMs) },
 ];
 
 const ACCOUNT_COLUMNS: Column<ObjectLoadView['accounts'][number]>[] = [
