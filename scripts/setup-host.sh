@@ -49,6 +49,11 @@ unpack() { # PACKAGE PATH TARGET
   "${sudo[@]}" cp -r "$folder/$2" "$3"
   rm -r "$folder"
 }
+if ! PATH=$PATH:/usr/sbin command -v haproxy >/dev/null; then
+  # shellcheck disable=SC2046 # one word for each package
+  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends $(apt-cache depends haproxy | sed -n 's/.*Depends: \(lib[^ ]*\).*/\1/p')
+  unpack haproxy ./usr/sbin/haproxy /usr/local/bin
+fi
 command -v promtool >/dev/null || unpack prometheus ./usr/bin/promtool /usr/local/bin
 if [ -n "$micromamba" ] && ! command -v prometheus >/dev/null; then unpack prometheus ./usr/bin/prometheus /usr/local/bin; fi
 if ! compgen -G '/usr/share/ganeti/3.*' >/dev/null && ! compgen -G '/usr/local/share/ganeti/3.*' >/dev/null; then
