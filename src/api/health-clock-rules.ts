@@ -19,7 +19,7 @@ export function checkClocks({ clocks = [] }: { readonly clocks?: readonly ClockR
     problemOf('clock-skew', 'node', skewed, () => ({
       message:
         `Clock skew: ${listOf(skewed, describe)}. ` +
-        'Tokens, temporary URLs and objects expire early or late there, and from 15 minutes on S3 requests are refused.',
+        'Tokens, temporary URLs and objects expire early or late there. Beyond 15 minutes, S3 requests are refused.',
       hint: 'Synchronize the clocks of all hosts with NTP: `timedatectl set-ntp true`, or install chrony.',
     })),
   ];

@@ -19,8 +19,8 @@ const CONTROL_FILES = 256;
 export function checkClockSkew(clocks: readonly NodeDiagnostics[]): Finding[] {
   return checkClocks({ clocks }).flatMap((problem) => {
     if (problem === false) return [];
-    const [finding = '', reason = ''] = problem.message.split(/(?<=\.) /);
-    return warning('clock', finding, reason, problem.hint);
+    const [finding = '', ...reasons] = problem.message.split(/(?<=\.) /);
+    return warning('clock', finding, reasons.join(' '), problem.hint);
   });
 }
 
