@@ -34,6 +34,7 @@ test('a full window delays neither other accounts nor other kinds of calls', () 
 test('the window shrinks once another account is active, and all calls complete', async () => {
   const { sent, call } = prepare();
   const calls = [...call(1, 'look', 'quiet'), ...call(40, 'objects')];
+  expect(sent).toHaveLength(1 + WINDOWS.listing.alone);
   while (sent.length > 0) {
     for (const { resolve } of sent.splice(0)) resolve('done');
     await nextTurn();
