@@ -86,7 +86,7 @@ test('a damaged file leaves the processes unknown', async () => {
   expect(await restart().isOnRecordAfter(60_000)).toBe(true);
 });
 
-test('a running guest is refused another volume of its name, also after a restart; other programs are not', async () => {
+test('only a running guest is refused another volume of its name, also after a restart', async () => {
   const { node, leave, restart, api } = await withGuest();
   const other = (DISK + 100) as VolumeId;
   leave(LOST);
