@@ -117,7 +117,11 @@ export class AccountScheduler {
   /** Reads each chunk within the account's window, and yields it in the account's turn. */
   async *pace(account: string, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const iterator = chunks[Symbol.asyncIterator]();
-    const read = () => iterator.next().finally(() => this.turns.next(account));
+    const read = async () => {
+      const step = await iterator.next();
+      await this.turns.next(account);
+      return step;
+    };
     try {
       for (;;) {
         const { done, value } = await this.windows.chunk.run(account, read);

@@ -116,8 +116,9 @@ export class NamedWriters implements WriterLog {
   }
 
   async whenRecorded(): Promise<void> {
-    const saving = this.saves?.inFlight;
-    const inFlight: Promise<unknown> | null = saving ? Promise.all([saving, this.runs.inFlight]) : this.runs.inFlight;
+    const saving = this.saves?.inFlight ?? null;
+    const inFlight: Promise<unknown> | null =
+      saving === null ? this.runs.inFlight : Promise.all([saving, this.runs.inFlight]);
     // After a timeout, the notes stay pending.
     if (inFlight !== null) await withTimeout(inFlight, RECORD_TIMEOUT_MS, this.options.clock).catch(() => undefined);
   }
