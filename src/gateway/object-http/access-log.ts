@@ -21,6 +21,8 @@ export class AccessLog {
   private readonly log: Log;
   private lines: string[] = [];
   private pendingLength = 0;
+  /** The lines that list deleted objects have a limit of their own, so that they displace no others. */
+  private listsLength = 0;
   /** A flush is scheduled or in flight. */
   private isFlushing = false;
   private hasFailed = false;
@@ -32,7 +34,8 @@ export class AccessLog {
   }
 
   write(record: RequestRecord, durationMs: number): void {
-    if (this.pendingLength >= MAX_PENDING) {
+    const isList = Boolean(record.deleted?.count) && this.listsLength < MAX_PENDING;
+    if (!isList && this.pendingLength >= MAX_PENDING) {
       this.droppedLines++;
       return;
     }
@@ -51,10 +54,11 @@ export class AccessLog {
       sentBytes,
       durationMs: Math.round(durationMs * 1000) / 1000,
       ...(copy && { copySource: loggedName(copy.from), copyTarget: loggedName(copy.to) }),
-      ...(deleted?.count && { deletedCount: deleted.count, deleted: deleted.names }),
+      ...(deleted?.count && { deletedCount: deleted.count, deleted: isList ? deleted.names : [] }),
     });
     this.lines.push(escapeJsonControls(line));
-    this.pendingLength += line.length;
+    if (isList) this.listsLength += line.length;
+    else this.pendingLength += line.length;
     this.schedule();
   }
 
@@ -69,6 +73,7 @@ export class AccessLog {
     const { file, lines } = this;
     this.lines = [];
     this.pendingLength = 0;
+    this.listsLength = 0;
     try {
       // A failed write may have left half a line.
       await append(file, Buffer.from(`${this.hasFailed ? '\n' : ''}${lines.join('\n')}\n`));

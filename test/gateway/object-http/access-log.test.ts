@@ -119,6 +119,15 @@ it('only counts the deleted names beyond its limit', () => {
   expect([deleted.count, deleted.names.length]).toEqual([3000, 2048]);
 });
 
+it('drops long lists of deleted names before it drops any line', async () => {
+  const { accessLog, entries } = openLog();
+  const deleted = new DeletedNames();
+  for (let count = 0; count < 3000; count++) deleted.add({ account: 'a', container: 'b', name: 'c'.repeat(1019) });
+  for (let count = 0; count < 3; count++) accessLog.write({ ...RECORD, deleted }, 0);
+  accessLog.write(RECORD, 0);
+  expect((await entries(4)).map((entry) => entry.deleted?.length)).toEqual([2048, 2048, 0, undefined]);
+});
+
 it('never has a token, a key, a signature or an unauthenticated user name', async () => {
   const { monitor, file, entries } = openLog();
   const { request, token } = await monitoredServer(monitor);
