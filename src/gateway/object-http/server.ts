@@ -162,7 +162,7 @@ function handle(
 function keepAliveOf({ socket, headers }: IncomingMessage, response: ServerResponse): (nowMs: number) => void {
   let lastMs: number | undefined;
   return (nowMs) => {
-    if (socket.destroyed) throw new ArchipelagoError('unavailable', 'the client has disconnected');
+    if (socket.destroyed) throw new ArchipelagoError('cancelled', 'the client has disconnected');
     lastMs ??= nowMs;
     if (nowMs - lastMs < KEEP_ALIVE_MS) return;
     lastMs = nowMs;

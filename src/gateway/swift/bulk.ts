@@ -46,14 +46,19 @@ export async function handleBulkDelete(request: SwiftRequest, context: core.Requ
       );
     batch.push(line);
     if (batch.length < core.REMOVED_AT_ONCE) continue;
-    await remove(batch, context, outcome);
+    await remove(request, batch, context, outcome);
     batch = [];
   }
-  await remove(batch, context, outcome);
+  await remove(request, batch, context, outcome);
   return bulkResponse(outcome, form);
 }
 
-async function remove(lines: readonly string[], context: core.RequestContext, outcome: Outcome): Promise<void> {
+async function remove(
+  { keepAlive }: SwiftRequest,
+  lines: readonly string[],
+  context: core.RequestContext,
+  outcome: Outcome,
+): Promise<void> {
   const named: { readonly line: string; readonly target: core.DeleteTarget }[] = [];
   for (const line of lines) {
     const target = parseTarget(line);
@@ -62,7 +67,8 @@ async function remove(lines: readonly string[], context: core.RequestContext, ou
     else named.push({ line: shown, target });
   }
   const targets = named.map(({ target }) => target);
-  for (const [index, result] of (await core.deleteMany(context, targets)).entries()) {
+  const results = await core.deleteMany(context, targets, () => keepAlive?.(context.core.clock.nowMs()));
+  for (const [index, result] of results.entries()) {
     if (result === null) outcome.removed++;
     else if (result.refused === 'not-empty') outcome.errors.push([named[index]!.line, '409 Conflict']);
     else if (result.refused === 'forbidden') outcome.errors.push([named[index]!.line, '403 Forbidden']);

@@ -1,6 +1,6 @@
 /** Deletes many objects and containers of one account for an owner. */
 
-import { batchesOf, forEachBounded, settleAll } from '../../base/index.ts';
+import { batchesOf, forEachBounded } from '../../base/index.ts';
 import type { DeleteTarget, Refusal, Refused } from '../calls.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
 import { runBulkChange } from './pacing.ts';
@@ -10,20 +10,29 @@ import { ObjectError } from './types.ts';
 const PARALLEL_LOOKUPS = 16;
 /** The index owner starts all targets of a call at once. */
 const TARGETS_PER_CALL = 32;
+const PARALLEL_CALLS = 8;
 
-/** Deletes up to `REMOVED_AT_ONCE` targets. Returns a result for each, in order. */
+/**
+ * Deletes up to `REMOVED_AT_ONCE` targets. Returns a result for each, in order. `progress` must throw once the client
+ * has disconnected: a request that has waited in the queue would otherwise delete that client's later uploads.
+ */
 export async function deleteMany(
   context: RequestContext,
   targets: readonly DeleteTarget[],
+  progress: () => void,
 ): Promise<({ readonly refused: Refusal | 'forbidden' } | null)[]> {
   enforce(context, 'administer');
-  return runBulkChange(context, targets.length, () => deleteAllowed(context, targets));
+  return runBulkChange(context, targets.length, () => deleteAllowed(context, targets, progress));
 }
 
-async function deleteAllowed(context: RequestContext, targets: readonly DeleteTarget[]): ReturnType<typeof deleteMany> {
+async function deleteAllowed(
+  context: RequestContext,
+  targets: readonly DeleteTarget[],
+  progress: () => void,
+): ReturnType<typeof deleteMany> {
   const denied = await deniedTargets(context, targets);
   const doomed = targets.filter((target) => !denied.has(target));
-  const results = (await removeInBatches(context, doomed)).values();
+  const results = (await removeInBatches(context, doomed, progress)).values();
   return targets.map((target) => (denied.has(target) ? { refused: 'forbidden' } : results.next().value!));
 }
 
@@ -31,9 +40,11 @@ async function deleteAllowed(context: RequestContext, targets: readonly DeleteTa
 async function removeInBatches(
   { core, trace, resource: { account } }: RequestContext,
   targets: readonly DeleteTarget[],
+  progress: () => void,
 ) {
   const results: (Refused | null)[] = [];
   const remove = async (places: readonly number[]) => {
+    progress();
     const removed = await core.index.removeAll({ account, doomed: places.map((place) => targets[place]!) });
     for (const [at, place] of places.entries()) {
       results[place] = removed[at]!;
@@ -44,7 +55,7 @@ async function removeInBatches(
   const { objects = [], containers = [] } = Object.groupBy(targets.keys(), (place) =>
     targets[place]!.name === null ? 'containers' : 'objects',
   );
-  await settleAll(Array.from(batchesOf(objects, TARGETS_PER_CALL), remove));
+  await forEachBounded(batchesOf(objects, TARGETS_PER_CALL), PARALLEL_CALLS, remove);
   for (const batch of batchesOf(containers, TARGETS_PER_CALL)) await remove(batch);
   return results;
 }

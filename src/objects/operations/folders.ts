@@ -19,7 +19,7 @@ export async function deleteFolder(context: ContainerContext, delimiter: string,
   if (found.container === null) throw new ObjectError('no-container');
   const remove = async (names: readonly string[]) => {
     const targets = names.map((each) => ({ container, name: each }));
-    const results = await deleteMany(context, targets);
+    const results = await deleteMany(context, targets, progress);
     if (results.some((result) => result?.refused === 'forbidden')) throw new ObjectError('forbidden', account);
   };
   const prefix = name === null ? '' : name.endsWith(delimiter) ? name : `${name}${delimiter}`;

@@ -24,7 +24,7 @@ const OPERATIONS: Record<string, readonly ['read' | 'write' | 'neither', Operati
   updateAccount: ['neither', (context) => core.updateAccount(context, {})],
   putContainer: ['neither', (context) => core.putContainer(context, {}, true)],
   deleteContainer: ['neither', core.deleteContainer],
-  deleteMany: ['neither', async (context) => core.deleteMany(context, [KEY])],
+  deleteMany: ['neither', async (context) => core.deleteMany(context, [KEY], () => undefined)],
 };
 
 it.each(['read', 'write'] as const)('a %s ACL on a container allows only its own operations', async (action) => {

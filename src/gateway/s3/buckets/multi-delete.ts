@@ -52,6 +52,8 @@ async function deleteAll(request: S3Request, context: core.ContainerContext, del
   const [deleted, errors]: [XmlTree[], XmlTree[]] = [[], []];
   let firstCause: HttpResponse['error'];
   await forEachBounded(deletions.entries(), KEYS_AT_ONCE, async ([place, deletion]) => {
+    // A request that has waited in the queue must not delete what its client has uploaded since it disconnected.
+    request.keepAlive?.(context.core.clock.nowMs());
     const names = { Key: deletion.key, VersionId: deletion.versionId };
     try {
       const marker = await deleteOne(request, context, deletion);
