@@ -4,6 +4,22 @@ import { XMLParser, XMLValidator } from 'fast-xml-parser';
 import { abbreviate } from '../../base/index.ts';
 
 const MAX_DEPTH = 8;
+/** The value of an attribute counts as one character. */
+const MAX_TAG_LENGTH = 1024;
+const QUOTED = `"[^<"]*"|'[^<']*'`;
+/** A comment, a CDATA section, a processing instruction or a tag. Only `<` matches if that is broken or too long. */
+const MARKUP = new RegExp(
+  [
+    '<!--.*?-->',
+    String.raw`<!\[CDATA\[.*?]]>`,
+    String.raw`<\?((?:[^<"']|${QUOTED}){0,${MAX_TAG_LENGTH}}?)\?>`,
+    `<(?![!?])((?:[^<>"']|${QUOTED}){0,${MAX_TAG_LENGTH}}?)/?>`,
+    '<',
+  ].join('|'),
+  'gs',
+);
+/** Also matches the name of the element. */
+const ATTRIBUTE = new RegExp(String.raw`[^\s=]+\s*(?:=\s*(?:${QUOTED}))?`, 'g');
 
 /** SDKs of 2021 name a root element after its type in the API model. */
 const ROOT_ALIASES = new Map([
@@ -53,7 +69,20 @@ function treeOf(document: Buffer, maxElements: number): XmlNode {
   if (/<!(?!--|\[CDATA\[)/.test(xml)) throw new InvalidXml('The document must not have a DTD.');
   if (xml.split('<', 2 * maxElements + 1).length > 2 * maxElements)
     throw new InvalidXml(`The document must not have more than ${maxElements} elements.`);
+  limitAttributes(xml, maxElements);
   return elementOf('The document', parseNodes(xml), 0);
+}
+
+/** An attribute costs the parser about as much as an element, also in a processing instruction. */
+function limitAttributes(xml: string, maxAttributes: number): void {
+  let count = 0;
+  for (const [markup, instruction, tag] of xml.matchAll(MARKUP)) {
+    if (markup === '<')
+      throw new InvalidXml(`The XML is not well-formed, or has a tag of more than ${MAX_TAG_LENGTH} characters.`);
+    count += ((instruction ?? tag)?.match(ATTRIBUTE)?.length ?? 1) - 1;
+    if (count > maxAttributes)
+      throw new InvalidXml(`The document must not have more than ${maxAttributes} attributes.`);
+  }
 }
 
 function parseNodes(xml: string): readonly ParsedNode[] {

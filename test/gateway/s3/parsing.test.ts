@@ -49,6 +49,9 @@ describe('an XML document', () => {
     ['no content', '', /well-formed/],
     ['deep nesting', `${'<A>'.repeat(9)}${'</A>'.repeat(9)}`, /nested/i],
     ['too many elements', `<A>${'<B></B>'.repeat(50_000)}</A>`, /50000 elements/],
+    ['a long tag', `<A a=">"${' b=""'.repeat(300)}/>`, /1024 characters/],
+    ['too many attributes', `<A>${`<B${' b=""'.repeat(100)}/>`.repeat(501)}</A>`, /50000 attributes/],
+    ['too many attributes in instructions', `${`<?p >${' b'.repeat(100)}?>`.repeat(501)}<A/>`, /50000 attributes/],
   ])('is refused with %s', (_, xml, message) => {
     expect(() => parse(xml)).toThrow(message);
   });
