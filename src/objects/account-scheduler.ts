@@ -4,6 +4,7 @@
  * causes most of the gateway's own work.
  */
 import { ArchipelagoError, type Clock, FairTurns, Windows } from '../base/index.ts';
+import { AccountOverload } from './account-overload.ts';
 import type { IndexCaller, IndexCalls, OnceRequest } from './calls.ts';
 
 /** Each kind has its own window, so that an account's downloads wait neither for its listings nor for the journal. */
@@ -55,15 +56,6 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
 
 /** A call that has waited longer is refused, so that it never takes effect long after its authorization. */
 export const MAX_WAIT_MS = 20_000;
-
-/** The account has caused this failure itself, so it is no fault of the gateway. */
-export class AccountOverload extends ArchipelagoError {
-  constructor(account: string) {
-    super('unavailable', `account ${account} has too many requests queued`, {
-      hint: 'try again, with fewer requests at a time',
-    });
-  }
-}
 
 /** Returns the account whose records a call concerns, or null if it names none. */
 export function chargedAccount(name: keyof IndexCalls, request: unknown): string | null {
@@ -145,7 +137,7 @@ export class AccountScheduler {
       await entered;
       if (this.clock.nowMs() > deadlineMs) {
         windows.leave(account);
-        throw new AccountOverload(account);
+        throw new AccountOverload(`account ${account} has too many requests queued`);
       }
     }
     try {

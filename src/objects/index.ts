@@ -1,4 +1,5 @@
-export { AccountOverload, AccountScheduler, chargedAccount, isLightCall } from './account-scheduler.ts';
+export { AccountOverload } from './account-overload.ts';
+export { AccountScheduler, chargedAccount, isLightCall } from './account-scheduler.ts';
 export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl, TEMPORARY_URL_KEY } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
@@ -115,7 +116,7 @@ export {
 export { copyObject } from './operations/copy.ts';
 export { enforceSharing } from './operations/effects.ts';
 export { deleteFolder } from './operations/folders.ts';
-export type { Hashmap } from './operations/hashmap-blocks.ts';
+export { forEachHash, type Hashmap } from './operations/hashmap-blocks.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
 export { openLargeObjectAsWriter } from './operations/large/open.ts';
 export { entriesOf, SegmentError } from './operations/large/segments.ts';

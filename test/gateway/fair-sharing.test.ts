@@ -2,7 +2,16 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { Swift } from '../../src/gateway/swift/swift.ts';
-import { AccountScheduler, type IndexCaller, type ObjectCalls, objectCalls } from '../../src/objects/index.ts';
+import { MerkleHash } from '../../src/objects/core/hashes.ts';
+import { BLOCK_BYTES, ZERO_HASH } from '../../src/objects/core/pieces.ts';
+import {
+  AccountOverload,
+  AccountScheduler,
+  type IndexCaller,
+  MAX_HASHES,
+  type ObjectCalls,
+  objectCalls,
+} from '../../src/objects/index.ts';
 import { type Request, send } from './swift/client.ts';
 import { Users } from './swift/users.ts';
 import { newWorld } from './swift/world.ts';
@@ -20,7 +29,7 @@ async function prepare() {
   for (const path of ['busy/box', 'quiet/box']) await request({ method: 'PUT', path });
   for (const path of ['busy/box/a', 'quiet/box/a']) await request({ method: 'PUT', path, body: 'content' });
   await request({ method: 'PUT', path: 'busy/box/large', body: '', headers: { 'x-object-manifest': 'box/a' } });
-  return { request, objects };
+  return { request, objects, core, turns: vi.spyOn(scheduler.turns, 'next') };
 }
 
 const BULK_DELETE = { method: 'POST', path: 'busy?bulk-delete', body: 'box/missing\n'.repeat(40) };
@@ -56,4 +65,48 @@ test('a manifest with too many values is refused unparsed, and commas in a strin
   expect(parse.mock.calls.some(([text]) => text === body)).toBe(false);
   const quoted = await request({ ...MANIFEST, body: JSON.stringify([{ path: '/box/a', etag: `"${body}` }]) });
   expect(String(quoted.body)).toContain('Etag Mismatch');
+});
+
+test('a refusal at the limit of the document memory is no fault of the gateway', async () => {
+  const { manifests } = (await prepare()).core.data;
+  expect(() => manifests.reserve('busy', manifests.limitBytes)).toThrow(AccountOverload);
+});
+
+test('a download takes a turn for each inline entry of a manifest', async () => {
+  const { request, turns } = await prepare();
+  await request({ ...MANIFEST, body: JSON.stringify([{ path: '/box/a' }, ...Array(100).fill({ data: 'eA==' })]) });
+  turns.mockClear();
+  expect(String((await request({ method: 'GET', path: 'busy/box/static' })).body)).toBe(`content${'x'.repeat(100)}`);
+  expect(turns.mock.calls.length).toBeGreaterThan(100);
+});
+
+function hashmapOfZeros(blocks: number): Request {
+  const body = JSON.stringify({ bytes: blocks * BLOCK_BYTES, hashes: Array(blocks).fill(ZERO_HASH) });
+  return { method: 'PUT', path: 'busy/box/zeros?hashmap', body };
+}
+
+test('the Merkle hash of a long hashmap is computed in several turns', async () => {
+  const { request, turns } = await prepare();
+  const usedTurns = new Set<number>();
+  const add = vi.spyOn(MerkleHash.prototype, 'add').mockImplementation(() => {
+    usedTurns.add(turns.mock.calls.length);
+  });
+  onTestFinished(() => add.mockRestore());
+  expect((await request({ ...hashmapOfZeros(1500), headers: { etag: 'other' } })).status).toBe(422);
+  expect(usedTurns.size).toBe(3);
+});
+
+test('a hashmap with too many values is refused before its syntax is checked', async () => {
+  const { request } = await prepare();
+  expect((await request({ ...hashmapOfZeros(0), body: `[${'{},'.repeat(MAX_HASHES)}` })).status).toBe(413);
+});
+
+test('the hashmap of a range of zeros takes a turn for each block', async () => {
+  const { request, turns } = await prepare();
+  await request(hashmapOfZeros(24));
+  await request({ ...MANIFEST, body: '[{"path":"/box/zeros","range":"1-"}]' });
+  turns.mockClear();
+  const { body } = await request({ method: 'GET', path: 'busy/box/static?hashmap' });
+  expect(JSON.parse(String(body)).hashes).toEqual(Array(24).fill(ZERO_HASH));
+  expect(turns.mock.calls.length).toBeGreaterThan(24);
 });

@@ -142,7 +142,7 @@ function recordFailure(log: Log, record: RequestRecord, error: Error | undefined
   if (error === undefined) return;
   const { method, url, requestId } = record;
   const { code, message, hint } = ArchipelagoError.from(error, 'sending the response');
-  // A tenant can break its own large object or fill its own queue, and a full store has its own finding.
+  // A tenant can break its own large object or reach its own limits, and a full store has its own finding.
   record.hasFailed = !(error instanceof SegmentError || error instanceof AccountOverload) && code !== 'no-space';
   const fields = { method, path: loggablePath(url), transaction: requestId, code, error: message };
   log.warn({ ...fields, ...(hint !== null && { hint }) }, event);

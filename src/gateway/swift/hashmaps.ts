@@ -5,6 +5,7 @@ import * as core from '../../objects/index.ts';
 import { withBlanks } from '../object-http/blanks.ts';
 import { conditionsOf, firstHeader, type HttpResponse, json as jsonResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
+import { hasMoreValues } from './json-values.ts';
 import { FORMS, formOf } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
 import { pithosHeaders } from './pithos-headers.ts';
@@ -12,12 +13,15 @@ import { pithosHeaders } from './pithos-headers.ts';
 export const BLOCK_HASH = 'sha256';
 /** `MAX_HASHES` hashes with some white space. */
 const MAX_HASHMAP_BYTES = 20 << 20;
+/** Leaves room for the other fields, and for unknown ones. */
+const MAX_VALUES = core.MAX_HASHES + 1024;
 /** A longer hashmap takes megabytes of memory for as long as its blocks are verified. It describes about 15 GiB. */
 const SHORT_HASHMAP_BYTES = 256 << 10;
 const MAX_LONG_HASHMAPS = 4;
 const MAX_LONG_HASHMAPS_PER_ACCOUNT = 2;
 const VERIFIED_BYTES_PER_BLANK = 64 << 20;
 const CHUNK_BYTES = 64 << 10;
+const BAD_HASHES = 'The field "hashes" of a hashmap must be an array of SHA-256 hashes in hex.';
 /** These headers describe the object's content, and would be wrong for its hashmap. */
 const CONTENT_HEADERS = ['accept-ranges', 'content-encoding', 'content-length'];
 
@@ -37,22 +41,22 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
   const verifies = request.query.has('verify');
   // Verification costs the client nothing, and serves only a client that can repair the object.
   if (verifies) core.enforce(context, 'write');
-  const chunks = verifies
-    ? verificationText(context.core, object)
-    : hashmapText(object.bytes, context.core.data.hashmaps.of(context.resource, object));
+  const chunks = verifies ? verificationText(context.core, object) : hashmapText(context, object);
   const body = withBlanks(chunks, context.core.clock);
   return { status: 200, headers: { ...Object.fromEntries(headers), 'content-type': FORMS.json }, body };
 }
 
-async function* hashmapText(bytes: number, hashes: AsyncIterable<string>): AsyncGenerator<Uint8Array> {
-  let chunk = `{"block_size":${core.BLOCK_BYTES},"block_hash":"${BLOCK_HASH}","bytes":${bytes},"hashes":[`;
+async function* hashmapText(context: core.ObjectContext, object: core.StoredObject): AsyncGenerator<Uint8Array> {
+  const takeTurn = () => core.takeTurn(context);
+  let chunk = `{"block_size":${core.BLOCK_BYTES},"block_hash":"${BLOCK_HASH}","bytes":${object.bytes},"hashes":[`;
   let separator = '';
-  for await (const hash of hashes) {
+  for await (const hash of context.core.data.hashmaps.of(context.resource, object, takeTurn)) {
     chunk += `${separator}"${hash}"`;
     separator = ',';
     if (chunk.length < CHUNK_BYTES) continue;
     yield Buffer.from(chunk);
     chunk = '';
+    await takeTurn();
   }
   yield Buffer.from(`${chunk}]}`);
 }
@@ -100,7 +104,7 @@ export async function putHashmap(
       conditions: conditionsOf(headers),
       etag: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
       verifies: query.has('verify'),
-      readHashmap: async () => parseHashmap(await readBody(request, admitLong)),
+      readHashmap: async () => parseHashmap(await readBody(request, admitLong), context),
       progress: () => request.keepAlive?.(context.core.clock.nowMs()),
     });
   } finally {
@@ -109,7 +113,7 @@ export async function putHashmap(
   }
 }
 
-async function readBody({ headers, body }: SwiftRequest, admitLong: () => void): Promise<string> {
+async function readBody({ headers, body }: SwiftRequest, admitLong: () => void): Promise<Buffer> {
   if (Number(firstHeader(headers, 'content-length')) > MAX_HASHMAP_BYTES) throw new core.ObjectError('too-many-blocks');
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -119,10 +123,13 @@ async function readBody({ headers, body }: SwiftRequest, admitLong: () => void):
     if (bytes > MAX_HASHMAP_BYTES) throw new core.ObjectError('too-many-blocks');
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks).toString();
+  return Buffer.concat(chunks);
 }
 
-function parseHashmap(json: string): core.Hashmap {
+async function parseHashmap(body: Buffer, context: core.ObjectContext): Promise<core.Hashmap> {
+  if (await hasMoreValues(body, MAX_VALUES, context)) throw new core.ObjectError('too-many-blocks');
+  const json = body.toString();
+  await core.takeTurn(context);
   let fields: Record<string, unknown>;
   try {
     fields = JSON.parse(json) ?? {};
@@ -132,11 +139,15 @@ function parseHashmap(json: string): core.Hashmap {
   const { bytes, hashes, block_size: blockSize = core.BLOCK_BYTES, block_hash: blockHash = BLOCK_HASH } = fields;
   if (typeof bytes !== 'number' || !Number.isSafeInteger(bytes) || bytes < 0)
     throw invalid('The field "bytes" of a hashmap must be the length of the object.');
-  if (!Array.isArray(hashes) || !hashes.every((hash) => typeof hash === 'string' && /^[0-9a-f]{64}$/i.test(hash)))
-    throw invalid('The field "hashes" of a hashmap must be an array of SHA-256 hashes in hex.');
+  if (!Array.isArray(hashes)) throw invalid(BAD_HASHES);
+  const lowerCase: string[] = [];
+  await core.forEachHash(context, hashes, (hash: unknown) => {
+    if (typeof hash !== 'string' || !/^[0-9a-f]{64}$/i.test(hash)) throw invalid(BAD_HASHES);
+    lowerCase.push(hash.toLowerCase());
+  });
   if (blockSize !== core.BLOCK_BYTES || blockHash !== BLOCK_HASH)
     throw invalid(`A hashmap must have the block size ${core.BLOCK_BYTES} and the block hash ${BLOCK_HASH}.`);
-  return { bytes, hashes: hashes.map((hash: string) => hash.toLowerCase()) };
+  return { bytes, hashes: lowerCase };
 }
 
 /** Whether a request for a container uploads blocks. */

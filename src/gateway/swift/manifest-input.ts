@@ -7,6 +7,7 @@ import {
   type RequestedEntry,
   takeTurn,
 } from '../../objects/index.ts';
+import { hasMoreValues } from './json-values.ts';
 
 const TOO_SMALL = 'only the last segment can be empty, and inline data cannot';
 /** Includes inline data. */
@@ -15,15 +16,13 @@ const TOO_MANY = `The manifest must not have more than ${MAX_ENTRIES} entries.`;
 /** An entry has at most five. Millions fit into a body, and parsing them would block the event loop for a second. */
 const MAX_VALUES = 6 * MAX_ENTRIES;
 const ENTRIES_PER_TURN = 1000;
-const BYTES_PER_TURN = 256 << 10;
-const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
 /** A response names no more invalid entries than this. */
 const MAX_PROBLEMS = 100;
 
 /** Fails with `invalid-argument`, and names the invalid entries. */
 export async function parseManifest(body: Buffer, context: ObjectContext): Promise<RequestedEntry[]> {
   const self = context.resource;
-  if (body.length > MAX_VALUES && (await countValues(body, context)) > MAX_VALUES) throw invalid([TOO_MANY]);
+  if (await hasMoreValues(body, MAX_VALUES, context)) throw invalid([TOO_MANY]);
   await takeTurn(context);
   const list = parseJson(body);
   if (!Array.isArray(list)) throw invalid(['The manifest must be a JSON array.']);
@@ -44,22 +43,6 @@ export async function parseManifest(body: Buffer, context: ObjectContext): Promi
   if (entries.every((entry) => 'data' in entry))
     throw invalid(['At least one entry of the manifest must have a "path".']);
   return entries;
-}
-
-/** Returns an upper bound of the nested values in a JSON text. */
-async function countValues(json: Buffer, context: ObjectContext): Promise<number> {
-  let count = 0;
-  for (let at = 0, turnEnd = 0, isInString = false; at < json.length; at++) {
-    if (at >= turnEnd) {
-      await takeTurn(context);
-      turnEnd += BYTES_PER_TURN;
-    }
-    const byte = json[at];
-    if (byte === QUOTE) isInString = !isInString;
-    else if (byte === BACKSLASH) at++;
-    else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) count++;
-  }
-  return count;
 }
 
 function parseJson(body: Buffer): unknown {

@@ -3,6 +3,7 @@
  */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
+import { AccountOverload } from '../account-overload.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { BodyHash, DigestThreads } from './digest-threads.ts';
 import type { UploadMemory } from './memory.ts';
@@ -116,7 +117,7 @@ export class BodyBlocks {
 
   private checkRate(tookMs: number, filled: number): void {
     if (tookMs < GRACE_MS || filled > tookMs * SLOWEST_BYTES_PER_MS || !this.options.memory.hasWaiters) return;
-    throw new ArchipelagoError('unavailable', 'the upload is too slow, and other uploads are waiting for its memory');
+    throw new AccountOverload('the upload is too slow, and other uploads are waiting for its memory', 'try again');
   }
 
   /** Returns the MD5 of the whole body. `next` must have returned null. */

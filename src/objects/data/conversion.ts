@@ -16,15 +16,18 @@ const HASH_BYTES = 32;
 export interface ConversionOptions {
   readonly data: Pick<ObjectData, 'assemble' | 'reader'>;
   readonly index: Pick<HashmapCalls, 'convertObject'>;
+  /** Precedes the hashing of each block. */
+  readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
 }
 
 /**
  * Returns the concatenated block hashes of an even object, also if the index refuses the conversion. Fails with
  * `corrupt`, and converts nothing, if the object is damaged.
  */
-export async function convert({ data, index }: ConversionOptions, key: ObjectKey, record: ObjectRecord) {
+export async function convert(options: ConversionOptions, key: ObjectKey, record: ObjectRecord) {
+  const { data, index } = options;
   const hashes = Buffer.alloc(HASH_BYTES * Math.ceil(record.size / BLOCK_BYTES));
-  const pieces = hashedPieces(data.reader, key, record, hashes);
+  const pieces = hashedPieces(options, key, record, hashes);
   // This iterator has no `return`, so a refused draft does not end the generator.
   const forDraft = { [Symbol.asyncIterator]: () => ({ next: () => pieces.next() }) };
   try {
@@ -50,7 +53,8 @@ export function md5Mismatch(): ArchipelagoError {
 }
 
 /** Fills `hashes` as it yields the pieces. */
-async function* hashedPieces(reader: ObjectData['reader'], key: ObjectKey, record: ObjectRecord, hashes: Buffer) {
+async function* hashedPieces(options: ConversionOptions, key: ObjectKey, record: ObjectRecord, hashes: Buffer) {
+  const { reader } = options.data;
   // The reader verifies pieces itself.
   const md5 = hasPieces(record) ? null : createHash('md5');
   const buffer = Buffer.allocUnsafeSlow(Math.min(record.size, BLOCK_BYTES));
@@ -64,6 +68,7 @@ async function* hashedPieces(reader: ObjectData['reader'], key: ObjectKey, recor
       md5?.update(chunk);
       at += chunk.byteLength;
     }
+    await options.takeTurn?.();
     const sha256 = blockHash(bytes);
     hashes.write(sha256, HASH_BYTES * place++, 'hex');
     if (sha256 === ZERO_HASH) yield { ...zeroPiece(bytes.length), ...(part && { part }) };

@@ -2,10 +2,11 @@
  * The hashmap of any object or snapshot. If no pieces have it, it is computed at the first request and stored in the
  * object index. Requests for the same page or conversion share one computation, which outlives them.
  */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, Windows } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../../mapper/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
+import { AccountOverload } from '../account-overload.ts';
 import type { HashmapCalls } from '../calls.ts';
 import { type HashmapSubject, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
 import type { ObjectKey } from '../core/keys.ts';
@@ -13,13 +14,24 @@ import type { ByteRange } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
-import { AllocatedBlocks, hashBlocks, pageRanges, zeroHashes } from './block-hashing.ts';
+import { AllocatedBlocks, hashBlocks, pageRanges, type RangeReader, zeroHashes } from './block-hashing.ts';
 import { convert, splitHashes } from './conversion.ts';
 import type { ObjectData } from './object-data.ts';
 import type { LargeObject, StoredObject } from './stored-object.ts';
 
-/** Each computation has a few buffers of at most one block. Further requests fail with `unavailable`. */
-const MAX_COMPUTATIONS = 32;
+/** Each computation has a few buffers of at most one block. Further computations wait. */
+const MAX_RUNNING = 32;
+const MAX_RUNNING_PER_ACCOUNT = MAX_RUNNING / 2;
+/** Includes those that wait. Further requests of the account fail with `unavailable`. */
+const MAX_PER_ACCOUNT = 32;
+
+/** The account that is charged for a computation. */
+interface Payer {
+  readonly account: string;
+  readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
+}
+
+const OPERATOR: Payer = { account: '' };
 
 export interface HashmapPagesOptions {
   readonly blockStore: BlockStore;
@@ -29,20 +41,32 @@ export interface HashmapPagesOptions {
 
 /** Runs computations, one for each key at a time. */
 class Computations<Result> {
-  private readonly running = new Map<string, Promise<Result>>();
+  private readonly admitted = new Map<string, { readonly account: string; readonly result: Promise<Result> }>();
+  private readonly accountWindows = new Windows<string>(() => MAX_RUNNING_PER_ACCOUNT);
+  private readonly gatewayWindow = new Windows<null>(() => MAX_RUNNING);
 
-  share(key: unknown, compute: () => Promise<Result>): Promise<Result> {
+  share(account: string, key: unknown, compute: () => Promise<Result>): Promise<Result> {
     const name = JSON.stringify(key);
-    const running = this.running.get(name);
-    if (running !== undefined) return running;
-    if (this.running.size >= MAX_COMPUTATIONS)
-      throw new ArchipelagoError('unavailable', `this gateway is computing ${MAX_COMPUTATIONS} hashmaps already`, {
-        hint: 'try again later',
-      });
-    const started = compute().finally(() => this.running.delete(name));
-    this.running.set(name, started);
-    return started;
+    const shared = this.admitted.get(name);
+    if (shared !== undefined) return shared.result;
+    if ([...this.admitted.values()].filter((each) => each.account === account).length >= MAX_PER_ACCOUNT)
+      throw new AccountOverload(`this gateway is computing ${MAX_PER_ACCOUNT} hashmaps of account ${account} already`);
+    const result = this.accountWindows
+      .run(account, () => this.gatewayWindow.run(null, compute))
+      .finally(() => this.admitted.delete(name));
+    this.admitted.set(name, { account, result });
+    return result;
   }
+}
+
+/** Zeros are read without I/O, so nothing else would interrupt their hashing. */
+function inTurns({ takeTurn }: Payer, read: RangeReader): RangeReader {
+  return async function* (start, end) {
+    for await (const chunk of read(start, end)) {
+      await takeTurn?.();
+      yield chunk;
+    }
+  };
 }
 
 /** The hashmaps that the object index stores in pages. */
@@ -57,10 +81,14 @@ export class HashmapPages {
   }
 
   /** Holes are not read, and a page of holes is not stored. `progress` receives the offset of each data block. */
-  async *ofSnapshot(snapshot: SnapshotMap, progress?: (offset: number) => void): AsyncGenerator<string> {
+  async *ofSnapshot(
+    snapshot: SnapshotMap,
+    progress?: (offset: number) => void,
+    payer = OPERATOR,
+  ): AsyncGenerator<string> {
     const { root, sizeBytes, blockSizeBytes } = snapshot;
     const map = { root, sizeBytes, blockSizeBytes };
-    const read = (start: number, end: number) => readSnapshot(map, this.options, start, end);
+    const read = inTurns(payer, (start, end) => readSnapshot(map, this.options, start, end));
     const allocated = new AllocatedBlocks(this.options.blockStore, map);
     for (const range of pageRanges(sizeBytes)) {
       const blocks = await allocated.within(range);
@@ -72,24 +100,30 @@ export class HashmapPages {
         }
         return hashes;
       };
-      yield* blocks.length === 0 ? zeroHashes(range) : await this.page(map, range.page, compute);
+      yield* blocks.length === 0 ? zeroHashes(range) : await this.page(payer, map, range.page, compute);
     }
   }
 
-  async *ofContent(subject: HashmapSubject, object: Pick<StoredObject, 'bytes' | 'read'>): AsyncGenerator<string> {
+  async *ofContent(
+    subject: HashmapSubject,
+    object: Pick<StoredObject, 'bytes' | 'read'>,
+    payer: Payer,
+  ): AsyncGenerator<string> {
+    const read = inTurns(payer, (start, end) => object.read(start, end));
     const compute = async (range: ByteRange) => {
       const hashes: string[] = [];
-      for await (const hash of hashBlocks((start, end) => object.read(start, end), range)) hashes.push(hash);
+      for await (const hash of hashBlocks(read, range)) hashes.push(hash);
       return hashes;
     };
-    for (const range of pageRanges(object.bytes)) yield* await this.page(subject, range.page, () => compute(range));
+    for (const range of pageRanges(object.bytes))
+      yield* await this.page(payer, subject, range.page, () => compute(range));
   }
 
-  private async page(subject: HashmapSubject, page: number, compute: () => Promise<string[]>) {
+  private async page({ account }: Payer, subject: HashmapSubject, page: number, compute: () => Promise<string[]>) {
     const { index } = this.options;
     const stored = await index.hashmapPage({ subject, page });
     if (stored !== null) return stored;
-    return this.computations.share([subject, page], async () => {
+    return this.computations.share(account, [subject, page], async () => {
       const hashes = await compute();
       return index.storeHashmapPage({ subject, page, hashes }).catch((error: unknown) => {
         // A full store still serves the hashmap.
@@ -114,24 +148,30 @@ export class Hashmaps {
   }
 
   /** Yields the hash of each block in hex. Any of them may take minutes. Needs feature level 4. */
-  async *of({ account, container, name }: ObjectKey, object: StoredObject): AsyncGenerator<string> {
+  async *of(
+    { account, container, name }: ObjectKey,
+    object: StoredObject,
+    takeTurn?: Payer['takeTurn'],
+  ): AsyncGenerator<string> {
     const { data } = this;
     const { record, large } = object;
     const key = { account, container, name };
     const map = object.snapshotMap ?? (record && snapshotMapOf(record));
-    if (map) yield* this.pages.ofSnapshot(map);
+    if (map) yield* this.pages.ofSnapshot(map, undefined, { account, takeTurn });
     else if (record?.merkle !== undefined) for await (const { sha256 } of data.reader.pieces(record, '')) yield sha256!;
     else if (record !== undefined && (await this.isEven(record)))
-      yield* splitHashes(await this.conversions.share(record.upload, () => this.convert(key, record, object)));
+      yield* splitHashes(
+        await this.conversions.share(account, record.upload, () => this.convert(key, record, object, takeTurn)),
+      );
     else if (large !== undefined && (await hasEvenSegments(large)))
-      for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object);
-    else yield* this.pages.ofContent(contentIdOf(key, object), object);
+      for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object, takeTurn);
+    else yield* this.pages.ofContent(contentIdOf(key, object), object, { account, takeTurn });
   }
 
-  private async convert(key: ObjectKey, record: ObjectRecord, object: StoredObject): Promise<Buffer> {
+  private async convert(key: ObjectKey, record: ObjectRecord, object: StoredObject, takeTurn: Payer['takeTurn']) {
     const { data, index } = this;
     try {
-      return await convert({ data, index }, key, record);
+      return await convert({ data, index, takeTurn }, key, record);
     } catch (error) {
       // The client will replace the object. Only the record then shows which blocks of its clones are damaged.
       if (isDamageError(error) && data.healer.record.isComplete) await data.verify(object, () => undefined);

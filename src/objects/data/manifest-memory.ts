@@ -2,7 +2,7 @@
  * Bounds the documents that a gateway holds in memory: static manifests, hashmaps and the XML of S3 requests.
  * A download holds its manifest until it ends.
  */
-import { ArchipelagoError } from '../../base/index.ts';
+import { AccountOverload } from '../account-overload.ts';
 
 /** Smaller documents are not counted. The connection limit bounds their sum. */
 const UNCOUNTED_BYTES = 32 << 10;
@@ -23,9 +23,10 @@ export class ManifestMemory {
       this.totalBytes + bytes > this.limitBytes ||
       (this.accountBytes.get(account) ?? 0) + bytes > this.limitBytes / 2
     )
-      throw new ArchipelagoError('unavailable', `too many large documents are in memory for account ${account}`, {
-        hint: 'try again, or raise objects.documentMemoryBytes',
-      });
+      throw new AccountOverload(
+        `too many large documents are in memory for account ${account}`,
+        'try again, or raise objects.documentMemoryBytes',
+      );
     this.charge(account, bytes);
     return () => this.charge(account, -bytes);
   }

@@ -1,6 +1,7 @@
 /** Server-side copies and moves. The principal must be allowed to read the source and to write the target. */
 
 import { ArchipelagoError } from '../../base/index.ts';
+import { AccountOverload } from '../account-overload.ts';
 import type { Commit, Committed, CopyCommit, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, metadataOfCopy } from '../core/copies.ts';
@@ -97,9 +98,7 @@ export async function copyObject(
       : await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
     if (copied !== null) return { ...unlessRefused(copied), source };
   }
-  throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', {
-    hint: 'try again',
-  });
+  throw new AccountOverload('the source was replaced during each attempt to copy it', 'try again');
 }
 
 /** An ACL or a tag belongs to one version, so the right to read it does not pass to an object that replaces it. */

@@ -22,11 +22,13 @@ import type { Uploader } from '../index/posted-blocks.ts';
 import type { RequestContext } from './context.ts';
 import { mayUseHashIndex } from './hash-access.ts';
 import type { ObjectContext } from './objects.ts';
+import { takeTurn } from './pacing.ts';
 import { RetainedBlocks } from './retained-blocks.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The blocks that one request reads concurrently. */
 const VERIFIED_AT_ONCE = 4;
+const HASHES_PER_TURN = 512;
 
 export interface Hashmap {
   readonly bytes: number;
@@ -57,6 +59,15 @@ export function requireUser({ principal: { identity, temporaryUrl }, resource }:
 
 export const uploaderOf = ({ account, user, keyId }: Identity): Uploader => ({ account, user: `${user}:${keyId}` });
 
+/** Calls `visit` for each hash, or each item that belongs to one, in turns of the request's account. */
+export async function forEachHash<Item>(context: ObjectContext, items: Iterable<Item>, visit: (item: Item) => void) {
+  let count = 0;
+  for (const item of items) {
+    if (++count % HASHES_PER_TURN === 0) await takeTurn(context);
+    visit(item);
+  }
+}
+
 export class HashmapBlocks {
   /** See `UploadCommit.takenPostedBytes`. */
   takenPostedBytes = 0;
@@ -81,11 +92,6 @@ export class HashmapBlocks {
     this.retained = new RetainedBlocks(context, (sha256) => this.sources.has(sha256), progress);
     const upload = hash('sha256', objectKey(context.resource), 'base64url').slice(0, 8);
     this.page = { uploader: uploaderOf(requireUser(context)), upload };
-    for (const sha256 of hashmap.hashes) {
-      const known = this.sources.get(sha256);
-      if (known !== undefined) known.uses++;
-      else if (sha256 !== ZERO_HASH) this.sources.set(sha256, { posted: null, readable: [], uses: 1 });
-    }
   }
 
   /** The number of entries that `reserve` would add. */
@@ -98,10 +104,15 @@ export class HashmapBlocks {
     return this.retained.hasRanges;
   }
 
-  /** Reads no data. Returns whether each hash has a block. */
+  /** Must be called first, and once. Reads no data. Returns whether each hash has a block. */
   async find(verifies: boolean): Promise<boolean> {
     const { core, resource } = this.context;
     const { uploader } = this.page;
+    await forEachHash(this.context, this.hashmap.hashes, (sha256) => {
+      const known = this.sources.get(sha256);
+      if (known !== undefined) known.uses++;
+      else if (sha256 !== ZERO_HASH) this.sources.set(sha256, { posted: null, readable: [], uses: 1 });
+    });
     const usesIndex = await mayUseHashIndex(this.context);
     for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
       const found = await core.index.findHashes({ uploader, usesIndex, target: resource, hashes });
@@ -118,12 +129,12 @@ export class HashmapBlocks {
     // A client sends unchanged content to repair it.
     this.trustsRetained = !verifies && !retained.isUnchanged && damage.isComplete;
     let isComplete = true;
-    for (const [sha256, sources] of this.sources) {
+    await forEachHash(this.context, this.sources, ([sha256, sources]) => {
       const piece = retained.pieces.get(sha256);
       if (piece !== undefined) sources.readable.unshift(piece.shared);
       sources.readable = sources.readable.filter(({ block }) => !damage.isDamaged(block));
       isComplete &&= sources.posted !== null || sources.readable.length > 0 || retained.canCopy(sha256);
-    }
+    });
     return isComplete;
   }
 
@@ -156,6 +167,7 @@ export class HashmapBlocks {
     const { bytes, hashes } = this.hashmap;
     let isDamaged = false;
     for (let first = 0; first < hashes.length; first += VERIFIED_AT_ONCE) {
+      if (first > 0 && first % HASHES_PER_TURN === 0) await takeTurn(this.context);
       const verifying = hashes
         .slice(first, first + VERIFIED_AT_ONCE)
         .map((sha256, place) =>

@@ -9,7 +9,7 @@ import type { Identity } from '../core/identity.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import type { CommitIds } from '../data/object-data.ts';
 import { confirmAuthorized, type ObjectCore, openOther, requireObjectFeature } from './context.ts';
-import { DamagedBlocks, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
+import { DamagedBlocks, forEachHash, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { admitHashmap } from './pending-uploads.ts';
 import { ObjectError, unlessRefused } from './types.ts';
@@ -43,7 +43,7 @@ export async function putHashmap(
   requireUser(opened);
   await requireObjectFeature(core, 'hashmaps');
   const hashmap = checked(await readHashmap());
-  const merkle = merkleOf(hashmap);
+  const merkle = await merkleOf(opened, hashmap);
   // The MD5 is unknown. Clients recognize the form of a multipart upload's ETag, and do not compare it with one.
   const etag = `${merkle.slice(0, 32)}-${hashmap.hashes.length}`;
   if (expected !== undefined && expected !== etag && expected !== merkle) throw new ObjectError('hashmap-mismatch');
@@ -110,9 +110,9 @@ function checked({ bytes, hashes }: Hashmap): Hashmap {
   return { bytes, hashes };
 }
 
-function merkleOf({ hashes }: Hashmap): string {
+async function merkleOf(context: ObjectContext, { hashes }: Hashmap): Promise<string> {
   const merkle = new MerkleHash();
-  for (const sha256 of hashes) merkle.add(sha256);
+  await forEachHash(context, hashes, (sha256) => merkle.add(sha256));
   return merkle.digest();
 }
 

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { AccountOverload } from '../../../src/objects/account-overload.ts';
 import { PAGE_HASHES } from '../../../src/objects/core/hashmaps.ts';
 import { BLOCK_BYTES, type NewPiece, ZERO_HASH, zeroPiece } from '../../../src/objects/core/pieces.ts';
 import { collect, keyOf, MIB, StoreFixture, sparse } from '../scrub/store.ts';
@@ -165,6 +166,28 @@ it('the hashmap of an uneven object is stored until the object is gone', async (
   expect(await fixture.hashes('uneven'), 'with the same ETag and size').toEqual([hashOf('a', 2), hashOf('a')]);
   await fixture.index.hashmaps.removeOrphans(async () => []);
   expect(fixture.entries('m')).toHaveLength(1);
+});
+
+it("an account's computations leave room for other accounts, and its excess is refused", async () => {
+  const store = Promise.withResolvers<void>();
+  let stalled = 0;
+  const hashesOf = (account: string, name: string) => {
+    async function* read() {
+      if (account === 'busy') {
+        stalled++;
+        await store.promise;
+      }
+      yield Buffer.from('a');
+    }
+    const object = { bytes: 1, etag: '', read } as never;
+    return collect(fixture.world.core.data.hashmaps.of({ ...keyOf(name), account }, object));
+  };
+  const backlog = Array.from({ length: 32 }, (_, place) => hashesOf('busy', String(place)));
+  await expect(hashesOf('busy', 'excess')).rejects.toBeInstanceOf(AccountOverload);
+  expect(await hashesOf('quiet', 'a')).toEqual([hashOf('a')]);
+  expect(stalled).toBe(16);
+  store.resolve();
+  expect(await Promise.all(backlog)).toEqual(new Array(32).fill([hashOf('a')]));
 });
 
 describe('a large object', () => {

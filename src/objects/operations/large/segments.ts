@@ -17,6 +17,8 @@ import { type ChargedRequest, takeTurn } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
 import { mayReadSegment, writerToAuthorize } from './writer.ts';
 
+const ENTRIES_PER_TURN = 256;
+
 /** The content of a large object cannot be read as its manifest describes it. */
 export class SegmentError extends ArchipelagoError {
   constructor(
@@ -60,7 +62,10 @@ export async function readEntries(
 export async function* entriesOf({ core, resource }: RequestContext, manifest: StoredObject) {
   const release = core.data.manifests.reserve(resource.account, manifest.bytes);
   try {
-    yield* await readEntries(manifest, { core, resource });
+    for (const [place, entry] of (await readEntries(manifest, { core, resource })).entries()) {
+      if (place > 0 && place % ENTRIES_PER_TURN === 0) await takeTurn({ core, resource });
+      yield entry;
+    }
   } finally {
     release();
   }
@@ -96,6 +101,8 @@ export class SegmentWalk {
       const range = { start: used.start + part.start, end: used.start + part.end };
       if ('data' in entry) {
         this.count();
+        // Inline data needs no index call, which would end the turn.
+        await takeTurn(this.reader);
         const { contentType, modifiedAtMs } = manifest;
         const object = objectWith(Buffer.from(entry.data, 'base64'), { name: '', contentType, modifiedAtMs });
         yield { key: null, object, ...range };

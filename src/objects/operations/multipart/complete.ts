@@ -1,5 +1,5 @@
 /** Turns the parts of a multipart upload into an object. */
-import { ArchipelagoError } from '../../../base/index.ts';
+import { AccountOverload } from '../../account-overload.ts';
 import type { Committed, Refused } from '../../calls.ts';
 import type { Conditions } from '../../core/conditions.ts';
 import type { ObjectRecord } from '../../core/records.ts';
@@ -48,9 +48,7 @@ export async function completeUpload(context: ObjectContext, id: string, complet
     const result = await complete({ ...record, context, key }, completion);
     if (!('refused' in result) || result.refused !== 'stale-source') return unlessRefused<CompletedUpload>(result);
   }
-  throw new ArchipelagoError('unavailable', 'a part was replaced during each attempt to complete the upload', {
-    hint: 'try again',
-  });
+  throw new AccountOverload('a part was replaced during each attempt to complete the upload', 'try again');
 }
 
 async function complete(upload: OpenUpload, completion: CompletionRequest): Promise<Refused | CompletedUpload> {
