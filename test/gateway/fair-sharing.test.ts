@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { Swift } from '../../src/gateway/swift/swift.ts';
+import type { ObjectCalls } from '../../src/objects/calls.ts';
 import { MerkleHash } from '../../src/objects/core/hashes.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../../src/objects/core/pieces.ts';
 import {
@@ -9,7 +10,6 @@ import {
   AccountScheduler,
   type IndexCaller,
   MAX_HASHES,
-  type ObjectCalls,
   objectCalls,
 } from '../../src/objects/index.ts';
 import { type Request, send } from './swift/client.ts';
