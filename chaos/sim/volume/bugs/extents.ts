@@ -103,7 +103,7 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'walk-marks-one-base',
     mistake: 'GC marks only the own object and the newest base of a block',
-    seed: 5,
+    seed: 10,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

@@ -19,7 +19,7 @@ export const READ_AHEAD_BUGS: readonly Bug[] = [
   {
     name: 'read-ahead-outlives-write',
     mistake: 'a write does not drop the prefetches that it overlaps',
-    seed: 3,
+    seed: 4,
     caughtBy: 'reads-are-current',
     hooks: ignoreChanges(IO_WRITE),
   },
@@ -33,7 +33,7 @@ export const READ_AHEAD_BUGS: readonly Bug[] = [
   {
     name: 'read-ahead-outlives-shrink',
     mistake: 'prefetches survive the drain before a truncation',
-    seed: 2,
+    seed: 20,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
@@ -57,7 +57,7 @@ export const READ_AHEAD_BUGS: readonly Bug[] = [
   {
     name: 'failed-prefetch-serves-read',
     mistake: 'a read succeeds although the prefetch that it has waited for has failed',
-    seed: 12,
+    seed: 2,
     caughtBy: 'never-torn-nor-foreign',
     hooks: {
       served(served) {
