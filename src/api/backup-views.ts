@@ -33,6 +33,7 @@ export const backupView = (z: Zod) =>
     labels: z.record(z.string(), z.string()).describe("the volume's labels; a restore applies them on request"),
     schedule: z.object({ id: z.string(), name: z.string(), run: z.string() }).nullable(),
     ...sourceDetails(z),
+    sourceDamage: z.string().optional().describe('only if the data was known to be damaged when it was backed up'),
   });
 
 export type CreatedBackup = Infer<typeof createdBackup>;
