@@ -61,6 +61,13 @@ export class AwaitedWriters {
     return this.waits.has(keyOf(use));
   }
 
+  /** Returns the volumes to which the process has lost a connection by this name. */
+  volumesOf(name: string, pid: number): VolumeId[] {
+    const ids: VolumeId[] = [];
+    for (const wait of this.waits.values()) if (wait.name === name && wait.pids.has(pid)) ids.push(wait.id);
+    return ids;
+  }
+
   all(): WriterProcess[] {
     return [...this.waits.values()].flatMap(({ id, name, pids }) => [...pids].map((pid) => ({ id, name, pid })));
   }

@@ -85,13 +85,14 @@ export class NamedWriters implements WriterLog {
       }
     }
     if (pids !== undefined) this.saves = new CoalescedRuns(() => pids.write(this.allProcesses()));
+    if (this.attached.size > 0) this.savePids();
   }
 
   reconnectError(id: VolumeId, name: string, { pid }: Peer): ArchipelagoError | null {
     if (pid === null) return null;
-    const lost = this.awaited.all().find((each) => each.pid === pid && each.name === name && each.id !== id);
+    const lost = this.awaited.volumesOf(name, pid).find((other) => other !== id);
     if (lost === undefined || !this.options.reconnectsByItself(pid)) return null;
-    const message = `process ${pid} has attached id:${lost.id} as '${name}', but another volume has that name now`;
+    const message = `process ${pid} has attached id:${lost} as '${name}', but another volume has that name now`;
     return new ArchipelagoError('not-found', message, { hint: `restart the client, or attach id:${id}` });
   }
 

@@ -1,5 +1,5 @@
 /** The writers whose process the node knows. `volumes/reserved-names.test.ts` has the others. */
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { silentLog, type VolumeId } from '../../../src/base/index.ts';
@@ -84,6 +84,14 @@ test('a damaged file leaves the processes unknown', async () => {
   writeFileSync(`${directory}/writers.json`, '{');
   running.clear();
   expect(await restart().isOnRecordAfter(60_000)).toBe(true);
+});
+
+test('the process of a resumed client is saved, though the previous version saved none', async () => {
+  const { restart, running, directory } = await withGuest();
+  rmSync(`${directory}/writers.json`);
+  await restart(GUEST).writers.whenRecorded();
+  running.clear();
+  expect(await restart().isOnRecordAfter(250)).toBe(false);
 });
 
 test('only a running guest is refused another volume of its name, also after a restart', async () => {
