@@ -362,6 +362,7 @@ export const volumeOperations = {
           .enum(['uri', 'qemu', 'libvirt', 'ganeti'])
           .optional()
           .describe("return this program's configuration as `uri`, as `volume uri --format` does"),
+        pinned: queryFlag(z, 'name the ids of the volume and the cluster; from feature level 6 on'),
       }),
     response: (z) =>
       z.object({

@@ -142,7 +142,7 @@ export const FEATURES = {
   backupWorkers: 5,
   /** The old name of a renamed volume stays reserved for the writers that attached by it. */
   namedWriters: 6,
-  /** A host device names its cluster when it connects. */
+  /** Host devices and pinned NBD clients name their cluster when they connect. */
   clusterDevices: 6,
   /** The registry refuses a command that would store an invalid record, instead of stopping the node. */
   commandRollback: 6,

@@ -340,7 +340,7 @@ function addRemoveCommand(volume: Command, session: CliSession): void {
 }
 
 function addServeCommands(volume: Command, session: CliSession): void {
-  addLeaf<{ node?: string; format: AttachFormat; tcp?: true }>(volume, session, {
+  addLeaf<{ node?: string; format: AttachFormat; tcp?: true; pinned?: true }>(volume, session, {
     usage: 'uri <volume>',
     summary: "Print a volume's NBD URI, or its QEMU, libvirt or Ganeti configuration",
     details:
@@ -352,12 +352,16 @@ function addServeCommands(volume: Command, session: CliSession): void {
     options: [
       new Option('--node <name>', 'node that the URI points to'),
       new Option('--tcp', "use the node's TCP address (nbd.listen), for a client on another host"),
+      new Option(
+        '--pinned',
+        'name the ids of the volume and the cluster, so that the client never reaches another volume',
+      ),
       new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
     ],
     nodeIsParameter: true,
     examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
     async run({ args, options, client, clock }) {
-      const input = { name: checkedName(args[0]!), query: { node: options.node } };
+      const input = { name: checkedName(args[0]!), query: { node: options.node, pinned: options.pinned } };
       const node = await client();
       const response = await node.request('volumeUri', input);
       const view = { ...response, uri: localUriFor(options.format, response.uri, response.commonUri) };

@@ -11,7 +11,7 @@ import {
   type DeviceDirectory,
   VolumeCatalog,
 } from '../../volume/index.ts';
-import { clusterIn, isHostDevice, openingIn, volumeOf } from './host-devices.ts';
+import { clusterIn, isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { readOnlyDevice } from './read-only-device.ts';
 
 /** How a connection has ended. A client that has not closed it may reconnect. */
@@ -133,7 +133,8 @@ export class ClientExports {
   private checkCluster(exportName: string): void {
     const clusterId = clusterIn(exportName);
     if (clusterId === null || clusterId === this.registry.clusterId) return;
-    throw new ArchipelagoError('not-found', 'the device was mapped from another cluster', { hint: 'unmap it' });
+    const hint = isHostDevice(exportName) ? 'unmap the device' : 'stop the client, and generate its URI again';
+    throw new ArchipelagoError('not-found', 'the export belongs to another cluster', { hint });
   }
 
   private async open(exportName: string): Promise<Device> {

@@ -15,10 +15,11 @@ import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './a
 import type { NbdBufferPool } from './buffers.ts';
 import type { ClientExports } from './client-exports.ts';
 import { ClientProbe } from './client-probe.ts';
+import { isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
-import { isHostDevice, NoSpaceRetries, openingIn, volumeOf } from './host-devices.ts';
 import { Intake } from './intake.ts';
 import { BlockStatus } from './meta-contexts.ts';
+import { NoSpaceRetries } from './no-space-retries.ts';
 import { ReplyQueue } from './replies.ts';
 import { type SharedMemory, Transmission, type TransmissionLimits } from './transmission.ts';
 

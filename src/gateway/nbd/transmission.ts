@@ -8,10 +8,10 @@ import * as nbd from '../../nbd/protocol.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
 import type { ClientProbe } from './client-probe.ts';
-import type { NoSpaceRetries } from './host-devices.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
 import { LogLimit } from './log-limit.ts';
 import type { BlockStatus } from './meta-contexts.ts';
+import type { NoSpaceRetries } from './no-space-retries.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 

@@ -673,17 +673,19 @@ def attach_volume():
     record = device_of(own)
     # What is there for reading only may be right, as for a snapshot, or not: that is told when it is mapped again.
     known = record is not None and record["server"] == server and record["readOnly"] == "no"
-    known = known and record.get("clusterId") in (None, field(without_labels(text), "clusterId"))
+    cluster = field(without_labels(text), "clusterId")
+    known = known and record.get("clusterId") in (None, cluster)
     device = record["device"] if known else new_device(own)
     if not device:
         device = placeholder_device() if record_action("attach")[0] in COPIES else ""
     elif has_minor_zero(device):
         record_action("lookup")
     seconds = text[text.index('"reconnectSeconds":') + 19 :].partition(",")[0]
-    node = '{"driver":"nbd","server":{"type":"unix","path":%s},"export":"id:%s","reconnect-delay":%s}'
+    node = '{"driver":"nbd","server":{"type":"unix","path":%s},"export":"%s","reconnect-delay":%s}'
+    export = "pinned/id:%s/%s" % (own, cluster) if cluster else "id:" + own
     # Ganeti reuses the URI on the target of a migration.
     server = socket_of(field(without_labels(text), "commonUri") or uri)
-    address = 'json:{"driver":"raw","file":%s}' % (node % (_json.encode_basestring_ascii(server), own, seconds))
+    address = 'json:{"driver":"raw","file":%s}' % (node % (_json.encode_basestring_ascii(server), export, seconds))
     # It becomes the value of `file=`, where a comma is written twice.
     print("%s\nkvm:%s" % (device, address.replace(",", ",,")))
 

@@ -5,7 +5,7 @@ import { formatOf, KEPT_CLIENT_FORMAT, type KeptClient } from '../../daemon/fron
 import type { FrontPort } from '../../daemon/front/port.ts';
 import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
 import type { MovingClient } from '../../gateway/nbd/connection.ts';
-import { clusterIn, openingIn } from '../../gateway/nbd/host-devices.ts';
+import { clusterIn, openingIn } from '../../gateway/nbd/export-names.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
 import type { Volumes } from '../../volume/index.ts';
 import type { Disconnects } from './disconnects.ts';
@@ -56,7 +56,7 @@ export class KeptClients {
       throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
     const { name, nbd, clusterId } = this.options.config;
     if ((clusterIn(exportName) ?? clusterId) !== clusterId)
-      throw new ArchipelagoError('not-found', 'it is a device of another cluster');
+      throw new ArchipelagoError('not-found', 'its export belongs to another cluster');
     if (nbd.tls !== null && !address.startsWith(`${name}/`))
       throw new ArchipelagoError('forbidden', 'it connected over TCP without TLS, which the node now requires');
     if (this.options.disconnects.mustDisconnect(attachment.volumeId, address, disconnects))

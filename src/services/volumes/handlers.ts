@@ -3,12 +3,13 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/job.ts';
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
+import { pinnedExportName } from '../../gateway/nbd/export-names.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
 import { acceptVolume } from './accepting.ts';
@@ -81,8 +82,10 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       const record = await cluster.find(name);
       const status = await cluster.atNode(query.node ?? cluster.node, 'status', {});
       const { nbdSocket, nbdAlias, nbdAddress, nbdTls } = status;
+      if (query.pinned) requireFeature(registry.level, 'clusterDevices', 'a pinned URI');
       // Below level 3, a node may not accept an id as the export name.
-      const exportName = supports(registry.level, 'volumeIds') ? name : record.name;
+      const volume = supports(registry.level, 'volumeIds') ? name : record.name;
+      const exportName = query.pinned ? pinnedExportName(record.id, config.clusterId) : volume;
       const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
       const readOnly = record.kind === 'snapshot';
       const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds, readOnly);

@@ -1,6 +1,6 @@
 /** The volume ids of a reinstalled cluster start again, behind the same socket. */
 
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
@@ -10,7 +10,9 @@ import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type StartOptions, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
+import { startIdleGuest } from '../support/idle-guest.ts';
 import { atTestEnd, run } from '../support/processes.ts';
+import { eventually } from '../support/wait.ts';
 
 async function startWithDevice(options: StartOptions = {}) {
   vi.stubEnv('ARCHIPELAGO_MAPPED', join(temporaryDirectory(), 'mapped'));
@@ -64,5 +66,26 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('a host device', () => {
     await write(device);
     expect(await map('lost')).toBe(device);
     await qemuIo(cluster.uri('lost', 'n1'), 'read -P 7 0 4M');
+  });
+});
+
+requireTools(['qemu-system-x86_64', 'qemu-io'])('a pinned guest', () => {
+  daemonTest('reconnects after a restart, but not to a reinstalled cluster', async () => {
+    const cluster = await startCluster({ nodes: 1, store: 'file' });
+    const { id } = await cluster.createVolume('web', '8M');
+    const guest = await startIdleGuest(cluster, 'web', '--pinned');
+    await cluster.down();
+    await cluster.up();
+    await guest.write();
+
+    await cluster.down();
+    rmSync(cluster.directory, { recursive: true });
+    await cluster.up('--nodes', '1');
+    expect(await cluster.createVolume('web', '8M')).toMatchObject({ id });
+    guest.startWrite();
+    await eventually('the node has refused the guest', () =>
+      readFileSync(join(cluster.directory, 'n1/node.log')).includes('belongs to another cluster'),
+    );
+    await qemuIo(cluster.uri('web', 'n1'), 'read -P 0 0 8M');
   });
 });

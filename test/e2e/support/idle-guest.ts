@@ -6,8 +6,9 @@ import type { Cluster } from './cluster.ts';
 import { atTestEnd } from './processes.ts';
 import { eventually } from './wait.ts';
 
-export async function startIdleGuest(cluster: Cluster, volume: string) {
-  const { uri: disk } = await cluster.jsonVia<{ uri: string }>('n1', 'volume', 'uri', volume, '--format', 'qemu');
+export async function startIdleGuest(cluster: Cluster, volume: string, ...uriOptions: string[]) {
+  const command = ['volume', 'uri', volume, '--format', 'qemu', ...uriOptions];
+  const { uri: disk } = await cluster.jsonVia<{ uri: string }>('n1', ...command);
   const { id } = await cluster.info(volume);
   const machine = ['-S', '-nodefaults', '-display', 'none', '-m', '16', '-monitor', 'stdio', '-blockdev', disk];
   const devices = ['-device', 'virtio-scsi-pci', '-device', `scsi-hd,id=d,drive=${JSON.parse(disk)['node-name']}`];

@@ -1,7 +1,7 @@
 /** What the server records and checks so that a client reconnects only to its own volume. */
 import { expect, it } from 'vitest';
 import type { Departure, WriterLog } from '../../../src/gateway/nbd/client-exports.ts';
-import { openingIn } from '../../../src/gateway/nbd/host-devices.ts';
+import { openingIn } from '../../../src/gateway/nbd/export-names.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { VolumeCatalog } from '../../../src/volume/index.ts';
 import { id, MIB, ownedDisk } from '../../registry/harness.ts';
@@ -62,6 +62,13 @@ it('refuses a client whose name was lost before the registry had recorded it', a
   writers.whenRecorded = async () => ids.clear();
   await expect(NbdClient.connect(uri('disk'))).rejects.toMatchObject({ code: 'not-found' });
   expect(departures).toHaveLength(1);
+});
+
+it('serves a pinned export only in its cluster', async () => {
+  const { uri } = await serveDisk();
+  await (await NbdClient.connect(uri('pinned/id:1/ours'))).close();
+  for (const name of ['pinned/id:1/lost', 'pinned/id:1/', 'pinned/id:1', 'pinned/id:1/ours/7'])
+    await expect(NbdClient.connect(uri(name))).rejects.toMatchObject({ code: 'not-found' });
 });
 
 it('refuses a host device of another cluster', async () => {
