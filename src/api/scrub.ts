@@ -106,6 +106,19 @@ export const scrubOperations = {
         stored: z.boolean().describe('false below feature level 4, while GC is suspended, and on a full store'),
       }),
   },
+  snapshotDamage: {
+    route: 'GET /v1/volumes/:name/damage',
+    summary: 'Show the known damage of a snapshot, and its healed blocks, without reading data',
+    role: 'reader',
+    params: nameOnly,
+    response: (z) =>
+      z.object({
+        problem: z.string().nullable().describe('null if no damage is known'),
+        damagedBlocks: z.array(z.number()).nullable().describe('block numbers; null if they are not all on record'),
+        healedBlocks: z.array(z.number()),
+        healings: z.string().nullable().describe('changes with each healing of its blocks; null if there was none'),
+      }),
+  },
   hashProgress: {
     route: 'GET /v1/volumes/:name/hash/progress',
     summary: 'Show the progress, in bytes, of the hash that this node computes; null if none is running',

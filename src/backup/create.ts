@@ -1,5 +1,6 @@
 /** Backs up a volume or a snapshot. */
 import type { BackupView, CreatedBackup } from '../api/backup-views.ts';
+import { damageOfCopy, readDamage } from '../api/snapshot-damage.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
 import { freeBuffer } from './buffers.ts';
@@ -9,6 +10,7 @@ import { viewOf } from './manifest.ts';
 import { ownStoreWarnings } from './own-store.ts';
 import { planBackup } from './plan.ts';
 import { inSession, refuseOlderNode } from './session.ts';
+import { damageFields, damageWarnings } from './source-damage.ts';
 import { type BackupSource, BackupWriter } from './writer.ts';
 
 export interface BackupRequest {
@@ -34,13 +36,16 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
   return inSession(session, outer, async (context) => {
     const { id, snapshot } = session.value;
     const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];
-    const plan = await planBackup({ ...session.value, full, chunkSize }, context, warnings);
+    const currentDamage = () => readDamage(client, snapshot.id, context.signal);
+    const damage = await currentDamage();
+    const plan = await planBackup({ ...session.value, full, chunkSize, damage }, context, warnings);
     const identity = { snapshotId: snapshot.id, snapshotRoot: snapshot.root, snapshotAt: snapshot.createdAt };
     const source: BackupSource = {
       ...plan,
       header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule, run, part },
       read: (offset, length) => context.disk.read(offset, length),
       release: freeBuffer,
+      completeHeader: async () => damageFields(damageOfCopy(damage, await currentDamage())),
       async confirm() {
         // If the snapshot still exists, garbage collection has deleted none of the blocks that were read.
         await client.request('volumeUri', { name: `id:${snapshot.id}` });
@@ -48,6 +53,7 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
       },
     };
     const { header, ...counts } = await new BackupWriter(source, context).run();
+    warnings.push(...damageWarnings(header).map((text) => `${text}; see \`archipelago scrub status\``));
     // The node removes the snapshot at once if a concurrent backup has a newer one.
     await context.disk.close();
     await client.request('finishBackup', { id }).catch((error: unknown) => {

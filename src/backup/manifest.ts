@@ -24,6 +24,10 @@ const headerSchema = viewSchema.extend({
   chunkSize: blockSize(z),
   snapshotId: z.string(),
   snapshotRoot: z.string().nullable(),
+  /** With `sourceDamage`: the damaged blocks on record, unless they are unknown or too many. */
+  damagedBlocks: z.array(z.int().min(0)).optional(),
+  /** Identifies the healings that the data includes. */
+  healings: z.string().optional(),
   /** Absent in an ordinary backup. The `labels` and `settings` of a snapshot part are those of the snapshot. */
   part: z.enum(['snapshot', 'objects', 'catalog']).optional(),
   /** The site backup that wrote the manifest. */

@@ -1,8 +1,10 @@
 /** Decides which chunks a backup must read. */
 import type { Output } from '../api/admin.ts';
+import { NO_DAMAGE, type SnapshotDamage } from '../api/snapshot-damage.ts';
 import { ArchipelagoError, MAX_BLOCK_BYTES } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import { type ChunkHashes, chunkLength, MAX_CHUNKS, type Manifest, readManifest } from './manifest.ts';
+import { outdatedBlocks } from './source-damage.ts';
 
 const DEFAULT_CHUNK_BYTES = 1024 ** 2;
 
@@ -11,6 +13,7 @@ type Session = Output<'beginBackup'> & {
   readonly chunkSize?: number | undefined;
   /** Takes only the chunk size from the base. */
   readonly full?: boolean | undefined;
+  readonly damage?: SnapshotDamage;
 };
 
 export interface Plan {
@@ -43,7 +46,9 @@ export async function planBackup(session: Session, context: ClusterContext, warn
       if (!isMatch) continue;
       wanted ??= fittingChunkSize(session, chunkSize);
       if (session.full) break;
-      if (chunkSize === wanted) return await planChanges(session, base, chunkSize, context);
+      const outdated = outdatedBlocks(base.header, session.damage ?? NO_DAMAGE);
+      if (outdated === null) break;
+      if (chunkSize === wanted) return await planChanges(session, { ...base, outdated }, chunkSize, context);
     } catch (error) {
       context.signal.throwIfAborted();
       if (!(error instanceof ArchipelagoError)) throw error;
@@ -66,7 +71,7 @@ function fittingChunkSize(session: Session, smallest: number): number {
 
 async function planChanges(
   { id, size, blockSize }: Session,
-  base: Manifest | null,
+  base: (Manifest & { readonly outdated: readonly number[] }) | null,
   chunkSize: number,
   { client, signal }: ClusterContext,
 ): Promise<Plan> {
@@ -86,6 +91,8 @@ async function planChanges(
     const unit = Math.max(blockSize, chunkSize);
     addExtent(cut, Math.min(Math.ceil(cut / unit) * unit, size), false);
   }
+  for (const block of base?.outdated ?? [])
+    if (block * blockSize < size) addExtent(block * blockSize, Math.min((block + 1) * blockSize, size), false);
   for (let start: number | null = 0; start !== null; ) {
     const query = { base: base?.header.snapshotId, start };
     const page: Output<'backupExtents'> = await client.request('backupExtents', { id, query }, { signal });

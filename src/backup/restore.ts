@@ -8,6 +8,7 @@ import { ArchipelagoError } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
+import { damageWarnings } from './source-damage.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
 import { ACCOUNT_LABEL } from './volumes/labels.ts';
 import { requireManifest } from './volumes/reading.ts';
@@ -67,6 +68,7 @@ async function restoreSelection(
         chosen.settings.accountId = await requireSameTenant(header, options.account, context);
       else chosen.warnings.push(`backup ${header.id} has no account; check that it belongs to '${options.account}'`);
     }
+    chosen.warnings.push(...damageWarnings(header));
     members.push({ ...chosen, header, lostRanges: [] });
   }
   members[0]!.warnings.unshift(...warnings);

@@ -1,5 +1,6 @@
-/** Stores named snapshots as parts of a site backup. A snapshot never changes, so later runs reuse its part. */
+/** Stores named snapshots as parts of a site backup. Later runs reuse a part, unless a block was healed. */
 
+import { readDamage } from '../api/snapshot-damage.ts';
 import { ArchipelagoError, forEachBounded } from '../base/index.ts';
 import { targetKeyOf } from './bases.ts';
 import { type BatchResult, PARALLEL_VOLUMES } from './batch.ts';
@@ -9,6 +10,7 @@ import type { ClusterContext } from './context.ts';
 import { type BackupRequest, createBackup } from './create.ts';
 import { type Header, readManifest } from './manifest.ts';
 import { SizeRecord } from './size-records.ts';
+import { damageWarnings, outdatedBlocks } from './source-damage.ts';
 import { stepsOf } from './steps.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
 
@@ -23,6 +25,8 @@ export interface SnapshotPartsRequest
 export interface SnapshotParts extends Pick<BatchResult, 'failures'> {
   /** The manifest of each snapshot by its id. One that was removed meanwhile has neither a part nor a failure. */
   readonly parts: Map<string, string>;
+  /** One for each part with damaged data. */
+  readonly warnings: string[];
   readBytes: number;
   transferredBytes: number;
 }
@@ -39,30 +43,33 @@ export async function backUpSnapshots(request: SnapshotPartsRequest, outer: Clus
   chunks.expect(count);
   const step = stepsOf({ ...outer, chunks });
   const targetKey = request.targetKey ?? (await targetKeyOf(target));
-  const result: SnapshotParts = { parts: new Map(), failures: [], readBytes: 0, transferredBytes: 0 };
+  const result: SnapshotParts = { parts: new Map(), failures: [], warnings: [], readBytes: 0, transferredBytes: 0 };
   const report = () => {
     signal.throwIfAborted();
     step().onProgress?.({ doneBytes: 0, totalBytes: null });
   };
   const find = async (ids: string) => (await client.request('listVolumes', { query: { ids, fields: 'createdAt' } }))[0];
 
-  async function store(id: string): Promise<string> {
+  async function store(id: string) {
     const part = full ? undefined : stored.get(id);
     // A cluster whose disks were rolled back uses the same ids again, but at another time.
     const isSame = part !== undefined && part.snapshotAt === (await find(id))?.createdAt;
-    if (isSame && (await isIntact(part.id, { ...outer, chunks }, report))) return part.id;
+    if (isSame && (await isCurrent(part, outer)) && (await isIntact(part.id, { ...outer, chunks }, report)))
+      return part;
     const options = { volume: `id:${id}`, part: 'snapshot', run, schedule, full, chunkSize, targetKey } as const;
     const backup = await createBackup(options, step());
     result.readBytes += backup.readBytes;
     result.transferredBytes += backup.transferredBytes;
-    return backup.id;
+    return backup;
   }
 
   // Older snapshots are the bases of newer ones.
   const ids = request.ids.toSorted((a, b) => Number(a) - Number(b));
   await forEachBounded(ids, PARALLEL_VOLUMES, async (id) => {
     try {
-      result.parts.set(id, await store(id));
+      const part = await store(id);
+      result.parts.set(id, part.id);
+      result.warnings.push(...damageWarnings(part));
     } catch (error) {
       signal.throwIfAborted();
       if ((await find(id)) === undefined) return;
@@ -70,6 +77,12 @@ export async function backUpSnapshots(request: SnapshotPartsRequest, outer: Clus
     }
   });
   return result;
+}
+
+/** A part from before the damage was found stays in use, because it may be the only intact copy. */
+async function isCurrent(part: Header, { client, signal }: ClusterContext): Promise<boolean> {
+  const damage = await readDamage(client, part.snapshotId, signal);
+  return outdatedBlocks(part, damage)?.length === 0 && (part.sourceDamage === undefined || damage.problem !== null);
 }
 
 /** A new part of the same snapshot sends the missing chunks again, which also repairs this one. */

@@ -25,6 +25,8 @@ export interface BackupSource extends Pick<StreamSource, 'confirm'> {
   read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array>;
   /** Receives a result of `read` that is no longer in use. */
   release?(data: Uint8Array): void;
+  /** Returns the header fields that are known only after the last read. */
+  completeHeader?(): Promise<Pick<Header, 'sourceDamage' | 'damagedBlocks' | 'healings'>>;
 }
 
 /** Chunks whose number and content are not known in advance. */
@@ -110,7 +112,7 @@ export class BackupWriter {
           await sink.put(index, data);
           source.release?.(data);
         });
-        return header;
+        return { ...header, ...(await source.completeHeader?.()) };
       },
       reread: read,
       confirm: () => source.confirm(),

@@ -19,7 +19,7 @@ import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { TrafficOrder, TrafficReport } from '../gateway/object-http/traffic.ts';
-import type { BlockSearch, GcProgress } from '../mapper/index.ts';
+import type { BlockSearch, BlockUse, GcProgress } from '../mapper/index.ts';
 import type { IndexCalls, IndexProgress, IndexReport, SnapshotReferences, UserRoles } from '../objects/index.ts';
 import type {
   Command,
@@ -28,6 +28,7 @@ import type {
   FreedSpace,
   GcCycleStart,
   GroupPoint,
+  Healing,
   HeartbeatResponse,
   NodeRecord,
   Removal,
@@ -88,6 +89,7 @@ export interface RegistryTable {
   readonly level: number;
   /** The `damageKey` of each entry for which `isDamageTracked` holds. The index process does not receive them. */
   readonly damageKeys?: readonly string[];
+  readonly healings?: readonly Healing[];
 }
 
 export interface Activate extends RegistryTable {
@@ -277,6 +279,10 @@ const STORE_METHODS = {
   searchMap: method<{ root: PageRef | null; blocks: readonly ObjectName[] }, BlockSearch>({
     ...QUERY,
     timeoutMs: 10_000,
+  }),
+  locateBlocks: method<{ root: PageRef | null; blocks: readonly ObjectName[] }, BlockUse[]>({
+    ...OPERATION,
+    idempotent: true,
   }),
   keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
   collect: method<GcCycleStart, GcResult>(ESSENTIAL),

@@ -62,6 +62,38 @@ export function searchFor(store: BlockStore, names: readonly ObjectName[], befor
   };
 }
 
+export interface BlockUse {
+  /** The position of the block object among the wanted ones. */
+  readonly place: number;
+  readonly block: number;
+}
+
+/** Returns every use of these block objects in an immutable map, ordered by block. */
+export async function findUses(
+  store: BlockStore,
+  root: PageRef,
+  names: readonly ObjectName[],
+  beforePage: () => Promise<void>,
+): Promise<BlockUse[]> {
+  const places = new Map<number, Map<number, number>>();
+  for (const [place, { generation, index }] of names.entries())
+    places.set(generation, (places.get(generation) ?? new Map()).set(index, place));
+  const uses: BlockUse[] = [];
+  const walk = new PageWalk({
+    page: () => undefined,
+    object: (generation, index, block) => {
+      const place = places.get(generation)?.get(index);
+      if (place !== undefined) uses.push({ place, block });
+    },
+  });
+  walk.add(root);
+  for (let page = walk.next(); page !== null; page = walk.next()) {
+    await beforePage();
+    walk.supply(page, await store.readPage(page.generation, page.sequence));
+  }
+  return uses.sort((a, b) => a.block - b.block);
+}
+
 /** Returns the block objects of each entry from `first` to `end`, exclusive: its own one, and then its bases. */
 export async function objectsOfEntries(store: BlockStore, root: PageRef | null, first: number, end: number) {
   const entries = new Map<number, ObjectName[]>();

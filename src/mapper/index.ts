@@ -1,4 +1,4 @@
-export { type BlockSearch, objectsOfEntries, searchFor } from './block-search.ts';
+export { type BlockSearch, type BlockUse, findUses, objectsOfEntries, searchFor } from './block-search.ts';
 export { ABSENT, END, MISSING, PARTIAL } from './core/block-map.ts';
 export { countBlocks, eachRange, hasBlock, nextBlock } from './core/block-ranges.ts';
 export { type DiffStep, diffMaps } from './core/diff.ts';

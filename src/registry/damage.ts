@@ -50,6 +50,22 @@ export const isDamageInUse = ({ isHealed, run }: DamageEntry, { last }: ScrubRec
 /** True while the scrub looks for the block's users: until it is healed, and afterwards for copies of its damage. */
 export const isDamageTracked = ({ isHealed, samples }: DamageEntry): boolean => !isHealed || samples !== undefined;
 
+export type Healing = Pick<DamageEntry, 'generation' | 'index' | 'nextVolumeId'>;
+
+/** Omits the samples, and the blocks that were never healed. */
+export const healingsOf = (entries: readonly DamageEntry[] | null): Healing[] =>
+  (entries ?? []).flatMap(({ generation, index, nextVolumeId }) =>
+    nextVolumeId === undefined ? [] : { generation, index, nextVolumeId },
+  );
+
+/** Returns the blocks that were healed after a snapshot was taken. A copy of the snapshot may have their damage. */
+export const healedSince = (healings: Iterable<Healing>, snapshotId: number): Healing[] =>
+  [...healings].filter(({ nextVolumeId = 0 }) => nextVolumeId > snapshotId);
+
+/** Returns a text that is equal on all replicas, and that differs after another healing of the block. */
+export const healingStamp = ({ generation, index, nextVolumeId, run, sha256, samples }: DamageEntry): string =>
+  [generation, index, nextVolumeId, run, sha256, samples?.at(-1)].join('/');
+
 /** Each returns the entries of the blocks that have become damaged or healed. */
 export const damageCommands = {
   recordDamage: command(

@@ -12,7 +12,17 @@ export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
 export { commandBatches, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
-export { type DamageEntry, type DamageReport, damageKey, isDamageTracked, MAX_DAMAGE_ENTRIES } from './damage.ts';
+export {
+  type DamageEntry,
+  type DamageReport,
+  damageKey,
+  type Healing,
+  healedSince,
+  healingStamp,
+  healingsOf,
+  isDamageTracked,
+  MAX_DAMAGE_ENTRIES,
+} from './damage.ts';
 export {
   allDoubtsOf,
   canBeMarked,

@@ -1,4 +1,5 @@
 export { type Binding, lateRequestError, ownershipEpoch } from './binding.ts';
+export { ChangedBlocks, locateBlocks } from './block-uses.ts';
 export { type AccessMode, type CatalogEntry, VolumeCatalog } from './catalog.ts';
 export { ChangeSignal } from './change-signal.ts';
 export type { CheckResult } from './check.ts';

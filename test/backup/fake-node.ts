@@ -1,6 +1,7 @@
 /** The backup routes of a node over buffers, with a real NBD server. */
 import type { Output } from '../../src/api/admin.ts';
 import type { AdminClient } from '../../src/api/client.ts';
+import { NO_DAMAGE } from '../../src/api/snapshot-damage.ts';
 import type { ClusterContext } from '../../src/backup/context.ts';
 import { type BackupRequest, createBackup } from '../../src/backup/create.ts';
 import { restoreBackup } from '../../src/backup/restore.ts';
@@ -46,6 +47,7 @@ export async function startNode() {
     volumeUri(_: { name: string }) {},
     reportProgress(_: { body: { complete: boolean } }) {},
     jobInfo() {},
+    snapshotDamage: () => NO_DAMAGE,
     listVolumes: () => [],
     listSchedules: () => [],
     volumeInfo: () => ({ kind: 'volume' }),

@@ -7,6 +7,7 @@ import {
   type Command,
   type CommandValues,
   damageKey,
+  healingsOf,
   isDamageTracked,
   type Registry,
   type RegistryChange,
@@ -117,8 +118,9 @@ export class NodeLiveness {
 
   private table(): RegistryTable {
     const { registry } = this.options;
-    const damageKeys = (registry.damageEntries() ?? []).filter(isDamageTracked).map(damageKey);
-    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level, damageKeys };
+    const entries = registry.damageEntries() ?? [];
+    const damage = { damageKeys: entries.filter(isDamageTracked).map(damageKey), healings: healingsOf(entries) };
+    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level, ...damage };
   }
 
   /**

@@ -5,6 +5,7 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../api/client.ts';
 import { onAbort } from '../../api/job.ts';
 import { removePermanently } from '../../api/permanent-removal.ts';
+import { damageOfCopy, readDamage, type SnapshotDamage } from '../../api/snapshot-damage.ts';
 import { TransferJob } from '../../api/transfer-job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
@@ -22,7 +23,7 @@ export interface ExportRequest extends Pick<DestinationOptions, 'destination' | 
   name: string;
 }
 
-export type ExportResult = VolumeView & { destination: string };
+export type ExportResult = VolumeView & { destination: string; warnings?: string[] };
 
 export async function exportVolume(request: ExportRequest, context: TransferContext): Promise<ExportResult> {
   const { client, clock } = context;
@@ -36,8 +37,13 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
     const { value: snapshot, lost } = session;
     const job = new TransferJob(client, clock, session);
     try {
+      // An export may be the rescue of the data, so a failed check must not prevent it.
+      const check = () =>
+        readDamage(client, snapshot.id, signal).catch((error: unknown) => ArchipelagoError.from(error, 'the check'));
+      const before = await check();
       await copyOut(snapshot, volume.allocatedBytes, request, { ...context, job }, AbortSignal.any([signal, lost]));
-      return { ...volume, destination, size: snapshot.size };
+      const warning = describeDamage(volume.name, before, await check());
+      return { ...volume, destination, size: snapshot.size, ...(warning !== null && { warnings: [warning] }) };
     } catch (error) {
       if (lost.aborted) throw withIncompleteImage(lost.reason, error);
       throw error;
@@ -49,6 +55,13 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
       );
     }
   });
+}
+
+function describeDamage(name: string, before: SnapshotDamage | Error, after: SnapshotDamage | Error): string | null {
+  if (before instanceof Error) return `'${name}' was not checked for known damage: ${before.message}`;
+  // The export of a snapshot outlasts a restart of the node.
+  const { problem } = after instanceof Error ? before : damageOfCopy(before, after);
+  return problem && `the image of '${name}' was taken of damaged data: ${problem}; see \`archipelago scrub status\``;
 }
 
 /**

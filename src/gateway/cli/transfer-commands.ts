@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander';
 import { IMAGE_FORMATS, type ImageFormat } from '../../images/formats.ts';
 import { descriptorOf } from '../../images/locations.ts';
+import { warn } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { ACCOUNT_LABEL, labelOption, parseLabels } from './labels.ts';
@@ -132,6 +133,7 @@ function addExportCommand(volume: Command, session: CliSession): void {
         clock,
         progress: progressForm(options, asJson),
       });
+      warn(done.warnings ?? []);
       // Standard output carries the image, so print no result.
       if (descriptorOf(done.destination, 1) === 1) return null;
       return {

@@ -6,6 +6,7 @@ import { ArchipelagoError, FEATURES, type PageRef, supports, type VolumeId, volu
 import {
   type AccessMode,
   type CatalogEntry,
+  ChangedBlocks,
   type Device,
   type DeviceDescription,
   type DeviceDirectory,
@@ -48,6 +49,8 @@ export interface ExportRegistry {
   readonly level: () => number;
   readonly clusterId?: string;
   readonly writers?: WriterLog;
+  /** Returns the blocks of a snapshot that were healed after it was taken, in ascending order. */
+  readonly healedBlocks?: (id: VolumeId, root: PageRef | null) => Promise<readonly { readonly block: number }[]>;
 }
 
 const EMPTY_REGISTRY: ExportRegistry = {
@@ -206,6 +209,12 @@ export class ClientExports {
     if (base.blockSizeBytes === blockSizeBytes) return base.root;
     const sizes = `${base.blockSizeBytes} and ${blockSizeBytes} bytes`;
     throw new ArchipelagoError('invalid-argument', `snapshot '${base.name}' and the export have blocks of ${sizes}`);
+  }
+
+  /** Returns the blocks of a bitmap's base that are dirty without a write, or null if there are none. */
+  async healedInBase(id: VolumeId, blockSizeBytes: number): Promise<ChangedBlocks | null> {
+    const blocks = await this.registry.healedBlocks?.(id, this.rootOfBase(id, blockSizeBytes));
+    return blocks?.length ? new ChangedBlocks(blocks, blockSizeBytes) : null;
   }
 
   private accessTo(id: VolumeId): AccessMode {

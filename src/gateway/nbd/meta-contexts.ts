@@ -90,7 +90,9 @@ export class BlockStatus {
     for (const [place, id] of selection.bitmapBases.entries()) {
       const rootOfBase = () => exports.rootOfBase(id, device.blockSizeBytes);
       // If the base is removed meanwhile, its missing pages must not be reported as corruption.
-      const extents = await device.extents(offset, length, maxExtents, rootOfBase()).finally(rootOfBase);
+      const written = await device.extents(offset, length, maxExtents, rootOfBase()).finally(rootOfBase);
+      const healed = await exports.healedInBase(id, device.blockSizeBytes).finally(rootOfBase);
+      const extents = healed?.addToBitmap(written, offset).slice(0, maxExtents) ?? written;
       payloads.push(encodeStatus(FIRST_BITMAP_ID + place, extents, nbd.STATE_DIRTY, 0));
     }
     return payloads;

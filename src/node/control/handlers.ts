@@ -20,6 +20,7 @@ import { type ClusterOptions, clusterHandlers } from '../../services/nodes/handl
 import { objectLoadHandlers } from '../../services/object-gateway/load.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules/handlers.ts';
 import { scrubHandlers } from '../../services/scrub/handlers.ts';
+import { snapshotDamage } from '../../services/scrub/snapshot-damage.ts';
 import { siteHandlers } from '../../services/site/handlers.ts';
 import { accessHandlers } from '../../services/tokens/access.ts';
 import { auditHandlers } from '../../services/tokens/audit.ts';
@@ -28,6 +29,7 @@ import { trashHandlers } from '../../services/trash/handlers.ts';
 import { usageHandlers } from '../../services/usage/handlers.ts';
 import { volumeListHandlers } from '../../services/volume-lists/handlers.ts';
 import { type CloneOptions, cloneHandlers } from '../../services/volumes/clones.ts';
+import { diffHandler } from '../../services/volumes/diff.ts';
 import type { ExportSnapshots } from '../../services/volumes/export-snapshots.ts';
 import { groupSnapshotHandlers } from '../../services/volumes/group-snapshots.ts';
 import { volumeHandlers } from '../../services/volumes/handlers.ts';
@@ -56,6 +58,8 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...volumeListHandlers(cluster, load.clusterLoad),
     ...groupSnapshotHandlers(cluster),
     ...ioLimitHandlers(cluster),
+    diffVolume: diffHandler(cluster, options.request),
+    snapshotDamage: async ({ name }) => snapshotDamage(cluster.registry, options.request, await cluster.find(name)),
     beginImport: ({ body }) => imports.begin(body),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),

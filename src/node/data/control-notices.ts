@@ -3,14 +3,21 @@
  * process receives them in the same order.
  */
 
-import type { LivenessEpoch } from '../../base/index.ts';
+import type { LivenessEpoch, VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import type { IndexChild } from '../../cluster/index-child.ts';
 import type { IndexRoutes } from '../../cluster/index-routes.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
-import { type DamageEntry, damageKey, isDamageTracked } from '../../registry/index.ts';
+import {
+  type DamageEntry,
+  damageKey,
+  type Healing,
+  healedSince,
+  healingsOf,
+  isDamageTracked,
+} from '../../registry/index.ts';
 import type { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import type { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
@@ -26,6 +33,7 @@ export class ControlNotices {
   /** The cluster's feature level. It can lag behind the level of other nodes. */
   level = 0;
   private damageKeys = new Set<string>();
+  private healings = new Map<string, Healing>();
   private readonly volumes: Volumes;
   private readonly index: Receivers['index'];
   private readonly routes: Receivers['routes'];
@@ -53,7 +61,8 @@ export class ControlNotices {
     this.nodeLease = nodeLease;
   }
 
-  table({ volumes, nodes, level, damageKeys }: RegistryTable): void {
+  table({ volumes, nodes, level, damageKeys, healings = [] }: RegistryTable): void {
+    this.healings = new Map(healings.map((healing) => [damageKey(healing), healing]));
     this.damageKeys = new Set(damageKeys);
     this.index.notify('table', { volumes, nodes, level });
     this.setLevel(level);
@@ -83,8 +92,14 @@ export class ControlNotices {
   }
 
   damageChanged(entry: DamageEntry, isDropped: boolean): void {
+    if (isDropped) this.healings.delete(damageKey(entry));
+    else for (const healing of healingsOf([entry])) this.healings.set(damageKey(entry), healing);
     if (!isDropped && isDamageTracked(entry)) this.damageKeys.add(damageKey(entry));
     else if (this.damageKeys.delete(damageKey(entry)) && !isDropped) this.volumes.damageCleared();
+  }
+
+  healedSince(snapshotId: VolumeId): ObjectName[] {
+    return healedSince(this.healings.values(), snapshotId);
   }
 
   isOnDamageRecord(block: ObjectName): boolean {

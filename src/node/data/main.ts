@@ -43,7 +43,7 @@ import { writerPidsIn } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
-import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter } from '../../volume/index.ts';
+import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter, locateBlocks } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
 import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
@@ -233,11 +233,18 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
 
 function exportRegistry(
   { clusterId }: NodeConfig,
-  { volumes, writers }: DataServices,
+  { volumes, writers, store }: DataServices,
   names: CurrentNames,
 ): ExportRegistry {
   const level = () => data().notices.level;
-  return { catalog: volumes.catalog, current: names.afterBarrier.bind(names), level, clusterId, writers };
+  return {
+    catalog: volumes.catalog,
+    current: names.afterBarrier.bind(names),
+    level,
+    clusterId,
+    writers,
+    healedBlocks: (id, root) => locateBlocks(store, root, data().notices.healedSince(id)),
+  };
 }
 
 /** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */

@@ -25,6 +25,7 @@ import {
   BlockBudget,
   ClockedMergeRateLimiter,
   FencePacer,
+  locateBlocks,
   NodeLease,
   ReadAheadBudget,
   type RegistryPort,
@@ -191,6 +192,7 @@ export function serviceMethods(
       data().notices.damageChanged(entry, isDropped);
     },
     searchMap: ({ root, blocks }) => searchFor(data().store, blocks)(root, null),
+    locateBlocks: ({ root, blocks }) => locateBlocks(data().store, root, blocks),
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),
     ping: () => undefined,

@@ -61,8 +61,8 @@ async function acceptBlock(cluster: ClusterAccess, config: NodeConfig, runJob: R
   return { ...block, sha256 };
 }
 
-function scrubView({ registry }: ClusterAccess, config: NodeConfig): ScrubView {
-  const nextMs = nextScrubMs(registry, config.scrub);
+function scrubView({ registry, clock }: ClusterAccess, config: NodeConfig): ScrubView {
+  const nextMs = nextScrubMs(registry, config.scrub, clock.wallMs());
   return { ...scrubResults(registry), nextAt: nextMs === null ? null : new Date(nextMs).toISOString() };
 }
 

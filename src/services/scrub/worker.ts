@@ -32,6 +32,8 @@ const ATTEMPT_PAUSE_MS = 1000;
 const RETRY_MS = 5 * 60_000;
 /** The wall clock may be set, so the due time is computed again at this interval. */
 const PLAN_MS = 60_000;
+/** A smaller difference between the clocks of two leaders starts no run. */
+const MAX_SKEW_MS = 60 * 60_000;
 const VOLUMES_AT_ONCE = 200;
 const MAX_MESSAGE_LENGTH = 500;
 
@@ -48,11 +50,12 @@ export interface ScrubWorkerOptions {
 }
 
 /** Returns the wall-clock time of the next periodic run, or null. Without an object index nothing can be verified. */
-export function nextScrubMs(registry: Registry, { intervalMs }: NodeConfig['scrub']): number | null {
+export function nextScrubMs(registry: Registry, { intervalMs }: NodeConfig['scrub'], nowMs: number): number | null {
   const { running, last, canceledAt } = registry.scrub();
   const since = canceledAt ?? last?.finishedAt ?? registry.table()?.createdAt;
   if (running !== null || since === undefined || intervalMs === 0 || !supports(registry.level, 'scrub')) return null;
-  return Date.parse(since) + intervalMs;
+  // A clock that was ahead has hidden the age of the last run. The next run replaces its time.
+  return Date.parse(since) > nowMs + MAX_SKEW_MS ? nowMs : Date.parse(since) + intervalMs;
 }
 
 const adoptionPending = () =>
@@ -98,7 +101,7 @@ export class ScrubWorker implements LeaderWorker {
       return;
     }
     if (!this.tenure?.isActive) return;
-    const dueMs = nextScrubMs(registry, config.scrub) ?? Number.POSITIVE_INFINITY;
+    const dueMs = nextScrubMs(registry, config.scrub, clock.wallMs()) ?? Number.POSITIVE_INFINITY;
     const stalledMs = running?.error ? this.retryAtMs - clock.nowMs() : 0;
     const delayMs = running === null ? dueMs - clock.wallMs() : stalledMs;
     if (delayMs > 0) this.timer = clock.setTimer(Math.min(delayMs, PLAN_MS), () => this.plan());

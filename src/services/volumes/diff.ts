@@ -4,7 +4,10 @@ import type { Output } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, type Generation, type PageRef, type VolumeId, Windows } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
+import type { DataChild } from '../../cluster/data-child.ts';
+import { SUB_BLOCKS } from '../../mapper/index.ts';
+import { healedSince, healingsOf, type VolumeRecord } from '../../registry/index.ts';
+import { ChangedBlocks } from '../../volume/index.ts';
 
 /** Per volume. Otherwise hundreds of long responses could arrive in one iteration of the event loop that runs Raft. */
 const PAGES_AT_ONCE = 2;
@@ -27,12 +30,16 @@ interface DiffCursor {
   readonly start: number;
 }
 
-export function diffHandler(cluster: ClusterAccess) {
+export function diffHandler(cluster: ClusterAccess, request: DataChild['request']) {
   const windows = new Windows<string>(() => PAGES_AT_ONCE);
-  return (input: Input<'diffVolume'>) => windows.run(input.query.to, () => diffVolume(cluster, input));
+  return (input: Input<'diffVolume'>) => windows.run(input.query.to, () => diffVolume(cluster, request, input));
 }
 
-async function diffVolume(cluster: ClusterAccess, { name, query }: Input<'diffVolume'>): Promise<Output<'diffVolume'>> {
+async function diffVolume(
+  cluster: ClusterAccess,
+  request: DataChild['request'],
+  { name, query }: Input<'diffVolume'>,
+): Promise<Output<'diffVolume'>> {
   const from = await cluster.find(name);
   const to = await cluster.find(query.to);
   if (from.kind !== 'snapshot') {
@@ -48,8 +55,19 @@ async function diffVolume(cluster: ClusterAccess, { name, query }: Input<'diffVo
   const cursor =
     query.cursor === undefined ? await firstCursor(cluster, from, to) : decodeCursor(query.cursor, from.id, to.id);
   const { root, sizeBytes, start } = cursor;
-  const request = { from: from.root, to: root, sizeBytes, blockSizeBytes: to.blockSizeBytes, start };
-  const { extents, next } = await cluster.atNode(cluster.node, 'diff', request);
+  const { blockSizeBytes } = to;
+  const page = await cluster.atNode(cluster.node, 'diff', {
+    from: from.root,
+    to: root,
+    sizeBytes,
+    blockSizeBytes,
+    start,
+  });
+  const { next } = page;
+  const blocks = healedSince(healingsOf(cluster.registry.damageEntries()), from.id);
+  const healed = blocks.length === 0 ? [] : await request('locateBlocks', { root: from.root, blocks });
+  const byteAt = (subBlock: number) => Math.min(subBlock * (blockSizeBytes / SUB_BLOCKS), sizeBytes);
+  const extents = new ChangedBlocks(healed, blockSizeBytes).addToDiff(page, byteAt(start), byteAt(next ?? Infinity));
   return { extents, next: next === null ? null : encodeCursor({ ...cursor, start: next }) };
 }
 

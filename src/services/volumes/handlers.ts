@@ -15,7 +15,6 @@ import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRec
 import { acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { disconnectClients, listClients } from './clients.ts';
-import { diffHandler } from './diff.ts';
 import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { refuseInUse } from './in-use.ts';
@@ -77,7 +76,6 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       refuseAbandoned(signal);
       return viewVolume(cluster, await acceptVolume(cluster, record, body.acceptLoss));
     },
-    diffVolume: diffHandler(cluster),
     async volumeUri({ name, query }) {
       const record = await cluster.find(name);
       const status = await cluster.atNode(query.node ?? cluster.node, 'status', {});

@@ -51,6 +51,7 @@ const EXPECTED = {
     'GET /v1/volumes/:name/access',
     'GET /v1/volumes/:name/diff',
     'GET /v1/volumes/:name/family',
+    'GET /v1/volumes/:name/damage',
     'GET /v1/volumes/:name/hash/progress',
     'GET /v1/volumes/:name/load',
     'GET /v1/volumes/:name/uri',

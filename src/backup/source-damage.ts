@@ -1,0 +1,33 @@
+/** What a manifest records about damage in the cluster, and what the next backup must read again because of it. */
+import type { SnapshotDamage } from '../api/snapshot-damage.ts';
+import type { Header } from './manifest.ts';
+
+/** They must fit into a header. */
+const MAX_LISTED_BLOCKS = 256;
+
+type DamageFields = Pick<Header, 'sourceDamage' | 'damagedBlocks' | 'healings'>;
+
+export function damageFields({ problem, damagedBlocks, healings }: SnapshotDamage): DamageFields {
+  const isListed = damagedBlocks !== null && damagedBlocks.length <= MAX_LISTED_BLOCKS;
+  return {
+    ...(problem !== null && { sourceDamage: problem, ...(isListed && { damagedBlocks }) }),
+    ...(healings !== null && { healings }),
+  };
+}
+
+/**
+ * Returns the blocks whose chunks in `base` may have damage that the snapshot no longer has, or null if that may be any
+ * block. A block that is still damaged keeps its chunks, which may predate the damage.
+ */
+export function outdatedBlocks(base: DamageFields, damage: SnapshotDamage): number[] | null {
+  const lacksList = ({ sourceDamage, damagedBlocks }: DamageFields) => sourceDamage !== undefined && !damagedBlocks;
+  if (lacksList(base) && !lacksList(damageFields(damage))) return null;
+  const remaining = new Set(damage.damagedBlocks);
+  // The list also covers a healing that the damage record has lost.
+  const cleared = (base.damagedBlocks ?? []).filter((block) => !remaining.has(block));
+  return base.healings === damage.healings ? cleared : [...cleared, ...damage.healedBlocks];
+}
+
+export function damageWarnings({ id, volume, sourceDamage }: Pick<Header, 'id' | 'volume' | 'sourceDamage'>): string[] {
+  return sourceDamage === undefined ? [] : [`backup ${id} of '${volume}' was taken of damaged data: ${sourceDamage}`];
+}

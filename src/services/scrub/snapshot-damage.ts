@@ -1,0 +1,67 @@
+/** Relates the damage record and the findings of scrubs to one snapshot, for the clients that copy its data. */
+import { hash } from 'node:crypto';
+import type { SnapshotDamage } from '../../api/snapshot-damage.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { DataChild } from '../../cluster/data-child.ts';
+import { isCopiedDamage } from '../../objects/index.ts';
+import { healingStamp, MAX_DAMAGE_ENTRIES, type Registry, type VolumeRecord } from '../../registry/index.ts';
+
+type Records = Pick<Registry, 'damageEntries' | 'scrub' | 'byId'>;
+
+/** Reads the map only if the damage record has entries. */
+export async function snapshotDamage(
+  registry: Records,
+  request: DataChild['request'],
+  snapshot: VolumeRecord,
+): Promise<SnapshotDamage> {
+  const { kind, name, root, blockSizeBytes } = snapshot;
+  if (kind !== 'snapshot')
+    throw new ArchipelagoError('invalid-argument', `'${name}' is a volume, whose content may change`, {
+      hint: 'take a snapshot of it, or run `archipelago scrub run`',
+    });
+  const entries = registry.damageEntries();
+  const blocks = (entries ?? []).map(({ generation, index }) => ({ generation, index }));
+  const uses = await (blocks.length === 0 ? [] : request('locateBlocks', { root, blocks }).catch(unreadableMap(name)));
+  const { damaged = [], healed = [] } = Object.groupBy(
+    uses.map(({ place, block }) => ({ entry: entries![place]!, block })),
+    ({ entry }) => (entry.isHealed ? 'healed' : 'damaged'),
+  );
+  const blocksOf = (found: typeof damaged) => [...new Set(found.map(({ block }) => block))];
+  const isRecordComplete = entries !== null && entries.filter(({ isHealed }) => !isHealed).length < MAX_DAMAGE_ENTRIES;
+  const finding = findingsOf(registry, snapshot).find(({ problem }) => !isRecordComplete || isCopiedDamage(problem));
+  const isCertain = damaged.some(({ entry }) => entry.sha256 !== null);
+  const stamps = [...new Set(healed.map(({ entry }) => healingStamp(entry)))].sort();
+  return {
+    problem: describeBlocks(blocksOf(damaged), blockSizeBytes, isCertain) ?? finding?.problem ?? null,
+    damagedBlocks: finding === undefined || isRecordComplete ? blocksOf(damaged) : null,
+    healedBlocks: blocksOf(healed),
+    healings: stamps.length === 0 ? null : hash('sha256', stamps.join()).slice(0, 32),
+  };
+}
+
+/** A client takes `not-found` for a node that lacks the route. */
+const unreadableMap =
+  (name: string) =>
+  (cause: unknown): never => {
+    if (!(cause instanceof ArchipelagoError) || cause.code !== 'not-found') throw cause;
+    throw new ArchipelagoError('corrupt', `the map of '${name}' is unreadable: ${cause.message}`, {
+      cause,
+      hint: 'run `archipelago volume check`',
+    });
+  };
+
+function describeBlocks([first, ...others]: readonly number[], blockBytes: number, isCertain: boolean): string | null {
+  if (first === undefined) return null;
+  const verb = others.length === 0 ? 'is' : `and ${others.length} more are`;
+  return `the block at byte ${first * blockBytes} ${verb} on record as ${isCertain ? '' : 'possibly '}damaged`;
+}
+
+/** A snapshot that a scrub may have missed has the findings of its volume. A newer holder of a name has none. */
+function findingsOf(registry: Records, snapshot: VolumeRecord) {
+  const { last } = registry.scrub();
+  if (last === null) return [];
+  const { originId, createdAt } = snapshot;
+  const volume = originId !== null && createdAt >= last.startedAt ? registry.byId(originId) : null;
+  const names = [snapshot, volume].flatMap((each) => (each && each.createdAt <= last.finishedAt ? each.name : []));
+  return last.findings.damaged.filter(({ name }) => names.includes(name));
+}
