@@ -1,39 +1,40 @@
 /** The handlers for operations on a backup target. */
 import type { TargetFields } from '../../api/backups.ts';
-import type { AdminHandlers } from '../../api/handlers.ts';
+import type { AdminHandlers, RequestContext } from '../../api/handlers.ts';
 import { startJob } from '../../api/job.ts';
+import { jobOf, type OperationName, type RequestOf } from '../../backup/operations.ts';
+import { parseScope } from '../../backup/site/scope.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import type { TargetReference } from './methods.ts';
 import type { BackupProcesses } from './processes.ts';
 
+type Fields<Name extends OperationName> = RequestOf<Name> & TargetFields;
+
 export function backupHandlers(backups: BackupProcesses) {
+  const run = <Name extends OperationName>(name: Name, fields: Fields<Name>, { signal }: RequestContext) =>
+    backups.run(name, { ...fields, target: targetOf(fields) } as never, { signal });
+  const start = <Name extends OperationName>(name: Name, fields: Fields<Name>) => {
+    const request = { ...fields, target: targetOf(fields) };
+    const { kind, target } = jobOf(name, fields, fields.target)!;
+    return startJob(kind, target, (job) => backups.run(name, request as never, job));
+  };
   return {
-    initBackupTarget: ({ body }, { signal }) => backups.run('init', { target: targetOf(body) }, { signal }),
-    changeBackupKey: ({ body }, { signal }) =>
-      backups.run('changeKey', { target: targetOf(body), newKeyFile: body.newKeyFile }, { signal }),
-    createBackup({ body }) {
-      const request = { ...body, target: targetOf(body) };
-      return startJob('backup-create', body.volume, (job) => backups.run('create', request, job));
-    },
-    async listBackups({ query: { volume, ...fields } }, { signal }) {
-      const list = await backups.run('list', { target: targetOf(fields) }, { signal });
+    initBackupTarget: ({ body }, context) => run('init', body, context),
+    changeBackupKey: ({ body }, context) => run('changeKey', body, context),
+    async listBackups({ query: { volume, ...fields } }, context) {
+      const list = await run('list', fields, context);
       return { ...list, backups: list.backups.filter((backup) => volume === undefined || backup.volume === volume) };
     },
-    verifyBackups({ body }) {
-      const request = { ...body, target: targetOf(body) };
-      return startJob('backup-verify', subjectOf(body), (job) => backups.run('verify', request, job));
-    },
-    removeBackups({ body }) {
-      const request = { ...body, target: targetOf(body) };
-      return startJob('backup-remove', subjectOf(body), (job) => backups.run('remove', request, job));
-    },
-    restoreBackup({ body }) {
-      const request = { ...body, target: targetOf(body) };
-      return startJob('backup-restore', body.name, (job) => backups.run('restore', request, job));
-    },
-    restoreGroup({ body }) {
-      const request = { ...body, target: targetOf(body) };
-      return startJob('backup-restore-group', body.group, (job) => backups.run('restoreGroup', request, job));
+    listBackupRuns: ({ query }, context) => run('listRuns', query, context),
+    createBackup: ({ body }) => start('create', body),
+    createSiteBackup: ({ body }) => start('createSite', body),
+    verifyBackups: ({ body }) => start('verify', body),
+    removeBackups: ({ body }) => start('remove', body),
+    restoreBackup: ({ body }) => start('restore', body),
+    restoreGroup: ({ body }) => start('restoreGroup', body),
+    restoreSite({ body }) {
+      parseScope(body);
+      return start('restoreSite', body);
     },
   } satisfies Partial<AdminHandlers>;
 }
@@ -44,9 +45,7 @@ export function targetAt(location: string): TargetReference {
   return { location };
 }
 
-export const targetOf = ({ target, keyFile, bandwidth, asOf }: TargetFields): TargetReference => ({
+const targetOf = ({ target, keyFile, bandwidth, asOf }: TargetFields): TargetReference => ({
   ...targetAt(target),
   access: { keyFile, bandwidth, asOf },
 });
-
-const subjectOf = ({ target, ids }: { target: string; ids: readonly string[] }) => ids.join(', ') || target;

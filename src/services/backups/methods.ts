@@ -1,15 +1,9 @@
 /** The job that runs one operation on a backup target, and the method that the control process serves for it. */
 
-import type { Output } from '../../api/admin.ts';
-import type { InitializedTarget, KeyChange } from '../../api/backup-targets.ts';
-import type { BackupList, BackupRemoval, BackupVerification, CreatedBackup } from '../../api/backup-views.ts';
 import type { TargetAccess } from '../../api/backups.ts';
-import type { RestoredVolume } from '../../api/restore-views.ts';
-import type { SiteBackup, SiteBackupRequest, SiteRestore, SiteRestoreRequest } from '../../api/site-backups.ts';
 import type { TransferProgress } from '../../api/transfer-job.ts';
-import type { BackupRequest } from '../../backup/create.ts';
 import type { VolumeSelection } from '../../backup/identity.ts';
-import type { GroupRestoreRequest, RestoreRequest } from '../../backup/restore.ts';
+import { type OperationName, operationOf, type RequestOf, type ResultOf } from '../../backup/operations.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 
 export interface TargetReference {
@@ -48,27 +42,14 @@ export interface PreparedTarget {
   readonly warnings: string[];
 }
 
-export interface BackupOperations {
-  init: { call: TargetCall; result: InitializedTarget };
-  changeKey: { call: TargetCall & { newKeyFile: string }; result: KeyChange };
+export type BackupOperations = { [Name in OperationName]: { request: RequestOf<Name>; result: ResultOf<Name> } } & {
   /** Checks that the target is writable, and stores its key. Creates the target unless the call has an id. */
-  prepare: { call: TargetCall & Preparation; result: PreparedTarget };
-  list: { call: TargetCall; result: BackupList };
-  create: { call: TargetCall & BackupRequest; result: CreatedBackup };
-  verify: { call: TargetCall & { ids: readonly string[] }; result: BackupVerification };
-  remove: { call: TargetCall & { ids: readonly string[] }; result: BackupRemoval };
-  restore: { call: TargetCall & RestoreRequest; result: RestoredVolume };
-  restoreGroup: { call: TargetCall & GroupRestoreRequest; result: RestoredVolume[] };
-  createSite: { call: TargetCall & SiteBackupRequest; result: SiteBackup };
-  listRuns: { call: TargetCall; result: Output<'listBackupRuns'> };
-  restoreSite: { call: TargetCall & SiteRestoreRequest; result: SiteRestore };
-}
+  prepare: { request: Preparation; result: PreparedTarget };
+};
 
 export type BackupOperation = keyof BackupOperations;
 
-const QUERIES: readonly BackupOperation[] = ['init', 'changeKey', 'list', 'listRuns', 'prepare'];
-
-export const classOf = (name: BackupOperation) => (QUERIES.includes(name) ? 'query' : 'transfer');
+export const classOf = (name: BackupOperation) => (name !== 'prepare' && operationOf(name).job ? 'transfer' : 'query');
 
 const BACKUP_PARENT = { progressed: jobMethod<TransferProgress>() };
 

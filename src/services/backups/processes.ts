@@ -31,7 +31,7 @@ const STALL_MS = { query: 25_000, transfer: 15 * 60_000 };
 /** How long an aborted operation may clean up before its process is killed. */
 const ABORT_GRACE_MS = 8000;
 
-type Request<Name extends BackupOperation> = Omit<BackupOperations[Name]['call'], 'node'>;
+type Request<Name extends BackupOperation> = BackupOperations[Name]['request'] & Pick<TargetCall, 'target'>;
 type Result<Name extends BackupOperation> = Promise<BackupOperations[Name]['result']>;
 type Control = Pick<JobControl, 'signal'> & Partial<Pick<JobControl, 'progress'>>;
 

@@ -1,12 +1,10 @@
 /** The handlers for site backups and restores. */
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/job.ts';
-import { parseScope } from '../../backup/site/scope.ts';
 import { randomId } from '../../backup/target/format.ts';
 import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
-import { targetOf } from '../backups/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { accountRestoreHandlers } from './accounts.ts';
 import { confirmationHandlers } from './confirmation.ts';
@@ -20,16 +18,6 @@ export function siteHandlers(cluster: ClusterAccess, options: AccountOptions, ba
     ...settingHandlers(cluster, backups),
     ...confirmationHandlers(cluster, options),
     ...sessionHandlers(),
-    createSiteBackup({ body }) {
-      const request = { ...body, target: targetOf(body) };
-      return startJob('site-backup', body.target, (job) => backups.run('createSite', request, job));
-    },
-    listBackupRuns: ({ query }, { signal }) => backups.run('listRuns', { target: targetOf(query) }, { signal }),
-    restoreSite({ body }) {
-      parseScope(body);
-      const request = { ...body, target: targetOf(body) };
-      return startJob('site-restore', body.target, (job) => backups.run('restoreSite', request, job));
-    },
   } satisfies Partial<AdminHandlers>;
 }
 

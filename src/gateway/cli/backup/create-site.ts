@@ -15,17 +15,7 @@ export async function backUpSite(
   call: CommandContext<TargetFlags & { to: string }>,
   request: SiteBackupRequest,
 ): Promise<Result> {
-  const backup = await runOnTarget(call, call.options.to, {
-    title: 'Backing up the site',
-    noun: 'the backup',
-    job: { kind: 'site-backup', subject: '' },
-    remote: (target) => call.api('createSiteBackup', { body: { ...request, ...target } }),
-    async local(context) {
-      const { createSiteBackup } = await import('../../../backup/site/create.ts');
-      const { asJob } = await import('../../../backup/site/session.ts');
-      return asJob('site-backup', { ...context, client: await call.client() }, (job) => createSiteBackup(request, job));
-    },
-  });
+  const backup = await runOnTarget(call, call.options.to, 'createSite', request, 'Backing up the site');
   warn(backup.warnings);
   return { json: backup, text: report(backup), exitStatus: backup.ok ? 0 : 1 };
 }

@@ -52,16 +52,7 @@ export const createCommand = (): LeafCommand<CreateFlags> => ({
     if (parallel !== undefined) throw misuse('--parallel needs --all');
     const volume = checkedName(name, 'volume');
     const request = { volume, ...options };
-    const backup = await runOnTarget(call, call.options.to, {
-      title: `Backing up ${volume}`,
-      noun: 'the backup',
-      job: { kind: 'backup-create', subject: volume },
-      remote: (target) => call.api('createBackup', { body: { ...request, ...target } }),
-      async local(context) {
-        const { createBackup } = await import('../../../backup/create.ts');
-        return createBackup(request, { ...context, client: await call.client() });
-      },
-    });
+    const backup = await runOnTarget(call, call.options.to, 'create', request, `Backing up ${volume}`);
     warn(backup.warnings);
     const text =
       `Created backup ${backup.id} of '${visible(volume)}' with ${formatSize(backup.dataBytes)} of data: ` +

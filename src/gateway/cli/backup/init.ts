@@ -17,16 +17,7 @@ export const initCommand = (): LeafCommand<TargetFlags> => ({
   examples: ['backup init /mnt/backups', 'backup init s3://backups/cluster1 --key-file /etc/backup.key'],
   async run(call) {
     const location = call.args[0]!;
-    const result = await runOnTarget(call, location, {
-      title: 'Initializing',
-      noun: 'the initialization',
-      remote: ({ target, keyFile }) => call.api('initBackupTarget', { body: { target, keyFile } }),
-      async local(context) {
-        const { initTarget } = await import('../../../backup/init.ts');
-        const client = await call.client().catch(() => null); // The command needs no cluster.
-        return initTarget({ ...context, client });
-      },
-    });
+    const result = await runOnTarget(call, location, 'init', {}, 'Initializing');
     warn(result.warnings);
     return { json: result, text: initReport(visible(location), result) };
   },
@@ -45,13 +36,8 @@ export const changeKeyCommand = (): LeafCommand<{ keyFile: string; newKeyFile: s
   examples: ['backup change-key /mnt/backups --key-file old.key --new-key-file new.key'],
   async run(call) {
     const location = call.args[0]!;
-    const { keyFile, newKeyFile } = call.options;
-    const result = await runOnTarget(call, location, {
-      title: 'Changing the key',
-      noun: 'the key change',
-      remote: ({ target }) => call.api('changeBackupKey', { body: { target, keyFile, newKeyFile } }),
-      local: async (context) => (await import('../../../backup/init.ts')).changeKey(newKeyFile, context),
-    });
+    const { newKeyFile } = call.options;
+    const result = await runOnTarget(call, location, 'changeKey', { newKeyFile }, 'Changing the key');
     warn(result.warnings);
     return { json: result, text: `Changed the key of ${visible(location)}.` };
   },

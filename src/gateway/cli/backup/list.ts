@@ -17,12 +17,7 @@ export const listCommand = (): LeafCommand<FromOptions> => ({
   examples: ['backup ls --from /mnt/backups', 'backup ls disk1 --from s3://backups/cluster1 --json'],
   async run(call) {
     const [name] = call.args;
-    const list = await runOnTarget(call, call.options.from, {
-      title: 'Listing',
-      noun: 'the listing',
-      remote: (query) => call.api('listBackups', { query }),
-      local: async (context) => (await import('../../../backup/list.ts')).listBackups(context),
-    });
+    const list = await runOnTarget(call, call.options.from, 'list', {}, 'Listing');
     if (list.noTarget) {
       const text = `There is no backup target at ${visible(call.options.from)}.`;
       if (call.asJson) warn([text]);

@@ -31,22 +31,7 @@ export const pruneCommand = (): LeafCommand<FromOptions> => ({
 });
 
 function remove(call: CommandContext<FromOptions>, title: string): Promise<BackupRemoval> {
-  const ids = [...call.rest];
-  return runOnTarget(call, call.options.from, {
-    title,
-    noun: 'the removal',
-    job: { kind: 'backup-remove', subject: ids.join(', ') },
-    remote: (target) => call.api('removeBackups', { body: { ids, ...target } }),
-    async local(context) {
-      const { releaseBases } = await import('../../../backup/bases.ts');
-      const { removeWithParts } = await import('../../../backup/site/retention.ts');
-      const { updateFindings } = await import('../../../backup/findings.ts');
-      const client = await call.client().catch(() => null); // The command needs no cluster.
-      if (client === null) return removeWithParts(ids, context);
-      const onRemoved = (removed: readonly string[]) => releaseBases(removed, { ...context, client });
-      return updateFindings(await removeWithParts(ids, context, { onRemoved }), { ...context, client });
-    },
-  });
+  return runOnTarget(call, call.options.from, 'remove', { ids: call.rest }, title);
 }
 
 function removalResult(removal: BackupRemoval): Result {

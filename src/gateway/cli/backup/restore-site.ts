@@ -59,17 +59,7 @@ export async function runSiteRestore(call: CommandContext<SiteRestoreOptions>): 
   const source = { at: at === undefined ? undefined : parseTime(at, '--at'), run, cluster };
   const request = { ...selection, ...source, reuse, dryRun, withAccess, acceptLoss: iAcceptLoss };
   parseScope(request);
-  const result = await runOnTarget(call, call.options.from, {
-    title: dryRun ? 'Planning' : 'Restoring',
-    noun: 'the restore',
-    job: { kind: 'site-restore', subject: '' },
-    remote: (target) => call.api('restoreSite', { body: { ...request, ...target } }),
-    async local(context) {
-      const { restoreSite } = await import('../../../backup/site/restore.ts');
-      const { asJob } = await import('../../../backup/site/session.ts');
-      return asJob('site-restore', { ...context, client: await call.client() }, (job) => restoreSite(request, job));
-    },
-  });
+  const result = await runOnTarget(call, call.options.from, 'restoreSite', request, dryRun ? 'Planning' : 'Restoring');
   warn(result.warnings);
   return {
     json: result,

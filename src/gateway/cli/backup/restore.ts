@@ -77,31 +77,13 @@ function restoreOne(call: Call): Promise<RestoredVolume> {
   const [id, name] = call.args;
   if (id === undefined || name === undefined) throw misuse(`missing required argument '${id ? 'name' : 'id'}'`);
   const request = { id, name: checkedName(name), ...optionsOf(call) };
-  return runOnTarget(call, call.options.from, {
-    title: `Restoring ${name}`,
-    noun: 'the restore',
-    job: { kind: 'backup-restore', subject: name },
-    remote: (target) => call.api('restoreBackup', { body: { ...request, ...target } }),
-    async local(context) {
-      const engine = await import('../../../backup/restore.ts');
-      return engine.restoreBackup(request, { ...context, client: await call.client() });
-    },
-  });
+  return runOnTarget(call, call.options.from, 'restore', request, `Restoring ${name}`);
 }
 
 function restoreGroup(call: Call, group: string): Promise<RestoredVolume[]> {
   if (call.args[0] !== undefined) throw misuse('--group takes no backup id or name; --suffix changes the names');
   const request = { group, suffix: call.options.suffix, ...optionsOf(call) };
-  return runOnTarget(call, call.options.from, {
-    title: `Restoring ${group}`,
-    noun: 'the restore',
-    job: { kind: 'backup-restore-group', subject: group },
-    remote: (target) => call.api('restoreGroup', { body: { ...request, ...target } }),
-    async local(context) {
-      const engine = await import('../../../backup/restore.ts');
-      return engine.restoreGroup(request, { ...context, client: await call.client() });
-    },
-  });
+  return runOnTarget(call, call.options.from, 'restoreGroup', request, `Restoring ${group}`);
 }
 
 function describeRestore({ backup, name, size, lostRanges = [] }: RestoredVolume, requested?: string): string {

@@ -1,8 +1,8 @@
 /** Runs an operation on a backup target in this process, or with ARCHIPELAGO_URL on the node. */
-import type { TargetFields } from '../../../api/backups.ts';
+import { OPERATIONS, type OperationId } from '../../../api/admin.ts';
 import { currentContext, isRemote } from '../../../api/locate.ts';
 import { relaxGarbageCollection } from '../../../backup/buffers.ts';
-import type { TargetContext } from '../../../backup/context.ts';
+import { jobOf, type OperationName, operationOf, type RequestOf, type ResultOf } from '../../../backup/operations.ts';
 import { trackProgress } from '../../../backup/progress.ts';
 import { warn } from '../../../terminal/output.ts';
 import { withJobProgress } from '../jobs.ts';
@@ -13,30 +13,27 @@ import { accessOf, type TargetFlags } from './options.ts';
 
 const LONG_TRANSFER_BYTES = 16 * 1024 ** 2;
 
-interface TargetOperation<Result> {
-  /** The title of the progress bar. */
-  readonly title: string;
-  /** Names the operation in the error of an interruption. */
-  readonly noun: string;
-  /** The job that `remote` starts. An empty subject stands for the target. */
-  readonly job?: { readonly kind: string; readonly subject: string };
-  remote(target: TargetFields): Promise<Result>;
-  local(context: TargetContext): Promise<Result>;
-}
-
-export async function runOnTarget<Result>(
+/** `title` is that of the progress bar. */
+export async function runOnTarget<Name extends OperationName>(
   call: CommandContext<TargetFlags>,
   location: string,
-  { title, noun, job, remote, local }: TargetOperation<Result>,
-): Promise<Result> {
+  name: Name,
+  request: RequestOf<Name>,
+  title: string,
+): Promise<ResultOf<Name>> {
   const { clock, options } = call;
+  const { route, noun, run } = operationOf(name);
   const access = accessOf(options);
   if (isRemote(options, currentContext())) {
     // A URL with credentials must not reach the node.
     (await import('../../../backup/target/location.ts')).parseLocation(location);
-    const work = remote({ target: location, ...access });
-    return job ? withJobProgress(title, call, { kind: job.kind, target: job.subject || location }, work) : work;
+    const send = call.api as unknown as (id: OperationId, input: object) => Promise<ResultOf<Name>>;
+    const fields = { ...request, target: location, ...access };
+    const work = send(route, 'body' in OPERATIONS[route] ? { body: fields } : { query: fields });
+    const job = jobOf(name, request, location);
+    return job ? withJobProgress(title, call, job, work) : work;
   }
+  const host = { client: () => call.client(), isJob: false, readsPast: access.asOf !== undefined };
   const { withTarget } = await import('../../../backup/target/target.ts');
   const onWarning = (message: string) => warn([message]);
   const { update, stop } = progressOf(title, clock, progressForm(options, call.asJson));
@@ -46,7 +43,7 @@ export async function runOnTarget<Result>(
   });
   return interruptible(noun, (signal) =>
     withTarget(location, { ...access, ...progress.transport, clock, signal }, (target) =>
-      local({ ...progress.context, target, clock, signal, onWarning }),
+      run(request, { ...progress.context, target, clock, signal, onWarning }, host),
     ),
   ).finally(stop);
 }

@@ -13,12 +13,7 @@ export const runsCommand = (): LeafCommand<FromOptions> => ({
   options: [...targetOptions('--from'), asOfOption()],
   examples: ['backup runs --from /mnt/backups'],
   async run(call) {
-    const { runs, unreadable } = await runOnTarget(call, call.options.from, {
-      title: 'Listing',
-      noun: 'the listing',
-      remote: (target) => call.api('listBackupRuns', { query: target }),
-      local: async (context) => (await import('../../../backup/site/runs.ts')).listRuns(context),
-    });
+    const { runs, unreadable } = await runOnTarget(call, call.options.from, 'listRuns', {}, 'Listing');
     warn(unreadable.map(({ problem }) => problem));
     return { json: runs, text: runs.length === 0 ? 'No runs.' : runTable(runs) };
   },

@@ -19,21 +19,7 @@ export const verifyCommand = (): LeafCommand<FromOptions> => ({
   options: [...targetOptions('--from'), asOfOption(), bandwidthOption(), progressOption()],
   examples: ['backup verify --from /mnt/backups', `backup verify ${EXAMPLE_ID} --from s3://backups/cluster1`],
   async run(call) {
-    const ids = [...call.rest];
-    const result = await runOnTarget(call, call.options.from, {
-      title: 'Verifying',
-      noun: 'the verification',
-      job: { kind: 'backup-verify', subject: ids.join(', ') },
-      remote: (target) => call.api('verifyBackups', { body: { ids, ...target } }),
-      async local(context) {
-        const { verifyBackups } = await import('../../../backup/verify.ts');
-        const { updateFindings } = await import('../../../backup/findings.ts');
-        const verification = await verifyBackups(ids, context);
-        const client = await call.client().catch(() => null); // The command needs no cluster.
-        if (client === null || call.options.asOf !== undefined) return verification;
-        return updateFindings(verification, { ...context, client });
-      },
-    });
+    const result = await runOnTarget(call, call.options.from, 'verify', { ids: call.rest }, 'Verifying');
     warn(result.warnings);
     return { json: result, text: verificationReport(result), exitStatus: result.ok ? 0 : 1 };
   },
