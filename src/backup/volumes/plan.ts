@@ -5,6 +5,7 @@ import { forEachBounded } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { refuseOlderNode } from '../session.ts';
+import { damageWarnings } from '../source-damage.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import type { RestoreItem } from './items.ts';
@@ -66,6 +67,7 @@ export async function planRestore(
       if (header === null) throw noSuchBackup(context.target, result.backup);
       headers.set(header.id, header);
       result.dataBytes = header.dataBytes;
+      if (result.state === 'planned') result.warnings.push(...damageWarnings(header));
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'not-found', 'io-error')) throw error;
       if (result.state === 'planned') markFailed(result, error.message);

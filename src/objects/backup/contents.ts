@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
+import { type DamageEntry, healingStamp } from '../../registry/index.ts';
 import { diffPage } from '../../volume/index.ts';
 import { type IndexCaller, objectCalls } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
@@ -11,6 +12,7 @@ import type { ObjectRecord } from '../core/records.ts';
 import { numberOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { type Content, ContentReader } from '../data/content-reader.ts';
+import { UncheckedDamage } from '../data/unchecked-damage.ts';
 import type { PieceRow } from './rows.ts';
 
 /** 144 bits. */
@@ -22,6 +24,7 @@ interface UncheckedRange {
   readonly offset: number;
   readonly length: number;
   readonly owner: ObjectKey & { readonly version: number; readonly upload: string };
+  readonly isDamaged: boolean;
 }
 
 /** Where the data of a piece is. It is opaque to the client. */
@@ -56,8 +59,10 @@ export class BackupContents {
   private readonly index: IndexCaller;
   private readonly blockStore: BlockStore;
   private readonly reader: ContentReader;
+  private readonly damage: UncheckedDamage;
 
-  constructor(index: IndexCaller, blockStore: BlockStore) {
+  constructor(index: IndexCaller, blockStore: BlockStore, damage: readonly DamageEntry[] = []) {
+    this.damage = new UncheckedDamage(blockStore, damage);
     this.index = index;
     this.blockStore = blockStore;
     this.reader = new ContentReader({ blockStore, pageCache: new PageCache(), index: objectCalls(index) });
@@ -72,6 +77,7 @@ export class BackupContents {
   async read(source: PieceSource): Promise<Uint8Array | string> {
     try {
       if (!('owner' in source)) return await readRange(this.reader, contentOfPiece(source), 0, source.length);
+      if (source.isDamaged) return `the block at byte ${source.offset} is on record as damaged`;
       const data = await readRange(this.reader, source.content, source.offset, source.length);
       // If the version still exists, GC has removed none of the blocks that were read.
       const { upload, ...version } = source.owner;
@@ -101,14 +107,18 @@ export class BackupContents {
     const owner = { ...key, version: numberOf(record), upload };
     // Copies have the same blocks, and must share them again.
     const identity = snapshot === null ? JSON.stringify([blocks, etag]) : upload;
+    const damage = await this.damage.byRange(record);
     let offset = 0;
     for await (const extent of snapshot === null ? [{ offset: 0, length: size }] : this.mappedExtents(record)) {
       const start = extent.offset - (extent.offset % BLOCK_BYTES);
       if (start > offset) yield { kind: 'piece', ...key, offset, length: start - offset, id: null };
       for (offset = Math.max(offset, start); offset < extent.offset + extent.length; offset += BLOCK_BYTES) {
         const range = { offset, length: Math.min(BLOCK_BYTES, size - offset) };
-        const source = { content, ...range, owner };
-        yield { kind: 'piece', ...key, ...range, id: idOf(identity, offset), source, isOfDisk: snapshot !== null };
+        const entries = damage.get(offset) ?? [];
+        const source = { content, ...range, owner, isDamaged: entries.some(({ isHealed }) => !isHealed) };
+        // The piece of an earlier backup may have the damage that was healed.
+        const id = idOf(identity, offset, ...entries.filter(({ isHealed }) => isHealed).map(healingStamp));
+        yield { kind: 'piece', ...key, ...range, id, source, isOfDisk: snapshot !== null };
       }
     }
     if (offset < size) yield { kind: 'piece', ...key, offset, length: size - offset, id: null };

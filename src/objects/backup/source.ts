@@ -2,6 +2,7 @@
 import { ArchipelagoError, BoundedMap, type Clock, collect } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { TableEntry } from '../../mapper/index.ts';
+import type { DamageEntry } from '../../registry/index.ts';
 import type { IndexCaller } from '../calls.ts';
 import { accountOf } from '../codec.ts';
 import { accountKey, containersOf, type ObjectKey, placeOf } from '../core/keys.ts';
@@ -28,6 +29,7 @@ export interface BackupSourceOptions {
   readonly index: IndexCaller;
   readonly blockStore: BlockStore;
   readonly clock: Clock;
+  readonly damage?: readonly DamageEntry[];
   readonly withSecrets: boolean;
 }
 
@@ -52,7 +54,7 @@ export class ObjectBackupSource {
 
   constructor(options: BackupSourceOptions) {
     this.options = options;
-    this.contents = new BackupContents(options.index, options.blockStore);
+    this.contents = new BackupContents(options.index, options.blockStore, options.damage);
   }
 
   async *rows(): Rows {

@@ -1,6 +1,7 @@
 /** The job that serves one backup or restore of objects, and the methods that the control process serves for it. */
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
+import type { DamageEntry } from '../../registry/index.ts';
 import type { None } from '../../rpc/index.ts';
 
 const PARENT = {
@@ -11,7 +12,7 @@ const PARENT = {
 };
 
 export const OBJECT_TRANSFER_JOB: JobKind<
-  { config: NodeConfig; direction: 'backup' | 'restore'; socket: string; hasIndex: boolean },
+  { config: NodeConfig; direction: 'backup' | 'restore'; socket: string; hasIndex: boolean; damage: DamageEntry[] },
   null,
   typeof PARENT
 > = { name: 'object-transfer', parent: PARENT };

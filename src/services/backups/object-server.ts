@@ -18,6 +18,7 @@ import {
   ObjectRestorer,
   type ScannedRow,
 } from '../../objects/index.ts';
+import type { DamageEntry } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
 
 /** The row of a bucket costs requests of its own, and includes its configurations. */
@@ -28,6 +29,8 @@ export interface TransferHost {
   readonly index: IndexCaller;
   readonly blockStore: BlockStore;
   readonly hasIndex: boolean;
+  /** The damage record at the start. */
+  readonly damage?: readonly DamageEntry[];
   readonly clock: Clock;
   readonly generations: GenerationSource;
   confirmTenant(account: string, accountId: string): Promise<void>;
