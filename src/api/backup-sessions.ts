@@ -15,6 +15,12 @@ const snapshotIdentity = (z: Zod) =>
 
 const baseList = (z: Zod) => z.array(z.object({ backup: backupId(z), snapshot: snapshotIdentity(z) }));
 
+export const nextVolumeId = (z: Zod) =>
+  z.int().min(1).optional().describe('the id of the next volume or snapshot, which orders backups; since 0.6.0');
+
+export const lastKnownId = (z: Zod) =>
+  z.int().min(1).optional().describe('an id that backups have used, and that new ids must exceed; since 0.6.0');
+
 const idOnly = (z: Zod) => z.strictObject({ id: backupId(z) });
 
 export const backupSessionOperations = {
@@ -31,12 +37,14 @@ export const backupSessionOperations = {
           .regex(/^[0-9a-f]{16}$/)
           .describe("a hash of the target's location; a volume has one base for each"),
         part: z.literal('snapshot').optional().describe('stores a snapshot for a site backup; since 0.5.0'),
+        lastKnownId: lastKnownId(z),
       }),
     response: (z) =>
       z.object({
         id: backupId(z),
         clusterId: z.string(),
         createdAt: timestamp(z),
+        nextVolumeId: nextVolumeId(z),
         volume: z.string(),
         volumeId: z.string(),
         labels: z.record(z.string(), z.string()),

@@ -35,7 +35,7 @@ function checkSchedules({ schedules, nowMs }: HealthFacts): RuleResults {
     lastRun === null || lastRun.ok ? [] : { id, name, lastRun, error: lastRun.failures[0]?.error.message },
   );
   const overdue = schedules.filter(
-    (each) => each.overdue && nowMs - Date.parse(each.lastSuccessAt ?? each.createdAt) > MIN_OVERDUE_MS,
+    (each) => each.overdue && Math.abs(nowMs - Date.parse(each.lastSuccessAt ?? each.createdAt)) > MIN_OVERDUE_MS,
   );
   const empty = schedules.filter(({ all, lastRun }) => !all && lastRun?.ok && lastRun.succeeded === 0);
   const paused = schedules.filter((each) => each.paused);

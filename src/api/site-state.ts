@@ -1,4 +1,5 @@
 /** The cluster's side of site backups and restores: what a catalog records of the registry, and how it returns. */
+import { lastKnownId, nextVolumeId } from './backup-sessions.ts';
 import { accountName, errorBody, flag } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { ROLES } from './roles.ts';
@@ -50,6 +51,7 @@ export const siteState = (z: Zod) =>
   z.object({
     clusterId: z.string().max(255),
     at: z.iso.datetime(),
+    nextVolumeId: nextVolumeId(z),
     accounts: z.array(siteAccount(z)),
     schedules: z.array(siteSchedule(z)).max(MAX_SITE_BATCH),
     trashRetentionMs: z.int().min(0),
@@ -80,7 +82,12 @@ export const siteStateOperations = {
   describeSite: {
     route: 'POST /v1/site/describe',
     summary: 'Give each account an id, and return the accounts, schedules and secrets for a catalog',
-    body: (z) => z.strictObject({ scheduleId: scheduleId(z), withSecrets: flag(z, 'include users and tokens') }),
+    body: (z) =>
+      z.strictObject({
+        scheduleId: scheduleId(z),
+        withSecrets: flag(z, 'include users and tokens'),
+        lastKnownId: lastKnownId(z),
+      }),
     response: siteState,
   },
   describeSiteVolumes: {

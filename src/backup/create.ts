@@ -9,7 +9,8 @@ import { prepareForBackup } from './identity.ts';
 import { viewOf } from './manifest.ts';
 import { ownStoreWarnings } from './own-store.ts';
 import { planBackup } from './plan.ts';
-import { inSession, refuseOlderNode } from './session.ts';
+import { beginInOrder } from './rollback.ts';
+import { inSession } from './session.ts';
 import { damageFields, damageWarnings } from './source-damage.ts';
 import { type BackupSource, BackupWriter } from './writer.ts';
 
@@ -32,7 +33,7 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
   const { client } = outer;
   const { volume, full, chunkSize, run, part, schedule = null } = request;
   const targetKey = request.targetKey ?? (await prepareTarget(volume, outer));
-  const session = await client.open('beginBackup', { body: { volume, targetKey, part } }).catch(refuseOlderNode);
+  const session = await beginInOrder({ volume, targetKey, part }, request.targetKey !== undefined, outer);
   return inSession(session, outer, async (context) => {
     const { id, snapshot } = session.value;
     const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];

@@ -8,6 +8,7 @@ import { listManifestFiles, type ManifestFile } from './manifest-files.ts';
 import { hasCode, isUnreadable } from './target/errors.ts';
 import { listNames, UNCONFIRMED } from './target/format.ts';
 import type { Target } from './target/target.ts';
+import { Timeline } from './timeline.ts';
 
 const MAX_CACHED_HEADERS = 100_000;
 
@@ -17,6 +18,7 @@ const caches = new WeakMap<Target, BoundedMap<string, Header>>();
 export interface HeaderList extends Pick<BackupList, 'unreadable'> {
   /** Backups and the parts of site backups, oldest first. */
   readonly headers: Header[];
+  readonly timeline: Timeline;
 }
 
 export async function listBackups(context: TargetContext): Promise<BackupList> {
@@ -30,7 +32,7 @@ export async function listHeaders({ target, signal, onProgress }: TargetContext)
   const files = (await listManifestFiles(target)).filter(({ id }) => BACKUP_ID.test(id));
   // In this order: a backup writes its marker before its manifest.
   const unconfirmed = new Set(await listNames(target, UNCONFIRMED));
-  const list: HeaderList = { headers: [], unreadable: [] };
+  const list: Omit<HeaderList, 'timeline'> = { headers: [], unreadable: [] };
   const report = () => {
     signal.throwIfAborted();
     onProgress?.({ doneBytes: 0, totalBytes: null });
@@ -50,9 +52,8 @@ export async function listHeaders({ target, signal, onProgress }: TargetContext)
       list.unreadable.push({ id, problem: error.message });
     }
   });
-  list.headers.sort((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt) || a.id.localeCompare(b.id));
-  list.unreadable.sort((a, b) => a.id.localeCompare(b.id));
-  return list;
+  const timeline = new Timeline(list.headers);
+  return { timeline, headers: timeline.headers, unreadable: list.unreadable.sort((a, b) => a.id.localeCompare(b.id)) };
 }
 
 async function readCachedHeader(target: Target, { id, stat }: ManifestFile): Promise<Header | null> {

@@ -28,6 +28,8 @@ const headerSchema = viewSchema.extend({
   damagedBlocks: z.array(z.int().min(0)).optional(),
   /** Identifies the healings that the data includes. */
   healings: z.string().optional(),
+  /** The cluster's next free id at the start, which orders its manifests. Absent before 0.6.0. */
+  nextVolumeId: z.int().min(1).optional(),
   /** Absent in an ordinary backup. The `labels` and `settings` of a snapshot part are those of the snapshot. */
   part: z.enum(['snapshot', 'objects', 'catalog']).optional(),
   /** The site backup that wrote the manifest. */

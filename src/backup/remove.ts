@@ -17,6 +17,8 @@ export interface RemovalOptions {
 }
 
 interface RemovalHooks {
+  /** These manifests go first, so that an interruption leaves no run without its backups. */
+  readonly leading?: ReadonlySet<string>;
   /** Returns the run of a backup, whose lease also protects it. */
   readonly runOf?: (id: string) => string | null;
   /** Runs after the removal, and returns the manifests that only removed ones have needed. */
@@ -63,7 +65,9 @@ export async function removeBackups(
     await forEachBounded(some, PARALLEL_LOOKUPS, (id) => target.remove(`${MANIFESTS}/${id}`).then(report));
     await target.sync(MANIFESTS);
   };
-  await removeManifests(removed);
+  const { first = [], rest = [] } = Object.groupBy(removed, (id) => (hooks.leading?.has(id) ? 'first' : 'rest'));
+  if (first.length > 0) await removeManifests(first);
+  await removeManifests(rest);
   const warnings = onRemoved && removed.length > 0 ? await onRemoved(removed) : [];
   const dependents = await findDependents?.();
   warnings.push(...(dependents?.warnings ?? []));

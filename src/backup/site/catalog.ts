@@ -62,6 +62,7 @@ export async function writeCatalog(
     clusterId: catalog.clusterId,
     createdAt: catalog.at,
     snapshotAt: catalog.at,
+    nextVolumeId: catalog.nextVolumeId,
     snapshotId: '0',
     snapshotRoot: null,
     size: content.length,

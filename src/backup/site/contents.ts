@@ -2,9 +2,11 @@
 import type { VolumeDescription } from '../../api/volume-descriptions.ts';
 import type { Header } from '../manifest.ts';
 import { sha256 } from '../target/format.ts';
+import { isVolumeBackup, runIdOf, type Timeline } from '../timeline.ts';
 import { describeBackup } from '../volumes/items.ts';
 import { ACCOUNT_LABEL } from '../volumes/labels.ts';
-import { isVolumeBackup, objectPartsOf, runIdOf, snapshotPartsOf } from './runs.ts';
+import { chooseBackups } from './choice.ts';
+import { objectPartsOf, snapshotPartsOf } from './runs.ts';
 import type { CatalogedRun, RestoreSource } from './source.ts';
 
 const ACCOUNT_NAME = /^[A-Za-z0-9][\w.-]{0,63}$/;
@@ -14,6 +16,8 @@ export interface SiteVolume {
   /** Null if no run has finished a backup of it. */
   readonly header: Header | null;
   readonly warnings: readonly string[];
+  /** Set if its group has no backup from one instant. */
+  readonly isSplit?: boolean;
 }
 
 export interface SiteObjects {
@@ -57,7 +61,7 @@ export function contentsOf(source: RestoreSource): SiteContents {
   const tenantOf = (description: VolumeDescription) =>
     description.accountId ?? sha256(`${source.clusterId}/${accountOf(description)}`).slice(0, 16);
   const accounts = new Map<string, string>();
-  for (const { description } of volumes.toSorted((a, b) => timeOf(a.header) - timeOf(b.header))) {
+  for (const { description } of volumes.toSorted(byDescription(source.timeline))) {
     const name = accountOf(description);
     if (name !== null) accounts.set(name, tenantOf(description));
   }
@@ -82,7 +86,7 @@ function checkTenantOfData(volume: SiteVolume, name: string): SiteVolume {
   const note = 'its access grants were left out, because its backup may have the data of another tenant';
   // Without an id, the volume returns to the account only with `--reuse`.
   const unidentified = {
-    header,
+    ...volume,
     description: { ...description, accountId: null, access: [] },
     warnings: [...volume.warnings, ...(description.access.length > 0 ? [note] : [])],
   };
@@ -91,57 +95,66 @@ function checkTenantOfData(volume: SiteVolume, name: string): SiteVolume {
     : withoutAccount(unidentified, `its backup has the data of '${backedUpFor}'`);
 }
 
-type DatedVolume = SiteVolume & { readonly describedAtMs: number };
+interface DescribedVolume extends SiteVolume {
+  /** The catalog or the backup that has the description. */
+  readonly describedBy: Header;
+}
 
-const timeOf = (header: Header | null) => (header === null ? 0 : Date.parse(header.snapshotAt));
+const byDescription = (timeline: Timeline) => (a: DescribedVolume, b: DescribedVolume) =>
+  timeline.compare(a.describedBy, b.describedBy);
 
-function volumesOf({ clusterId, headers, runs }: RestoreSource) {
+function volumesOf(source: RestoreSource) {
+  const { clusterId, headers, timeline } = source;
   const own = headers.filter((header) => header.clusterId === clusterId);
-  const backups = Map.groupBy(
-    own.filter(isVolumeBackup).sort((a, b) => timeOf(a) - timeOf(b)),
-    ({ volumeId }) => volumeId,
-  );
-  const byId = new Map(headers.map((header) => [header.id, header]));
-  const newest = runs.at(-1)?.catalog;
-  const existing = new Set([...(newest?.otherIds ?? []), ...(newest?.volumes ?? []).map(({ id }) => id)]);
-  const described = new Map(
-    runs.flatMap((run) => run.catalog.volumes.map((description) => [description.id, { description, run }] as const)),
-  );
-  const parts = snapshotPartsOf(
-    Array.from(described.values(), ({ description }) => description),
-    own,
-  );
-  const volumes = new Map<string, DatedVolume>();
-  for (const [id, { description, run }] of described) {
-    if (!existing.has(id)) continue;
+  const histories = Map.groupBy(timeline.sortByData(own.filter(isVolumeBackup)), ({ volumeId }) => volumeId);
+  const { described, ...counts } = describeVolumes(histories, source);
+  const descriptions = described.map(({ description }) => description);
+  const candidates = described.flatMap(({ description, describedBy }) => {
     const isSame = ({ settings }: Header) => (settings?.createdAt ?? description.createdAt) === description.createdAt;
-    const stored = description.kind === 'snapshot' ? parts.get(id) : backups.get(id)?.findLast(isSame);
+    const backups = (histories.get(description.id) ?? []).filter(isSame);
+    const isPart = description.kind === 'snapshot' && !isVolumeBackup(describedBy);
+    return backups.length === 0 || isPart ? [] : { description, backups };
+  });
+  const choices = chooseBackups(candidates, source);
+  const parts = snapshotPartsOf(descriptions, own);
+  const byId = new Map(headers.map((header) => [header.id, header]));
+  const volumes = described.map(({ description, describedBy, run }): DescribedVolume => {
+    const { id, kind, restoredFrom } = description;
+    const choice = choices.get(id);
     // A volume that was itself restored has that backup until it gets a new one.
-    const header = stored ?? byId.get(description.restoredFrom?.backup ?? '') ?? null;
-    volumes.set(id, {
-      description,
-      describedAtMs: Date.parse(run.catalog.at),
-      header,
-      warnings: header && description.kind === 'volume' ? ageWarnings(header, run) : [],
-    });
-  }
+    const header = choice?.header ?? parts.get(id) ?? byId.get(restoredFrom?.backup ?? '') ?? null;
+    const isNewest = choice === undefined || header === histories.get(id)?.at(-1);
+    const age = run && header && kind === 'volume' && isNewest ? ageWarnings(header, run, timeline) : [];
+    return { ...choice, description, describedBy, header, warnings: [...age, ...(choice?.warnings ?? [])] };
+  });
+  return { volumes: lastHoldersFirst(volumes, timeline), ...counts };
+}
+
+/** Returns the last description of each volume and snapshot that still existed. */
+function describeVolumes(histories: ReadonlyMap<string, readonly Header[]>, { runs, timeline }: RestoreSource) {
+  const newest = runs.at(-1);
+  const existing = new Set(newest && [...newest.catalog.otherIds, ...newest.catalog.volumes.map(({ id }) => id)]);
+  const described = new Map<string, { description: VolumeDescription; describedBy: Header; run?: CatalogedRun }>();
+  for (const run of runs)
+    for (const description of run.catalog.volumes.filter(({ id }) => existing.has(id)))
+      described.set(description.id, { description, describedBy: run.catalogs.at(-1)!, run });
   let removedVolumes = 0;
-  for (const [id, ofVolume] of backups) {
-    const header = ofVolume.at(-1)!;
-    const cataloged = volumes.get(id);
+  for (const [id, history] of histories) {
+    const header = history.at(-1)!;
+    const follows = (catalog: Header) => timeline.compareData(header, catalog) > 0;
+    const cataloged = described.get(id);
     // The manifest of a later backup has the later name and settings, unless version 0.4.0 has written it.
-    if (cataloged && !(timeOf(header) > cataloged.describedAtMs && header.settings)) continue;
-    const describedAtMs = Date.parse(header.createdAt);
-    if (newest && timeOf(header) <= Date.parse(newest.at) && !existing.has(id)) removedVolumes++;
-    else volumes.set(id, { description: describeBackup(header), describedAtMs, header, warnings: [] });
+    if (cataloged && !(follows(cataloged.describedBy) && header.settings)) continue;
+    if (newest && !follows(newest.catalogs.at(-1)!) && !existing.has(id)) removedVolumes++;
+    else described.set(id, { description: describeBackup(header), describedBy: header });
   }
-  const uncoveredVolumes = [...existing].filter((id) => !volumes.has(id)).length;
-  return { volumes: warnOfSplitGroups(lastHoldersFirst([...volumes.values()])), removedVolumes, uncoveredVolumes };
+  const uncoveredVolumes = [...existing].filter((id) => !described.has(id)).length;
+  return { described: [...described.values()], removedVolumes, uncoveredVolumes };
 }
 
 /** The first item with a name gets it in a restore, and that must be the last one that had it. */
-function lastHoldersFirst(volumes: readonly DatedVolume[]): SiteVolume[] {
-  const byTime = volumes.toSorted((a, b) => a.describedAtMs - b.describedAtMs);
+function lastHoldersFirst(volumes: readonly DescribedVolume[], timeline: Timeline): DescribedVolume[] {
+  const byTime = volumes.toSorted(byDescription(timeline));
   const holders = new Map(byTime.map((volume) => [volume.description.name, volume]));
   const { last = [], earlier = [] } = Object.groupBy(volumes, (volume) =>
     volume.header === null || holders.get(volume.description.name) === volume ? 'last' : 'earlier',
@@ -153,19 +166,9 @@ function lastHoldersFirst(volumes: readonly DatedVolume[]): SiteVolume[] {
   return [...last, ...warned];
 }
 
-function ageWarnings(header: Header, { view }: CatalogedRun): string[] {
-  if (runIdOf(header) === view.id || timeOf(header) >= Date.parse(view.startedAt)) return [];
+function ageWarnings(header: Header, { view, catalogs }: CatalogedRun, timeline: Timeline): string[] {
+  if (runIdOf(header) === view.id || timeline.compareData(header, catalogs[0]!) >= 0) return [];
   return [`run ${view.id} has no backup of it, so it returns from the older one of ${header.snapshotAt}`];
-}
-
-function warnOfSplitGroups(volumes: readonly SiteVolume[]): SiteVolume[] {
-  const groupOf = ({ header }: SiteVolume) => (header && isVolumeBackup(header) ? header.group : null);
-  const groups = Map.groupBy(volumes, (volume) => groupOf(volume)?.id);
-  return volumes.map((volume) => {
-    const group = groupOf(volume);
-    if (!group || groups.get(group.id)!.length >= group.members) return volume;
-    return { ...volume, warnings: [...volume.warnings, 'not all volumes of its group return from the same instant'] };
-  });
 }
 
 function objectsOf(run: CatalogedRun, tenants: ReadonlyMap<string, string>): SiteObjects | null {

@@ -1,49 +1,112 @@
-/** Backs up a whole site: its snapshots, volumes and objects, between two catalogs. */
+/** Performs a run of the whole site in this process. */
+import type { CreatedBackup } from '../../api/backup-views.ts';
 import type { SiteBackup, SiteBackupRequest } from '../../api/site-backups.ts';
-import { requireFeature, supports } from '../../base/index.ts';
-import { backUpVolumes } from '../batch.ts';
+import { ArchipelagoError, type Clock, requireFeature, supports } from '../../base/index.ts';
+import { targetKeyOf } from '../bases.ts';
+import { PARALLEL_VOLUMES } from '../batch.ts';
 import { ChunkIndex } from '../chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
+import { type BackupRequest, createBackup } from '../create.ts';
 import { prepareForBackup } from '../identity.ts';
 import { ownStoreWarnings } from '../own-store.ts';
 import { stepsOf } from '../steps.ts';
+import { notATarget } from '../target/errors.ts';
 import { randomId } from '../target/format.ts';
+import { type CatalogStep, driveRun, type GroupOutcome, pendingGroup, type RunExecutor } from './driver.ts';
 import { omissionAtLevel, omissionsOfBackup } from './omissions.ts';
 import { beginRun, finishRun, nameFailures } from './run.ts';
 
-export async function createSiteBackup(
-  { full, chunkSize, parallel }: SiteBackupRequest,
-  context: ClusterContext,
-): Promise<SiteBackup> {
-  const { client, signal } = context;
+type Options = Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey' | 'run'>;
+
+export async function createSiteBackup(request: SiteBackupRequest, context: ClusterContext): Promise<SiteBackup> {
+  const { full, chunkSize, parallel = PARALLEL_VOLUMES } = request;
+  const { client, target, signal } = context;
   const { level } = await client.request('clusterStatus', {}, { signal });
   requireFeature(level, 'backups', 'a backup');
   await prepareForBackup(context, 'all');
   const ofTarget = await ownStoreWarnings(context);
-  const step = stepsOf({ ...context, chunks: new ChunkIndex(context.target) });
-  const request = { id: randomId(), schedule: null, isWholeSite: true, full, chunkSize };
-  const start = supports(level, 'siteBackups') ? await beginRun(request, step()) : null;
-  const listed =
-    start?.catalog.volumes ?? (await client.request('listVolumes', { query: { fields: 'id,kind' } }, { signal }));
-  const volumes = listed.flatMap(({ id, kind }) => (kind === 'volume' ? `id:${id}` : []));
-  const batch = await backUpVolumes({ volumes, full, chunkSize, parallel, ...(start && { run: request.id }) }, step());
-  const end = start && (await finishRun(request, step()));
-  const failures = [
-    ...(start?.failures ?? []),
-    ...(await nameFailures(batch.failures, context)),
-    ...(end?.failures ?? []),
-  ];
+  const run = supports(level, 'siteBackups') ? randomId() : undefined;
+  const executor = new LocalExecutor({ full, chunkSize, run, targetKey: await targetKeyOf(target) }, parallel, context);
+  if (run === undefined)
+    executor.cover(await client.request('listVolumes', { query: { fields: 'id,kind' } }, { signal }));
+  const ofCatalogs = (await driveRun(executor)) ?? [];
+  const { groups, starts, backups, end } = executor;
+  const ofVolumes = groups.flatMap(({ errors }) =>
+    Array.from(errors, ([id, error]) => ({ volume: `id:${id}`, error })),
+  );
+  const failures = [...(await nameFailures(ofVolumes, context)), ...ofCatalogs];
   const total = (count: 'readBytes' | 'transferredBytes') =>
-    [start, ...batch.backups, end].reduce((bytes, each) => bytes + (each?.[count] ?? 0), 0);
+    [...starts, ...backups, end].reduce((bytes, each) => bytes + (each?.[count] ?? 0), 0);
   return {
     ok: failures.length === 0,
     run: end?.run ?? null,
-    backups: batch.backups,
+    backups,
     objects: end?.objects ?? null,
     readBytes: total('readBytes'),
     transferredBytes: total('transferredBytes'),
     failures,
     omitted: end === null ? [omissionAtLevel(level)] : omissionsOfBackup(end.catalog, end.objects),
-    warnings: [...new Set([...ofTarget, ...batch.backups.flatMap(({ warnings }) => warnings)])],
+    warnings: [...new Set([...ofTarget, ...[...starts, ...backups].flatMap(({ warnings }) => warnings)])],
   };
+}
+
+/** Each volume, given by its id, is a group of its own. */
+class LocalExecutor implements RunExecutor<string> {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly parallel: number;
+  groups: GroupOutcome<string>[] = [];
+  readonly starts: Awaited<ReturnType<typeof beginRun>>[] = [];
+  readonly backups: CreatedBackup[] = [];
+  end: Awaited<ReturnType<typeof finishRun>> | null = null;
+  private readonly options: Options;
+  private readonly step: () => ClusterContext;
+
+  constructor(options: Options, parallel: number, context: ClusterContext) {
+    this.clock = context.clock;
+    this.signal = context.signal;
+    this.parallel = parallel;
+    this.options = options;
+    this.step = stepsOf({ ...context, chunks: new ChunkIndex(context.target) });
+  }
+
+  cover(records: readonly { id: string; kind: string }[]): void {
+    this.groups = records.flatMap(({ id, kind }) => (kind === 'volume' ? pendingGroup([id]) : []));
+  }
+
+  async writeCatalog(step: CatalogStep) {
+    const { run: id, ...options } = this.options;
+    if (id === undefined) return [];
+    const request = { ...options, id, schedule: null, isWholeSite: true };
+    if (step === 'finishCatalog') {
+      this.end = await finishRun(request, this.step());
+      return this.end.failures;
+    }
+    const start = await beginRun(request, this.step());
+    if (this.starts.length === 0) this.cover(start.catalog.volumes);
+    this.starts.push(start);
+    return start.failures;
+  }
+
+  async backUp([id]: readonly string[]) {
+    const context = this.step();
+    try {
+      this.backups.push(await createBackup({ ...this.options, volume: `id:${id}` }, context));
+      return [null];
+    } catch (error) {
+      this.signal.throwIfAborted();
+      // Each remaining volume would wait for the target again.
+      if ((await context.target.identity.read()) === null) throw notATarget(context.target);
+      return [ArchipelagoError.from(error, `backing up id:${id}`).toBody()];
+    }
+  }
+
+  existing(ids: readonly string[]): Promise<readonly string[]> {
+    const { client, signal } = this.step();
+    return client.request('listVolumes', { query: { ids: ids.join(), fields: 'id' } }, { signal }).then(
+      (volumes) => volumes.map(({ id }) => id),
+      // The election that has failed the backup can also fail this request.
+      () => ids,
+    );
+  }
 }

@@ -9,8 +9,10 @@ import { ArchipelagoError, batchesOf, requireFeature } from '../../base/index.ts
 import type { ClusterContext } from '../context.ts';
 import type { DiskObject, RestoredAccount } from '../objects/requests.ts';
 import { restoreObjects } from '../objects/restore.ts';
+import { isFuture } from '../order-doubts.ts';
 import { withRestoreLease } from '../restore-leases.ts';
 import { stepsOf } from '../steps.ts';
+import { runIdOf } from '../timeline.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {
   accountOf,
@@ -21,7 +23,6 @@ import {
   withoutAccount,
 } from './contents.ts';
 import { omissionsOfRestore } from './omissions.ts';
-import { runIdOf } from './runs.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
 import { chooseSource, type RestoreSource } from './source.ts';
@@ -197,12 +198,13 @@ class SiteRestorer {
     );
   }
 
-  /** A user has no id, so any user with a newer key may be another person. */
+  /** A user has no id, so any user with a newer key may be another person. After a wrong date, any key may be newer. */
   private async usersChangedSince(time: string): Promise<Set<string>> {
     const { client, signal } = this.context;
     const users = await client.request('listUsers', {}, { signal });
+    const since = isFuture(time, this.context.clock.wallMs()) ? '' : time;
     const changed = users.filter(
-      ({ account, keyChangedAt }) => keyChangedAt > time && !this.request.reuse?.includes(account),
+      ({ account, keyChangedAt }) => keyChangedAt > since && !this.request.reuse?.includes(account),
     );
     return new Set(changed.map(({ account, user }) => `${account}:${user}`));
   }
@@ -212,6 +214,11 @@ class SiteRestorer {
     const selected = new Map(selection.volumes.map((volume) => [volume.description.id, this.withTenant(volume)]));
     for (const { header, description } of selected.values())
       if (header === null) result.failures.push(`${description.kind} '${description.name}' has no finished backup`);
+    const split = selection.volumes.flatMap(({ isSplit, description }) => (isSplit ? `'${description.name}'` : []));
+    if (split.length > 0 && !this.request.acceptLoss)
+      result.failures.push(
+        `the groups of ${split.join(', ')} have no backup from one instant; check their data, and add --i-accept-loss`,
+      );
     if (selected.size + disks.length === 0) return;
     const items = this.contents.volumes.flatMap(({ header, description }) => {
       const volume = selected.get(description.id);

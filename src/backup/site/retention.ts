@@ -2,20 +2,23 @@
 import type { BackupRemoval } from '../../api/backup-views.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
+import { hasGoodData } from '../groups.ts';
 import { listHeaders } from '../list.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { removeBackups } from '../remove.ts';
 import { sweepRestoreLeases } from '../restore-leases.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
+import { isSharedPart, isVolumeBackup, runIdOf } from '../timeline.ts';
 import { partsOf, readCatalog } from './catalog.ts';
-import { isVolumeBackup, runIdOf, runsOf } from './runs.ts';
+import { isWhole, runsOf } from './runs.ts';
 
 /** Runs that keep starting during a sweep leave it to the next removal. */
 const MAX_LISTINGS = 5;
 
 /**
  * Returns the catalogs that a scheduled run may remove. Only finished runs count towards the retention. The last run
- * with intact objects stays, as does the last intact catalog.
+ * with intact objects stays, as do the last intact catalog and the last complete run with good data. `headers` are
+ * oldest first.
  */
 export function expiredCatalogs(
   headers: readonly Header[],
@@ -23,9 +26,9 @@ export function expiredCatalogs(
   keptRuns: (starts: string[]) => ReadonlySet<string>,
   damaged: ReadonlySet<string>,
 ): string[] {
-  const runs = runsOf(headers).filter(
-    ({ view }) => view.schedule?.id === current.scheduleId && view.startedAt <= current.startedAt,
-  );
+  const all = runsOf(headers).filter(({ view }) => view.schedule?.id === current.scheduleId);
+  const end = all.findLastIndex(({ view }) => view.startedAt === current.startedAt);
+  const runs = end < 0 ? all : all.slice(0, end + 1);
   const finished = runs.filter(({ view }) => view.finishedAt !== null);
   const intact = finished.filter(({ manifests }) =>
     manifests.every((each) => isVolumeBackup(each) || !damaged.has(each.id)),
@@ -34,10 +37,13 @@ export function expiredCatalogs(
   const startsOf = (some: typeof runs) => some.map(({ view }) => view.startedAt);
   // A run with damage or without objects still restores the rest, but must not displace a better one.
   const kept = new Set([finished, intact, withObjects].flatMap((some) => [...keptRuns(startsOf(some))]));
-  const lastGood = intact.at(-1)?.view.startedAt ?? '';
-  const lastComplete = intact.findLast(({ view }) => view.isComplete);
+  const complete = intact.filter(({ view }) => view.isComplete);
+  const whole = complete.filter(({ view }) => isWhole(view));
+  const good = whole.filter(({ manifests }) => manifests.every((each) => hasGoodData(each) && !damaged.has(each.id)));
+  const lastOfKinds = [complete, whole, good].map((some) => some.at(-1));
   return runs
-    .filter((run) => run.view.startedAt < lastGood && !kept.has(run.view.startedAt) && run !== lastComplete)
+    .slice(0, Math.max(0, runs.indexOf(intact.at(-1)!)))
+    .filter((run) => !kept.has(run.view.startedAt) && !lastOfKinds.includes(run))
     .flatMap(({ catalogs }) => catalogs.map(({ id }) => id));
 }
 
@@ -51,12 +57,11 @@ export async function removeWithParts(
   const runIds = new Map(headers.map((header) => [header.id, runIdOf(header)]));
   return removeBackups(expandRuns(ids, headers), context, {
     ...options,
+    leading: new Set(headers.flatMap(({ id, part }) => (part === 'catalog' ? id : []))),
     runOf: (id) => runIds.get(id) ?? null,
     findDependents: () => findDependents(context),
   });
 }
-
-const isSharedPart = ({ part }: Header) => part === 'snapshot' || part === 'objects';
 
 /** A run needs no catalog here, so an interrupted removal can be repeated. */
 function expandRuns(ids: readonly string[], headers: readonly Header[]): string[] {

@@ -5,14 +5,17 @@ import type { RunView, SiteBackup } from '../../api/site-backups.ts';
 import { ArchipelagoError, plural, SerialQueue } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { BackupRequest } from '../create.ts';
+import { completeGroups } from '../groups.ts';
 import { listHeaders } from '../list.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { backupObjects } from '../objects/backup.ts';
+import { findReusedId } from '../rollback.ts';
 import { backUpSnapshots } from '../snapshot-parts.ts';
 import { MANIFESTS, randomId } from '../target/format.ts';
+import { isVolumeBackup, runIdOf, scheduledRunId } from '../timeline.ts';
 import { type Catalog, readIfIntact, writeCatalog } from './catalog.ts';
 import { announceRun } from './inheritance.ts';
-import { backedUpIds, objectPartsOf, type Run, runIdOf, runsOf, scheduledRunId, snapshotPartsOf } from './runs.ts';
+import { backedUpIds, objectPartsOf, type Run, runsOf, snapshotPartsOf } from './runs.ts';
 
 export type RunRequest = { readonly isWholeSite: boolean } & Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey'> &
   ({ readonly schedule: NonNullable<Header['schedule']> } | { readonly schedule: null; readonly id: string });
@@ -22,11 +25,14 @@ interface StepResult extends Pick<SiteBackup, 'failures' | 'readBytes' | 'transf
 }
 
 /** Writes the first catalog, so that a run that is cut short has its accounts, and stores the named snapshots. */
-export async function beginRun(request: RunRequest, context: ClusterContext): Promise<StepResult> {
+export async function beginRun(
+  request: RunRequest,
+  context: ClusterContext,
+): Promise<StepResult & { warnings: string[] }> {
   const fields = fieldsOf(request);
   const { headers, catalog, transferredBytes } = await openRun(request, context);
   const ids = catalog.volumes.flatMap(({ id, kind }) => (kind === 'snapshot' ? id : []));
-  if (ids.length === 0) return { catalog, failures: [], readBytes: 0, transferredBytes };
+  if (ids.length === 0) return { catalog, failures: [], warnings: [], readBytes: 0, transferredBytes };
   const { full, chunkSize, targetKey } = request;
   const reusable = heldSnapshotParts(fields.run, catalog, headers);
   const stored = await backUpSnapshots({ ids, ...fields, reusable, full, chunkSize, targetKey }, context);
@@ -34,6 +40,7 @@ export async function beginRun(request: RunRequest, context: ClusterContext): Pr
   return {
     catalog,
     failures,
+    warnings: stored.warnings,
     readBytes: stored.readBytes,
     transferredBytes: transferredBytes + stored.transferredBytes,
   };
@@ -43,25 +50,25 @@ export async function beginRun(request: RunRequest, context: ClusterContext): Pr
 async function openRun(request: RunRequest, context: ClusterContext) {
   const fields = fieldsOf(request);
   const find = async () => {
-    const { headers } = await listHeaders(context);
-    return { headers, run: runsOf(headers).find(({ view }) => view.id === fields.run) };
+    const { headers, timeline } = await listHeaders(context);
+    return { headers, timeline, run: runsOf(headers).find(({ view }) => view.id === fields.run) };
   };
   const before = await find();
   const newest = before.run?.catalogs.at(-1);
   const catalog = newest && (await readIfIntact(newest.id, context));
   if (before.run && catalog) return { ...before, run: before.run, catalog, transferredBytes: 0 };
-  const own = await describeSite(request, context);
+  const own = await describeSite(request, before.headers, context);
   const summary = summarize(request, own, before.run?.view.startedAt ?? request.schedule?.run ?? own.at);
   const announced = await announceRun(
     own,
-    { ...fields, catalog: summary },
+    { ...fields, catalog: { ...summary, ...before.timeline.nextCatalogOrder(own) } },
     request.isWholeSite ? before.headers : [],
     context,
   );
   if (newest) await context.target.remove(`${MANIFESTS}/${newest.id}`);
-  const { headers, run } = await find();
+  const { headers, timeline, run } = await find();
   if (run === undefined) throw runRemoved(fields.run);
-  return { headers, run, ...announced };
+  return { headers, timeline, run, ...announced };
 }
 
 const runRemoved = (id: string) =>
@@ -76,22 +83,24 @@ export async function finishRun(
   const fields = fieldsOf(request);
   if (!runsOf((await listHeaders(context)).headers).some(({ view }) => view.id === fields.run))
     throw runRemoved(fields.run);
-  const { headers, run, catalog: earlier } = await openRun(request, context);
+  const { headers, timeline, run, catalog: earlier } = await openRun(request, context);
   const { objects, stored, failures } = await storeObjects(request, run, earlier, context);
   const backedUp = backedUpIds(run.manifests);
   const now = narrow(
-    await describeSite(request, context),
+    await describeSite(request, headers, context),
     new Set([...earlier.volumes.map(({ id }) => id), ...backedUp]),
   );
   const parts = snapshotPartsOf(now.volumes, heldSnapshotParts(fields.run, earlier, headers));
   const catalog = { ...now, snapshotParts: Array.from(parts.values(), ({ id }) => id), objects: stored };
+  const consistent = backedUpIds(completeGroups(run.manifests.filter(isVolumeBackup)).flat());
   const summary = {
     ...summarize(request, catalog, run.view.startedAt),
     finishedAt: catalog.at,
-    isComplete: failures.length === 0 && catalog.volumes.every(({ id }) => backedUp.has(id) || parts.has(id)),
+    isComplete: failures.length === 0 && catalog.volumes.every(({ id }) => consistent.has(id) || parts.has(id)),
     objects: objects?.objects ?? run.view.objects,
   };
-  const { header, transferredBytes } = await writeCatalog(catalog, { ...fields, catalog: summary }, context);
+  const ordered = { ...summary, ...timeline.nextCatalogOrder(catalog) };
+  const { header, transferredBytes } = await writeCatalog(catalog, { ...fields, catalog: ordered }, context);
   // Without the first catalog, nothing has protected the parts.
   if ((await readHeader(target, run.catalogs[0]!.id)) === null) {
     await target.remove(`${MANIFESTS}/${header.id}`);
@@ -189,13 +198,16 @@ function heldSnapshotParts(run: string, catalog: Catalog, headers: readonly Head
   );
 }
 
-async function describeSite(request: RunRequest, { client, target, signal }: ClusterContext): Promise<Catalog> {
+async function describeSite(
+  request: RunRequest,
+  headers: readonly Header[],
+  { client, target, signal }: ClusterContext,
+): Promise<Catalog> {
   const scheduleId = request.isWholeSite ? undefined : request.schedule?.id;
-  const state = await client.request(
-    'describeSite',
-    { body: { scheduleId, withSecrets: target.isEncrypted } },
-    { signal },
-  );
+  const body = { scheduleId, withSecrets: target.isEncrypted };
+  let state = await client.request('describeSite', { body }, { signal });
+  const lastKnownId = findReusedId(headers, state.clusterId, state.nextVolumeId);
+  if (lastKnownId) state = await client.request('describeSite', { body: { ...body, lastKnownId } }, { signal });
   const catalog: Catalog = {
     ...state,
     volumes: [],

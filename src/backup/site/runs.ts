@@ -4,10 +4,11 @@ import type { Output } from '../../api/admin.ts';
 import { type RunView, runSummary } from '../../api/site-backups.ts';
 import type { VolumeDescription } from '../../api/volume-descriptions.ts';
 import type { TargetContext } from '../context.ts';
+import { hasGoodData } from '../groups.ts';
 import { listHeaders } from '../list.ts';
 import type { Header } from '../manifest.ts';
 import { notATarget } from '../target/errors.ts';
-import { sha256 } from '../target/format.ts';
+import { isSharedPart, isVolumeBackup, runIdOf } from '../timeline.ts';
 
 const summarySchema = runSummary(z);
 
@@ -20,17 +21,12 @@ export interface Run {
   readonly manifests: readonly Header[];
 }
 
-/** Every node and every leader derives the same id for a scheduled run. */
-export const scheduledRunId = ({ id, run }: NonNullable<Header['schedule']>) => sha256(`${id}/${run}`).slice(0, 16);
-
-export const runIdOf = ({ run, schedule }: Header) => run ?? (schedule && scheduledRunId(schedule));
-
-export const isVolumeBackup = ({ part }: Header) => part === undefined;
-
-/** Returns the runs by their start, given the headers by their creation. */
+/** Returns the runs in the order of their starts, given the headers in that of the timeline. */
 export function runsOf(headers: readonly Header[]): Run[] {
   const runs: Run[] = [];
-  for (const [id, manifests] of Map.groupBy(headers, runIdOf)) {
+  const byRun = Map.groupBy(headers, runIdOf);
+  for (const id of new Set(headers.filter((header) => !isSharedPart(header)).map(runIdOf))) {
+    const manifests = byRun.get(id)!;
     const catalogs = manifests
       .flatMap((header) => {
         const summary = header.part === 'catalog' && summarySchema.safeParse(header.catalog).data;
@@ -44,8 +40,11 @@ export function runsOf(headers: readonly Header[]): Run[] {
     const view = { id, clusterId, schedule, ...newest.summary, backups: backedUpIds(manifests).size };
     runs.push({ view, catalogs: catalogs.map(({ header }) => header), manifests });
   }
-  return runs.sort((a, b) => Date.parse(a.view.startedAt) - Date.parse(b.view.startedAt));
+  return runs;
 }
+
+/** Returns false also for a complete run that has since lost backups of volumes. */
+export const isWhole = ({ isComplete, backups, volumes }: RunView) => isComplete && backups >= volumes;
 
 export function backedUpIds(manifests: readonly Header[]): Set<string> {
   return new Set(manifests.filter(isVolumeBackup).map(({ volumeId }) => volumeId));
@@ -56,7 +55,7 @@ export function objectPartsOf({ manifests }: Run): string[] {
   return manifests.flatMap(({ id, part }) => (part === 'objects' ? id : [])).reverse();
 }
 
-/** Returns the newest part of each snapshot that has one, by the snapshot's id. `headers` are those of one cluster. */
+/** Returns the newest part of each snapshot by its id, with good data if possible. `headers` are of one cluster. */
 export function snapshotPartsOf(
   snapshots: readonly VolumeDescription[],
   headers: readonly Header[],
@@ -66,11 +65,11 @@ export function snapshotPartsOf(
   const parts = headers.filter(
     ({ part, snapshotId, snapshotAt }) => part === 'snapshot' && times.get(snapshotId) === snapshotAt,
   );
-  return new Map(parts.map((header) => [header.snapshotId, header]));
+  return new Map([...parts, ...parts.filter(hasGoodData)].map((header) => [header.snapshotId, header]));
 }
 
 export async function listRuns(context: TargetContext): Promise<Output<'listBackupRuns'>> {
   const { headers, unreadable } = await listHeaders(context);
   if (headers.length === 0 && (await context.target.identity.read()) === null) throw notATarget(context.target);
-  return { runs: runsOf(headers).map(({ view }) => view), unreadable };
+  return { runs: runsOf(headers).map(({ view }) => ({ ...view, isComplete: isWhole(view) })), unreadable };
 }

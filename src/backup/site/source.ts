@@ -4,10 +4,12 @@ import { ArchipelagoError, plural } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
 import { listHeaders } from '../list.ts';
 import { type Header, readHeader } from '../manifest.ts';
+import { checkNewestRun, predates, warnOfDates } from '../order-doubts.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
-import { MANIFESTS } from '../target/format.ts';
+import { isVolumeBackup, type Timeline } from '../timeline.ts';
 import { type Catalog, readCatalog } from './catalog.ts';
-import { backedUpIds, type Run, runIdOf, runsOf } from './runs.ts';
+import { type Cutoff, upToRun, upToTime } from './cutoff.ts';
+import { backedUpIds, isWhole, type Run, runsOf } from './runs.ts';
 
 const LIST_HINT = '`archipelago backup runs` lists the runs of a target';
 
@@ -15,23 +17,24 @@ export interface CatalogedRun extends Run {
   readonly catalog: Catalog;
 }
 
-export interface RestoreSource {
+export interface RestoreSource extends Cutoff {
   readonly clusterId: string;
-  /** The manifests of all clusters up to the point in time, oldest first. */
-  readonly headers: readonly Header[];
+  readonly timeline: Timeline;
   /** Oldest first: the last run of the whole site, and the last later run of each schedule with labels. */
   readonly runs: readonly CatalogedRun[];
-  readonly warnings: string[];
+  readonly acceptsLoss: boolean;
 }
 
 export async function chooseSource(
   request: SiteRestoreRequest,
-  ownClusterId: string,
+  ownClusterId: string | null,
   context: TargetContext,
 ): Promise<RestoreSource> {
   const listing = await listHeaders(context);
-  const warnings = listing.unreadable.map(({ problem }) => problem);
-  const { headers, run } = limitInTime(listing.headers, request);
+  const { timeline } = listing;
+  const acceptsLoss = request.acceptLoss === true;
+  const { run, headers, requested, warnings } = limitInTime(listing.headers, request);
+  warnings.push(...listing.unreadable.map(({ problem }) => problem));
   const candidates = (run?.manifests ?? headers).filter(({ clusterId }) => clusterId.startsWith(request.cluster ?? ''));
   if (candidates.length === 0) {
     const which =
@@ -40,29 +43,40 @@ export async function chooseSource(
   }
   const clusterId = chooseCluster(candidates, request.all ? null : ownClusterId, warnings);
   const runs: CatalogedRun[] = [];
-  for (const each of runsOf(headers.filter((header) => header.clusterId === clusterId)).reverse()) {
+  const own = headers.filter((header) => header.clusterId === clusterId);
+  if (requested.size === 0) warnings.push(...(await checkOrder(own, timeline, acceptsLoss, context)));
+  for (const each of runsOf(own).reverse()) {
     const { isWholeSite, schedule } = each.view;
     if (!isWholeSite && runs.some(({ view }) => view.schedule?.id === schedule?.id)) continue;
-    const cataloged = await readRun(each, request.acceptLoss === true, warnings, context);
+    const cataloged = await readRun(each, acceptsLoss, warnings, context);
     if (cataloged === null) continue;
     runs.unshift(cataloged);
     if (isWholeSite) break;
   }
   const site = runs.find(({ view }) => view.isWholeSite);
-  const lacksNothing = run?.view.isWholeSite && run.view.isComplete && run.view.backups >= run.view.volumes;
+  const lacksNothing = run?.view.isWholeSite && isWhole(run.view);
   if (!request.acceptLoss && !lacksNothing)
     for (const { id } of listing.unreadable) await refuseUnknown(id, site, context);
   // A short run with labels can lie within a run of the whole site.
-  runs.sort((a, b) => Date.parse(a.catalog.at) - Date.parse(b.catalog.at));
-  return { clusterId, headers, runs, warnings };
+  runs.sort((a, b) => timeline.compare(a.catalogs.at(-1)!, b.catalogs.at(-1)!));
+  return { clusterId, headers, requested, timeline, runs, acceptsLoss, warnings };
 }
 
 function limitInTime(headers: readonly Header[], { at, run: id }: SiteRestoreRequest) {
   const run = id === undefined ? null : runsOf(headers).find(({ view }) => view.id === id);
   if (run === undefined) throw new ArchipelagoError('not-found', `the target has no run ${id}`, { hint: LIST_HINT });
-  const end = run?.view.startedAt ?? at;
-  const endMs = end === undefined ? Number.POSITIVE_INFINITY : Date.parse(end);
-  return { run, headers: headers.filter((header) => Date.parse(header.createdAt) <= endMs || runIdOf(header) === id) };
+  if (run !== null) return { run, ...upToRun(headers, run) };
+  const all: Cutoff = { headers, requested: new Set(), warnings: [] };
+  return { run, ...(at === undefined ? all : upToTime(headers, at)) };
+}
+
+/** Returns warnings. `headers` are those of one cluster. */
+async function checkOrder(headers: Header[], timeline: Timeline, acceptsLoss: boolean, context: TargetContext) {
+  const runs = runsOf(headers);
+  const startOf = ({ catalogs }: Run) => catalogs[0]!;
+  const ofSite = runs.filter(({ view }) => view.isWholeSite).map(startOf);
+  const dates = [runs.map(startOf), timeline.sortByData(headers.filter(isVolumeBackup))].flatMap(warnOfDates);
+  return [...(await checkNewestRun(ofSite, timeline, acceptsLoss, context)), ...dates.slice(0, 1)];
 }
 
 /** A new cluster may have one empty volume, which `archipelago up` creates. */
@@ -80,8 +94,7 @@ async function refuseUnknown(id: string, site: Run | undefined, { target }: Targ
     await readHeader(target, id);
   } catch (error) {
     if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
-    const file = await target.stat(`${MANIFESTS}/${id}`);
-    if (site && file && file.modifiedAtMs < Date.parse(site.view.startedAt)) return;
+    if (site && (await predates(target, id, site.catalogs[0]!))) return;
     throw new ArchipelagoError(error.code, `${error.message}; it may be the newest catalog or backup`, {
       hint: 'add --i-accept-loss to use older ones in its place, or choose a complete run with --run',
     });

@@ -1,11 +1,12 @@
 /** Finds the backups that `latest:VOLUME` or a group stands for. Several clusters and tenants may share a target. */
 import { BACKUP_ID } from '../../api/backup-views.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { ClusterContext } from '../context.ts';
+import type { ClusterContext, TargetContext } from '../context.ts';
+import { groupKeyOf, hasGoodData } from '../groups.ts';
 import { listHeaders } from '../list.ts';
 import { type Header, readHeader } from '../manifest.ts';
+import { describeDated, predates, warnOfDates } from '../order-doubts.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
-import { MANIFESTS } from '../target/format.ts';
 import { ACCOUNT_LABEL, handleOf } from './labels.ts';
 
 export const LATEST = 'latest:';
@@ -22,9 +23,11 @@ export interface Selection {
   readonly warnings: string[];
 }
 
+/** Without a client, no cluster is preferred. */
+type SelectionContext = TargetContext & Partial<Pick<ClusterContext, 'client'>>;
 type Listing = Awaited<ReturnType<typeof listHeaders>>;
 
-export async function selectBackup(id: string, criteria: Criteria, context: ClusterContext): Promise<Selection> {
+export async function selectBackup(id: string, criteria: Criteria, context: SelectionContext): Promise<Selection> {
   if (id.startsWith(LATEST))
     return selectLatest(id.slice(LATEST.length), await listBackups(context), criteria, context);
   const header = await readHeader(context.target, id);
@@ -33,17 +36,15 @@ export async function selectBackup(id: string, criteria: Criteria, context: Clus
 }
 
 /** `group` is the id of a group, the suffix of its snapshots, the backup id of a member, or `latest:VOLUME`. */
-export async function selectGroup(group: string, criteria: Criteria, context: ClusterContext): Promise<Selection> {
+export async function selectGroup(group: string, criteria: Criteria, context: SelectionContext): Promise<Selection> {
   const listing = await listBackups(context);
   const grouped = listing.headers.filter((header) => header.group);
   const isNamed = (header: Header) =>
     header.id === group || header.group!.id === group || header.snapshotName?.endsWith(`@${group}`);
   const { headers: named, warnings } = group.startsWith(LATEST)
-    ? await selectLatest(group.slice(LATEST.length), { ...listing, headers: grouped }, criteria, context)
+    ? await selectLatest(group.slice(LATEST.length), { ...listing, headers: shareDamage(grouped) }, criteria, context)
     : { headers: grouped.filter(isNamed), warnings: [] as string[] };
-  // A request can copy the group label, but only the snapshots of a group have the same time.
-  const keyOf = (header: Header) => `${header.clusterId} ${header.group!.id} ${header.snapshotAt}`;
-  const groups = newestBy(named, keyOf);
+  const groups = newestBy(named, groupKeyOf);
   if (groups.length === 0) {
     const subject = BACKUP_ID.test(group) ? `with the backup ${group}` : `'${group}'`;
     throw new ArchipelagoError('not-found', `there is no group ${subject} in ${context.target.name}`, {
@@ -51,8 +52,11 @@ export async function selectGroup(group: string, criteria: Criteria, context: Cl
     });
   }
   if (groups.length > 1) throw ambiguous(`several groups match '${group}'`, groups);
-  const members = grouped.filter((header) => keyOf(header) === keyOf(groups[0]!));
-  const headers = newestBy(members, ({ snapshotId }) => snapshotId);
+  const members = grouped.filter((header) => groupKeyOf(header) === groupKeyOf(groups[0]!));
+  const headers = newestBy(
+    [...members.filter((each) => !hasGoodData(each)), ...members.filter(hasGoodData)],
+    ({ snapshotId }) => snapshotId,
+  );
   const expected = Math.max(...members.map((header) => header.group!.members));
   if (headers.length < expected) {
     const message = `only ${headers.length} of the ${expected} volumes of group '${group}' have a readable backup`;
@@ -63,23 +67,33 @@ export async function selectGroup(group: string, criteria: Criteria, context: Cl
   return { headers, warnings };
 }
 
-/** Orders the backups by the time of their data, because an old snapshot can have a recent backup. */
-async function listBackups(context: ClusterContext): Promise<Listing> {
-  const listing = await listHeaders(context);
-  const headers = listing.headers.filter(({ part }) => part === undefined);
-  return { ...listing, headers: headers.sort((a, b) => Date.parse(a.snapshotAt) - Date.parse(b.snapshotAt)) };
+/** Marks all members of a group in which a snapshot has only backups of damaged data. */
+function shareDamage(grouped: readonly Header[]): Header[] {
+  const keyOf = (header: Header) => `${groupKeyOf(header)}/${header.snapshotId}`;
+  const good = new Set(grouped.filter(hasGoodData).map(keyOf));
+  const damaged = new Map(grouped.filter((each) => !good.has(keyOf(each))).map((each) => [groupKeyOf(each), each]));
+  return grouped.map((header) => ({ ...header, sourceDamage: damaged.get(groupKeyOf(header))?.sourceDamage }));
 }
 
-async function selectLatest(name: string, listing: Listing, criteria: Criteria, context: ClusterContext) {
-  const { clusterId } = await context.client.request('identity');
+/** Orders the backups by the instant of their data, because an old snapshot can have a recent backup. */
+async function listBackups(context: SelectionContext): Promise<Listing> {
+  const listing = await listHeaders(context);
+  const headers = listing.headers.filter(({ part }) => part === undefined);
+  return { ...listing, headers: listing.timeline.sortByData(headers) };
+}
+
+async function selectLatest(name: string, listing: Listing, criteria: Criteria, context: SelectionContext) {
+  const clusterId = (await context.client?.request('identity'))?.clusterId;
   const named = listing.headers.filter(({ volume }) => volume === name);
   const identityOf = (header: Header) => handleOf(header.clusterId, header.volumeId);
   // A volume that has backups after the first one of its restored copy is still in use, as during a recovery drill.
-  const isReplaced = ({ clusterId, volumeId, snapshotAt }: Header) => {
+  const isReplaced = (header: Header) => {
+    const { id, clusterId, volumeId } = header;
     const successor = named.find(
       ({ settings }) => settings?.restoredFrom?.clusterId === clusterId && settings.restoredFrom.id === volumeId,
     );
-    return successor !== undefined && successor.snapshotAt > snapshotAt;
+    if (successor === undefined) return false;
+    return successor.settings?.restoredFrom?.backup === id || listing.timeline.compareData(successor, header) > 0;
   };
   let volumes = newestBy(named, identityOf);
   const prefer = (test: (header: Header) => boolean) => {
@@ -88,9 +102,8 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
   prefer((header) => header.clusterId === clusterId);
   prefer((header) => !isReplaced(header));
   if (criteria.account !== undefined) prefer(({ labels }) => labels[ACCOUNT_LABEL] === criteria.account);
-  const owners = newestBy(volumes, (each) =>
-    [each.clusterId, each.labels[ACCOUNT_LABEL], each.settings?.accountId].join(),
-  );
+  const ownerOf = (each: Header) => [each.clusterId, each.labels[ACCOUNT_LABEL], each.settings?.accountId].join();
+  const owners = newestBy(volumes, ownerOf);
   if (owners.length > 1) throw ambiguous(`several clusters or tenants have backups of a volume '${name}'`, owners);
   const [latest] = owners;
   const warnings = await checkUnreadable(name, latest, listing, criteria, context);
@@ -103,7 +116,17 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
     throw ambiguous(`the volume '${name}' did not belong to account '${criteria.account}'`, owners);
   if (latest !== named.at(-1))
     warnings.push(`the newer backup ${named.at(-1)!.id} of a volume '${name}' is from another cluster or tenant`);
-  return { headers: [latest], warnings };
+  warnings.push(
+    ...warnOfDates(named.slice(0, named.indexOf(latest) + 1).filter((each) => each.clusterId === latest.clusterId)),
+  );
+  const isAlternative = (each: Header) => identityOf(each) === identityOf(latest) && ownerOf(each) === ownerOf(latest);
+  const chosen = criteria.acceptLoss ? latest : (named.filter(isAlternative).findLast(hasGoodData) ?? latest);
+  if (chosen.snapshotId !== latest.snapshotId)
+    warnings.push(
+      `${describeDated(chosen)} is the last good one of '${name}'; the newer ${describeDated(latest)} has damaged ` +
+        `data, and is used by its id: ${latest.sourceDamage}`,
+    );
+  return { headers: [chosen], warnings };
 }
 
 /** Throws if a damaged manifest may be the one that was meant. Returns warnings. */
@@ -112,7 +135,7 @@ async function checkUnreadable(
   latest: Header | undefined,
   { unreadable }: Listing,
   { acceptLoss }: Criteria,
-  { target }: ClusterContext,
+  { target }: SelectionContext,
 ): Promise<string[]> {
   const warnings: string[] = [];
   for (const { id, problem } of unreadable) {
@@ -121,9 +144,7 @@ async function checkUnreadable(
       return null;
     });
     if (header !== null && header.volume !== name) continue;
-    const file = await target.stat(`${MANIFESTS}/${id}`);
-    // S3 truncates times to seconds.
-    if (file && latest && file.modifiedAtMs + 1000 < Date.parse(latest.snapshotAt)) continue;
+    if (latest && (await predates(target, id, latest))) continue;
     const message = `backup ${id} may be the latest of '${name}', but ${problem}`;
     const hint = latest ? `the latest readable one is ${latest.id}; restore it by this id` : 'repair the manifest';
     // A readable header is that of an unfinished backup.

@@ -28,7 +28,7 @@ import { takeSnapshot } from '../volumes/handlers.ts';
 import { type Base, findBases, findRelatives, siblingsOf } from './bases.ts';
 import { settingsOf } from './descriptions.ts';
 import { beginBackupGroup } from './groups.ts';
-import { holdSnapshot, releaseSnapshot } from './snapshots.ts';
+import { holdSnapshot, releaseSnapshot, skipKnownIds } from './snapshots.ts';
 import { removeIfUnused } from './sweeper.ts';
 
 interface Session {
@@ -69,6 +69,7 @@ class BackupSessions {
     if (body.part !== undefined && source.kind !== 'snapshot')
       throw new ArchipelagoError('invalid-argument', `'${source.name}' is not a snapshot`);
     await this.identifyTenant(source);
+    await skipKnownIds(cluster, body.lastKnownId);
     const id = randomBytes(8).toString('hex');
     const snapshot = source.kind === 'snapshot' ? source : await this.takeSnapshot(source, id);
     const { registry } = cluster;
@@ -164,6 +165,7 @@ class BackupSessions {
       id,
       clusterId: config.clusterId,
       createdAt: cluster.now(),
+      nextVolumeId: Math.max(registry.nextVolumeId, snapshot.id + 1),
       volume: volume.name,
       volumeId: String(volumeId),
       labels: { ...subject.labels },

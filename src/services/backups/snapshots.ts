@@ -1,4 +1,5 @@
 /** The lifetime of the snapshots that backups take. */
+import { supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { ACCOUNT_LABEL, BACKUP_SESSION_LABEL, type VolumeRecord } from '../../registry/index.ts';
 import { retryCleanup } from '../volumes/cleanup.ts';
@@ -32,4 +33,12 @@ export async function releaseSnapshot(
       throw error;
     });
   }).catch(() => undefined); // The attempts continue in the background.
+}
+
+/** Ids order the backups, so a cluster that was rolled back must not use those again that a target has. */
+export async function skipKnownIds(cluster: ClusterAccess, lastKnownId = 0): Promise<void> {
+  const { nextVolumeId, level } = cluster.registry;
+  if (!supports(level, 'siteBackups') || lastKnownId < nextVolumeId) return;
+  await cluster.propose({ type: 'skipVolumeIds', lastForeignId: lastKnownId });
+  await cluster.barrier();
 }

@@ -76,13 +76,21 @@ export function dueMs(schedule: Schedule, wallMs: number): number {
 /** Returns when the second run after the last success, or after a later pause, is due. Infinity during a pause. */
 export function overdueMs(schedule: Schedule): number {
   if (schedule.paused) return Infinity;
-  const { resumedAt, lastSuccessAt, createdAt } = schedule;
-  return nextMatchMs(schedule, nextMatchMs(schedule, Date.parse(resumedAt ?? lastSuccessAt ?? createdAt)));
+  const { resumedAt, lastSuccessAt, createdAt, runningSince, last } = schedule;
+  const sinceMs = Date.parse(resumedAt ?? lastSuccessAt ?? createdAt);
+  // A success that is dated after a later run was recorded with a wrong clock.
+  const laterMs = Date.parse(runningSince ?? last?.finishedAt ?? createdAt);
+  const isWrong = resumedAt === undefined && (runningSince ?? last) !== null && sinceMs > laterMs + MAX_CLOCK_SKEW_MS;
+  return nextMatchMs(schedule, nextMatchMs(schedule, isWrong ? laterMs : sinceMs));
 }
 
-/** Returns the start time of a new run. It identifies the run, so it is a whole second after the previous start. */
+/**
+ * Returns the start time of a new run, at least a second after the previous one. It identifies the run, so its
+ * milliseconds count how often the clock was set back: a run must not pass for one that a wrong clock has dated alike.
+ */
 export function nextStartOf({ last }: Schedule, wallMs: number): string {
   const earliestMs = last === null ? 0 : Date.parse(last.startedAt) + 1000;
-  const secondMs = wallMs - (wallMs % 1000);
-  return new Date(earliestMs > wallMs + MAX_CLOCK_SKEW_MS ? secondMs : Math.max(secondMs, earliestMs)).toISOString();
+  const wasSetBack = earliestMs > wallMs + MAX_CLOCK_SKEW_MS;
+  const startMs = wallMs - (wallMs % 1000) + ((earliestMs + Number(wasSetBack)) % 1000);
+  return new Date(wasSetBack ? startMs : Math.max(startMs, earliestMs)).toISOString();
 }

@@ -12,15 +12,23 @@ const DELAY_MS = { least: 30_000, most: 3_600_000 };
 
 export const ranOutOfSpace = ({ failures }: RunOutcome) => failures.some(({ error }) => error.code === 'no-space');
 
+export const hasOnlyVolumeErrors = ({ failed, failures }: RunOutcome) =>
+  failed > 0 && failures.every(({ volume }) => volume !== null);
+
+/** A run is repeated if it was not cancelled, and has an error that can end without an operator. */
+function isRepeatable({ succeeded, failed, failures }: RunOutcome): boolean {
+  if (failed > 0) return !failures.some(({ volume, error }) => volume === null && error.code === 'cancelled');
+  const codes = failures.map(({ error }) => error.code);
+  // Once volumes are stored, these codes stand for suspended pruning and for a damaged manifest.
+  const needsOperator = (code: string) => succeeded > 0 && (code === 'conflict' || code === 'corrupt');
+  return !codes.includes('cancelled') && !codes.every(needsOperator);
+}
+
 /** Returns when the last run is repeated, or Infinity. */
 export function repeatMs(schedule: Schedule): number {
   const { target, last, runningSince } = schedule;
   if (target === null || last === null || runningSince !== null || schedule.paused) return Infinity;
-  if (hasLapsed(schedule)) return Infinity;
-  const codes = last.failures.flatMap(({ volume, error }) => (volume === null || last.failed === 0 ? error.code : []));
-  // Only an operator can end a suspension of pruning, or remove a damaged manifest.
-  const canSucceed = (code: string) => last.succeeded === 0 || (code !== 'conflict' && code !== 'corrupt');
-  if (codes.includes('cancelled') || (last.failed === 0 && !codes.some(canSucceed))) return Infinity;
+  if (hasLapsed(schedule) || !isRepeatable(last)) return Infinity;
   const finishedMs = Date.parse(last.finishedAt);
   // Each attempt at a volume that does not fit fills the target again.
   const mostMs = ranOutOfSpace(last) ? Infinity : DELAY_MS.most;

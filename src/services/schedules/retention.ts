@@ -10,11 +10,6 @@ export const CALENDAR_RULES = [
   { name: 'keepMonthly', endOf: firstOfNextMonth },
 ] as const;
 
-/** Like `applyRetention`, for starts in any order. */
-export function keptRuns(runStarts: Iterable<string>, retention: Retention): Set<string> {
-  return applyRetention([...new Set(runStarts)].sort(), retention);
-}
-
 /**
  * Returns the runs to keep, given the starts of those that a volume has, oldest first. A run stays if any rule keeps
  * it. A calendar rule keeps the last run of each period, and counts only periods with a run, so an outage of any length
@@ -26,12 +21,15 @@ export function applyRetention(runStarts: readonly string[], retention: Retentio
   const newestFirst = runStarts.filter(isTime).reverse();
   const kept = new Set([...newestFirst.slice(0, retention.keep ?? 1), ...runStarts.filter((start) => !isTime(start))]);
   for (const { name, endOf } of CALENDAR_RULES) {
-    const periods = new Set<number>();
+    let remaining = retention[name] ?? 0;
+    let newer = Infinity;
     for (const start of newestFirst) {
-      if (periods.size === (retention[name] ?? 0)) break;
+      if (remaining === 0) break;
       const period = endOf(Math.floor(toLocalMs(Date.parse(start), retention.timeZone) / DAY_MS));
-      if (!periods.has(period)) kept.add(start);
-      periods.add(period);
+      if (period !== newer) kept.add(start);
+      // Where the dates go back, one of the two periods is that of a wrong clock, and must not displace a real one.
+      if (period < newer) remaining--;
+      newer = period;
     }
   }
   return kept;

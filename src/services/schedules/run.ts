@@ -1,15 +1,8 @@
 /** One run of a schedule: its volumes and its outcome. Its steps are idempotent, so a new leader can repeat them. */
 import type { JobControl } from '../../api/job.ts';
 import { retentionFlags } from '../../api/schedule-text.ts';
-import {
-  ArchipelagoError,
-  abbreviate,
-  type ErrorBody,
-  forEachBounded,
-  type Log,
-  nextTurn,
-  retryUntil,
-} from '../../base/index.ts';
+import { isTransient, RETRY } from '../../backup/site/driver.ts';
+import { ArchipelagoError, abbreviate, forEachBounded, type Log, nextTurn, retryUntil } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   latestStartOf,
@@ -23,8 +16,6 @@ import { pruningAwaitsRestore } from './incomplete-restore.ts';
 
 /** Leaves link credit for other requests. */
 const PARALLEL_VOLUMES = 2;
-/** Outlasts the takeover of a failed owner's volumes. */
-export const RETRY = { timeoutMs: 30_000, intervalMs: 500 };
 /** These limits keep the outcome within the size of a registry command. The log has every failure. */
 const MAX_FAILURES = 10;
 const MAX_ERROR_CHARACTERS = 400;
@@ -51,11 +42,6 @@ export const targetChanged = () =>
   new ArchipelagoError('unavailable', 'the target of the schedule has changed', {
     hint: 'the run continues as a new job',
   });
-
-/** Returns true for the errors of a takeover or an election. */
-export function isTransient({ code }: Pick<ErrorBody, 'code'>): boolean {
-  return code === 'stale-epoch' || code === 'unavailable' || code === 'timeout';
-}
 
 export class ScheduledRun {
   readonly cluster: ClusterAccess;

@@ -118,7 +118,7 @@ function snapshotsOf({ cluster: { registry } }: ScheduledRun, id: VolumeId): Vol
 
 /** Returns `VOLUME@SCHEDULE-20260131T120000Z`. A name that is too long is cut, and stays unique through the id. */
 function snapshotName({ id, name }: VolumeRecord, schedule: string, startedAt: string): string {
-  const suffix = `@${schedule}-${startedAt.replace(/[-:]|\.\d+/g, '')}`;
+  const suffix = `@${schedule}-${startedAt.replace(/[-:]|\.000/g, '')}`;
   if (Buffer.byteLength(name + suffix) <= MAX_VOLUME_NAME_BYTES) return name + suffix;
   const end = `~${id}${suffix}`;
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(MAX_VOLUME_NAME_BYTES - end.length));

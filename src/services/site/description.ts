@@ -14,6 +14,7 @@ import {
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { belongsToSite, describeVolume } from '../backups/descriptions.ts';
+import { skipKnownIds } from '../backups/snapshots.ts';
 import { covers, volumesOf } from '../schedules/selection.ts';
 
 const INDEX_TIMEOUT_MS = 30_000;
@@ -24,6 +25,7 @@ export function descriptionHandlers(cluster: ClusterAccess, { config, files }: A
   return {
     async describeSite({ body }) {
       const schedule = await scopeOf(cluster, body.scheduleId);
+      await skipKnownIds(cluster, body.lastKnownId);
       const candidates = schedule ? accountsOf(registry, schedule) : await allAccounts(cluster, files);
       const names = [...new Set(candidates)].sort();
       await identifyAccounts(cluster, names);
@@ -31,6 +33,7 @@ export function descriptionHandlers(cluster: ClusterAccess, { config, files }: A
       return {
         clusterId: config.clusterId,
         at: cluster.now(),
+        nextVolumeId: registry.nextVolumeId,
         accounts: names
           .flatMap((name) => registry.account(name) ?? [])
           .map(({ name, accountId }) => ({ name, accountId })),

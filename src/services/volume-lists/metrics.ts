@@ -22,7 +22,7 @@ export async function coverageMetric(registry: Registry, wallMs: number): Promis
         backup !== null &&
         (isScheduled
           ? schedules.some(({ state }) => state === 'active')
-          : wallMs - Date.parse(backup.snapshotAt) < RECENT_MS);
+          : Math.abs(wallMs - Date.parse(backup.snapshotAt)) < RECENT_MS);
       if (!isRecent) counts[`${isScheduled}`]++;
     },
     coverage.costOf,

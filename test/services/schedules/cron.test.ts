@@ -49,7 +49,16 @@ it('does not repeat a run under a leader whose clock is behind', () => {
 
 it('resumes after a run under a clock that was far ahead', () => {
   const schedule = scheduleOf('@hourly', '2040-01-01T00:00:00.000Z');
-  expect([dueMs(schedule, NOON_MS), nextStartOf(schedule, NOON_MS)]).toEqual([NOON_MS, NOON]);
+  expect(dueMs(schedule, NOON_MS)).toBe(NOON_MS);
+  const hanging = { ...schedule, lastSuccessAt: '2040-01-01T00:00:00.000Z', runningSince: NOON };
+  expect(overdueMs(hanging)).toBe(NOON_MS + 2 * 3_600_000);
+});
+
+it('does not reuse the start of a run when its wrong date arrives', () => {
+  const ahead = '2026-02-01T12:00:00.000Z';
+  const corrected = nextStartOf(scheduleOf('@hourly', ahead), NOON_MS);
+  expect(corrected).toBe('2026-01-31T12:00:00.001Z');
+  expect(nextStartOf(scheduleOf('@hourly', corrected), Date.parse(ahead))).toBe('2026-02-01T12:00:00.001Z');
 });
 
 // Berlin's clocks change at 01:00 UTC on March 29 and October 25. All times are in UTC.

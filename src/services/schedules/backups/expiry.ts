@@ -1,12 +1,13 @@
 /** Decides which backups of volumes a run removes. */
 import type { BackupView } from '../../../api/backup-views.ts';
+import { completeGroups, hasGoodData } from '../../../backup/groups.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
-import { keptRuns } from '../retention.ts';
+import { applyRetention } from '../retention.ts';
 import { DAY_MS } from '../time-zones.ts';
 
 export type ScheduledBackup = Pick<
   BackupView,
-  'id' | 'clusterId' | 'volumeId' | 'snapshotAt' | 'schedule' | 'group'
+  'id' | 'clusterId' | 'volumeId' | 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'
 > & {
   readonly settings?: { readonly restoredFrom: { readonly clusterId: string; readonly id: string } | null } | undefined;
 };
@@ -30,6 +31,7 @@ export interface RetentionFacts {
 }
 
 export interface TargetState {
+  /** Oldest first. */
   readonly backups: readonly ScheduledBackup[];
   readonly damagedIds: ReadonlySet<string>;
   /** Otherwise a covered volume, too, keeps all backups unless the current run has made one. */
@@ -40,16 +42,18 @@ const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
 
 /**
  * Returns the ids of the expired backups. A volume keeps one backup of each run that the retention keeps, and also its
- * newest intact backup, and the newest one whose whole group is intact.
+ * newest intact backup, and the newest one whose whole group is intact. Backups of damaged data displace neither.
  */
 export function expiredBackups({ backups, damagedIds, isFull }: TargetState, facts: RetentionFacts): string[] {
   const { schedule, startedAt, wallMs } = facts;
-  const own = ownHistory(backups, facts)
-    .filter((backup) => runOf(backup) <= startedAt)
-    .sort((a, b) => compare(runOf(a), runOf(b)) || compare(a.snapshotAt, b.snapshotAt));
+  const runs = [...Map.groupBy(ownHistory(backups, facts), runOf)];
+  const end = runs.findIndex(([start]) => start === startedAt);
+  const own = (end < 0 ? runs : runs.slice(0, end + 1)).flatMap(([, ofRun]) => ofRun);
   const isIntact = ({ id }: ScheduledBackup) => !damagedIds.has(id);
   const whole = new Set(completeGroups(own.filter(isIntact)).flat());
   const isWhole = (backup: ScheduledBackup) => whole.has(backup);
+  const good = new Set(own.filter(isIntact).filter(hasGoodData));
+  const wholeAndGood = new Set(completeGroups([...good]).flat());
   // A repeated group, or the worker of a previous leader, adds a second backup to a run.
   const bestOf = (some: ScheduledBackup[]) => some.findLast(isWhole) ?? some.findLast(isIntact) ?? some.at(-1);
   const existing = new Set(facts.volumeIds);
@@ -58,7 +62,7 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
   const isNeeded = ({ clusterId, volumeId }: ScheduledBackup) => clusterId === facts.clusterId && needed.has(volumeId);
   const covered = new Set(facts.coveredIds);
   return historiesOf(own, facts.clusterId, existing).flatMap(({ volumeId, history }) => {
-    const idleDays = (wallMs - Date.parse(history.at(-1)!.snapshotAt)) / DAY_MS;
+    const idleDays = (wallMs - dateMsOf(history.at(-1)!, own, wallMs)) / DAY_MS;
     if (!history.some(isNeeded) && idleDays > (schedule.keepRemovedDays ?? Infinity))
       return history.map(({ id }) => id);
     const byRun = Map.groupBy(history, runOf);
@@ -66,13 +70,20 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
     // Damaged backups may lack different ranges.
     if (!history.some(isIntact)) return [];
     const kept = new Set([history.findLast(isIntact), history.findLast(isWhole)]);
-    for (const run of keptRuns(byRun.keys(), schedule)) kept.add(bestOf(byRun.get(run)!));
+    for (const kind of [good, wholeAndGood]) kept.add(history.findLast((backup) => kind.has(backup)));
+    for (const run of applyRetention([...byRun.keys()], schedule)) kept.add(bestOf(byRun.get(run)!));
     return history.filter((backup) => !kept.has(backup)).map(({ id }) => id);
   });
 }
 
+/** A backup that is dated in the future counts as of the next one that is not. */
+function dateMsOf(backup: ScheduledBackup, all: readonly ScheduledBackup[], wallMs: number): number {
+  const isPast = ({ snapshotAt }: ScheduledBackup) => Date.parse(snapshotAt) <= wallMs;
+  return Date.parse((isPast(backup) ? backup : (all.slice(all.indexOf(backup)).find(isPast) ?? backup)).snapshotAt);
+}
+
 /**
- * Returns the schedule's manifests from this cluster and from adopted ones. A restore sets `createdAt`, so a cluster
+ * Returns the schedule's manifests from adopted clusters, then from this one. A restore sets `createdAt`, so a cluster
  * with a later run still exists in spite of its adoption, and applies its own retention.
  */
 export function ownHistory<Backup extends ScheduledBackup>(all: readonly Backup[], facts: RetentionFacts): Backup[] {
@@ -81,17 +92,7 @@ export function ownHistory<Backup extends ScheduledBackup>(all: readonly Backup[
   if (!scheduled.some(isOwn)) return [];
   const active = new Set(scheduled.flatMap((each) => (runOf(each) < facts.schedule.createdAt ? [] : each.clusterId)));
   const lost = facts.adoptedClusterIds.filter((id) => !active.has(id));
-  return scheduled.filter((each) => isOwn(each) || lost.includes(each.clusterId));
-}
-
-/** Returns the groups of which all members are given. A backup without a group is a group of one. */
-export function completeGroups<Backup extends ScheduledBackup>(backups: readonly Backup[]): Backup[][] {
-  const groups = Map.groupBy(backups, ({ id, clusterId, group, snapshotAt }) =>
-    group ? `${clusterId}/${group.id}/${snapshotAt}` : id,
-  );
-  return [...groups.values()].filter((members) =>
-    members.every(({ group }) => members.length >= (group?.members ?? 1)),
-  );
+  return [...scheduled.filter((each) => !isOwn(each) && lost.includes(each.clusterId)), ...scheduled.filter(isOwn)];
 }
 
 /**
@@ -100,14 +101,18 @@ export function completeGroups<Backup extends ScheduledBackup>(backups: readonly
  */
 function historiesOf(backups: readonly ScheduledBackup[], ownClusterId: string, existing: ReadonlySet<string>) {
   const unclaimed = Map.groupBy(backups, ({ clusterId, volumeId }) => `${clusterId}/${volumeId}`);
-  const claim = (clusterId: string, volumeId: string, before?: string): ScheduledBackup[] => {
+  const places = new Map(backups.map((backup, place) => [runOf(backup), place]));
+  // Only dates compare the runs of two clusters.
+  const precedes = (a: ScheduledBackup, b: ScheduledBackup) =>
+    a.clusterId === b.clusterId ? places.get(runOf(a))! < places.get(runOf(b))! : runOf(a) < runOf(b);
+  const claim = (clusterId: string, volumeId: string, before?: ScheduledBackup): ScheduledBackup[] => {
     const key = `${clusterId}/${volumeId}`;
     // The source may have had further backups after the restore.
-    const history = (unclaimed.get(key) ?? []).filter((backup) => before === undefined || runOf(backup) < before);
+    const history = (unclaimed.get(key) ?? []).filter((backup) => before === undefined || precedes(backup, before));
     unclaimed.delete(key);
     const source = history.at(-1)?.settings?.restoredFrom;
     if (!source || (source.clusterId === ownClusterId && existing.has(source.id))) return history;
-    return [...claim(source.clusterId, source.id, runOf(history[0]!)), ...history];
+    return [...claim(source.clusterId, source.id, history[0]), ...history];
   };
   // The newest first, so that a restored volume precedes its source.
   return backups.toReversed().flatMap(({ clusterId, volumeId }) => {
@@ -115,5 +120,3 @@ function historiesOf(backups: readonly ScheduledBackup[], ownClusterId: string, 
     return history.length === 0 ? [] : { volumeId, history };
   });
 }
-
-const compare = (a: string, b: string) => Number(a > b) - Number(a < b);

@@ -1,17 +1,20 @@
 /** Verifies a target and applies a schedule's retention, in this order: the last good backup must stay. */
+import type { TargetContext } from '../../../backup/context.ts';
 import { summarizeDamage } from '../../../backup/findings.ts';
 import { listHeaders } from '../../../backup/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { readIfIntact } from '../../../backup/site/catalog.ts';
+import { findNeededBackups } from '../../../backup/site/kept-runs.ts';
 import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention.ts';
-import { isVolumeBackup, runsOf } from '../../../backup/site/runs.ts';
+import { runsOf } from '../../../backup/site/runs.ts';
+import { isVolumeBackup, type Timeline } from '../../../backup/timeline.ts';
 import { verifyBackups } from '../../../backup/verify.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
-import { keptRuns } from '../retention.ts';
-import { expiredBackups, ownHistory } from './expiry.ts';
+import { applyRetention } from '../retention.ts';
+import { expiredBackups, ownHistory, type RetentionFacts, type TargetState } from './expiry.ts';
 import type { WorkerContext } from './methods.ts';
 
 interface MaintenanceRequest {
@@ -23,7 +26,7 @@ interface MaintenanceRequest {
 export async function maintain(request: MaintenanceRequest, context: WorkerContext): Promise<Maintenance> {
   const { share, isFull, keepsInterrupted } = request;
   // A backup that appears after this listing has no verdict, and must not displace one that has.
-  const { headers } = await listHeaders(context);
+  const { headers, timeline } = await listHeaders(context);
   const verified = share && (await verifyBackups([], context, share));
   const intactIds = new Set((verified?.backups.filter(({ ok }) => ok) ?? headers).map(({ id }) => id));
   // This includes the backups that were removed meanwhile.
@@ -31,12 +34,8 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   const ofRun = headersOfRun(headers, context);
   const errors: unknown[] = !isFull && (await hasDamagedPart(ofRun, damagedIds, context)) ? [damagedPart()] : [];
   const facts = await context.retentionFacts();
-  const { schedule, startedAt } = facts;
-  const keep = (starts: Iterable<string>) => keptRuns(starts, schedule);
-  const expired = [
-    ...expiredBackups({ backups: headers.filter(isVolumeBackup), damagedIds, isFull }, facts),
-    ...expiredCatalogs(ownHistory(headers, facts), { scheduleId: schedule.scheduleId, startedAt }, keep, damagedIds),
-  ];
+  const { schedule } = facts;
+  const expired = await findExpired(timeline, { damagedIds, isFull }, facts, context);
   const ids = schedule.pruningSuspended || schedule.paused ? [] : expired;
   const removal =
     ids.length === 0 && !isFull
@@ -58,6 +57,24 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
     verification: verified && { chunks: verified.chunks, ...summarizeDamage(remaining, headers) },
     errors: errors.map((error) => explainFailure(error, context.call).toBody()),
   };
+}
+
+/** Returns the ids of the expired catalogs, and of the expired backups that no remaining run needs. */
+export async function findExpired(
+  timeline: Timeline,
+  { damagedIds, isFull }: Omit<TargetState, 'backups'>,
+  facts: RetentionFacts,
+  context: TargetContext,
+): Promise<string[]> {
+  const { headers } = timeline;
+  const { schedule, startedAt } = facts;
+  const keep = (starts: string[]) => applyRetention(starts, schedule);
+  const current = { scheduleId: schedule.scheduleId, startedAt };
+  const catalogs = expiredCatalogs(ownHistory(headers, facts), current, keep, damagedIds);
+  const backups = expiredBackups({ backups: headers.filter(isVolumeBackup), damagedIds, isFull }, facts);
+  if (backups.length === 0) return catalogs;
+  const needed = await findNeededBackups(timeline, new Set(catalogs), damagedIds, context);
+  return [...catalogs, ...backups.filter((id) => !needed.has(id))];
 }
 
 export function headersOfRun(headers: readonly Header[], { call }: WorkerContext): Header[] {

@@ -1,9 +1,17 @@
-/** The steps of a backup schedule, on the leader. Only the workers access the target. */
-import { ArchipelagoError, type ErrorBody, plural, retryUntil, supports } from '../../../base/index.ts';
+/** Executes the runs of a backup schedule, on the leader. Only the workers access the target. */
+import {
+  type CatalogStep,
+  driveRun,
+  failedWith,
+  type GroupOutcome,
+  pendingGroup,
+  type RunExecutor,
+} from '../../../backup/site/driver.ts';
+import { ArchipelagoError, type Clock, type ErrorBody, plural, supports } from '../../../base/index.ts';
 import type { Maintenance, Survey } from '../../../cluster/backup-worker-methods.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
-import { ranOutOfSpace } from '../repeat.ts';
-import { isTransient, RETRY, type ScheduledRun } from '../run.ts';
+import { hasOnlyVolumeErrors, ranOutOfSpace } from '../repeat.ts';
+import type { ScheduledRun } from '../run.ts';
 import { groupsOf, refuseOversized, volumesOf } from '../selection.ts';
 import { backupSnapshotsOf, reconcileBases } from './bases.ts';
 import { WorkerPool } from './pool.ts';
@@ -15,35 +23,48 @@ const REMEDIES = [{ keepsInterrupted: true }, { keepsInterrupted: false }];
 
 /** A single volume, or those that share a group snapshot. */
 type Group = readonly VolumeRecord[];
+type Outcome = GroupOutcome<VolumeRecord>;
 
 export async function runBackups(run: ScheduledRun, term: number): Promise<void> {
   const backups = new BackupRun(run, term);
   await backups.perform().finally(() => backups.pool.close());
 }
 
-class BackupRun {
+class BackupRun implements RunExecutor<VolumeRecord> {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** The pool applies the schedule's limit. */
+  readonly parallel = Infinity;
+  readonly groups: readonly Outcome[];
   readonly pool: WorkerPool;
   private readonly run: ScheduledRun;
   private readonly volumes: readonly VolumeRecord[];
   private readonly bases: readonly VolumeRecord[];
   /** By volume, as of its last backup. */
   private readonly mappedBytes: ReadonlyMap<VolumeRecord['originId'], number>;
-  /** The groups without a complete backup, each with the errors of its last attempt. */
-  private readonly pending: Map<Group, Map<VolumeRecord, ErrorBody>>;
-  private readonly finished: Group[] = [];
+  private readonly wasFull: boolean;
+  /** The volumes that earlier attempts have stored. */
+  private surveyed = 0;
+  /** For the progress only. */
+  private done = 0;
   private phase = 'listing';
   private targetKey = '';
 
   constructor(run: ScheduledRun, term: number) {
     const { cluster, schedule, signal } = run;
     this.run = run;
+    this.clock = cluster.clock;
+    this.signal = signal;
+    this.wasFull = run.repeated !== null && ranOutOfSpace(run.repeated);
     this.volumes = volumesOf(cluster.registry, schedule);
     this.bases = backupSnapshotsOf(cluster.registry, this.volumes);
     this.mappedBytes = new Map(
       this.bases.map((base) => [base.originId, (base.root?.blocks ?? 0) * base.blockSizeBytes]),
     );
     const groups = groupsOf(this.volumes, schedule.groupBy);
-    this.pending = new Map(groups.map((group) => [group, new Map()]));
+    // The largest start first, so that none of them is left alone at the end. But in a full target, a large volume
+    // must not take the space of many small ones.
+    this.groups = groups.map(pendingGroup).sort((a, b) => (this.wasFull ? 1 : -1) * this.compareSizes(a, b));
     // A repeat has few volumes, and needs neither many workers nor a listing of all chunks.
     const part = Math.max(0, 1 - (run.repeated?.succeeded ?? 0) / (this.volumes.length || 1));
     const chunks = (part * this.bytesOf(this.volumes)) / (schedule.chunkBytes ?? USUAL_CHUNK_BYTES);
@@ -56,24 +77,33 @@ class BackupRun {
   }
 
   async perform(): Promise<void> {
-    const { run, pool } = this;
+    const { run } = this;
     const { outcome, repeated } = run;
     // These counts stand if the target is down.
     for (const count of ['succeeded', 'failed', 'pruned'] as const) outcome[count] = repeated?.[count] ?? 0;
     this.show();
     await this.survey();
-    const surveyed = outcome.succeeded;
-    const hasBegun = (await this.writeCatalog('beginCatalog')).length === 0;
-    await this.backUp();
-    pool.shrink();
-    // A volume that keeps failing must not cost a pass over the whole target each hour.
-    const hasOnlyVolumeErrors = repeated?.failures.every(({ volume }) => volume !== null) && repeated.failed > 0;
-    const isUnchanged = surveyed === repeated?.succeeded && surveyed === outcome.succeeded;
-    if (hasOnlyVolumeErrors && outcome.failed > 0 && isUnchanged) return;
-    const failures = hasBegun ? [] : [...(await this.writeCatalog('beginCatalog'))];
-    if (failures.every(({ volume }) => volume !== null)) failures.push(...(await this.writeCatalog('finishCatalog')));
+    const failures = await driveRun<VolumeRecord>(this).finally(() => this.record(this.groups));
+    if (failures === null) return;
     for (const { volume, error } of failures) run.recordFailure(volume, ArchipelagoError.fromBody(error));
     await this.maintain();
+  }
+
+  /** Records the errors of those of these groups that have failed, and derives the counts from all groups. */
+  private record(groups: readonly Outcome[]): void {
+    const { run } = this;
+    run.outcome.succeeded = this.count('stored');
+    run.outcome.failed = this.count('failed');
+    for (const { errors } of groups.filter(({ state }) => state === 'failed'))
+      for (const [{ name }, error] of errors) run.recordFailure(name, ArchipelagoError.fromBody(error));
+  }
+
+  private count(state: Outcome['state']): number {
+    return this.groups.reduce((sum, group) => sum + (group.state === state ? group.members.length : 0), 0);
+  }
+
+  private compareSizes(a: Outcome, b: Outcome): number {
+    return this.bytesOf(a.members) - this.bytesOf(b.members);
   }
 
   private bytesOf(volumes: Group): number {
@@ -84,11 +114,10 @@ class BackupRun {
   }
 
   private show(phase = this.phase): void {
-    const { job, outcome, outage } = this.run;
-    const done = outcome.succeeded + outcome.failed;
+    const { job, outage } = this.run;
     this.phase = phase;
     job.progress = {
-      done,
+      done: this.done,
       total: this.volumes.length,
       unit: 'volumes',
       phase,
@@ -97,83 +126,63 @@ class BackupRun {
   }
 
   private async survey(): Promise<void> {
-    const { run, pending } = this;
+    const { run } = this;
     const { registry } = run.cluster;
     const survey = await this.pool.perform('survey', {});
     const isFinished = finishedIn(survey);
-    run.outcome.succeeded = run.outcome.failed = 0;
-    for (const group of pending.keys()) if (isFinished(group)) this.finish(group, group);
+    for (const group of this.groups) if (isFinished(group.members)) group.state = 'stored';
+    this.done = this.surveyed = this.count('stored');
+    this.record([]);
     const bases = await run.retry(() => reconcileBases(run, this.bases, survey));
     this.targetKey = bases.key;
     if (supports(registry.level, 'scheduleOptions')) run.outcome.bases = bases;
   }
 
-  private finish(group: Group, members: Group): void {
-    this.pending.delete(group);
-    this.finished.push(members);
-    this.run.outcome.succeeded += members.length;
+  async backUp(members: Group) {
+    const { pool, targetKey } = this;
+    this.show('backing up');
+    try {
+      refuseOversized(members, this.run.schedule.groupBy);
+      const input = { ids: members.map(({ id }) => id), targetKey };
+      return await pool.perform('backUp', input, ownerOf(this.existing(members)));
+    } catch (error) {
+      // The failure of the whole pool is recorded once.
+      if (pool.failure !== null) throw pool.failure;
+      return [ArchipelagoError.from(error, 'backing up').toBody()];
+    }
+  }
+
+  onStored({ members }: Outcome): void {
+    this.done += members.length;
     this.show();
   }
 
-  private async backUp(): Promise<void> {
-    const { run, pending, pool } = this;
-    const { signal, cluster } = run;
-    const failedWith = (test: (error: ErrorBody) => boolean) =>
-      pool.failure === null
-        ? [...pending].flatMap(([group, errors]) => ([...errors.values()].some(test) ? [group] : []))
-        : [];
-    const wasFull = run.repeated !== null && ranOutOfSpace(run.repeated);
-    // The largest start first, so that none of them is left alone at the end. But in a full target, a large volume
-    // must not take the space of many small ones.
-    const smallestFirst = (a: Group, b: Group) => this.bytesOf(a) - this.bytesOf(b);
-    await this.attempt([...pending.keys()].sort(wasFull ? smallestFirst : (a, b) => smallestFirst(b, a)));
-    await retryUntil({ ...RETRY, clock: cluster.clock, signal }, async () => {
-      await this.attempt(failedWith(isTransient));
-      return failedWith(isTransient).length === 0;
-    });
+  async *remedy(): AsyncIterable<Outcome[]> {
+    const { outcome } = this.run;
     const remedies = [...REMEDIES];
-    while (failedWith(isFull).length > 0) {
-      const { pruned } = run.outcome;
+    while (failedWith(this.groups, isFull).length > 0) {
+      const { pruned } = outcome;
       const isLast = remedies.length === 0;
       // What the last attempt has sent must not leave the target full for other backups.
-      if (!(await this.freeSpace(isLast ? REMEDIES.slice(0, 1) : remedies)) || isLast) break;
+      if (!(await this.freeSpace(isLast ? REMEDIES.slice(0, 1) : remedies)) || isLast) return;
       // A repeat that has pruned no backup has only freed what it has sent itself.
-      if (wasFull && run.outcome.pruned === pruned) break;
-      await this.attempt(failedWith(isFull).sort(smallestFirst));
+      if (this.wasFull && outcome.pruned === pruned) return;
+      yield failedWith(this.groups, isFull).sort((a, b) => this.compareSizes(a, b));
     }
-    for (const [group, errors] of pending) {
-      run.outcome.failed += this.existing(group).length;
-      for (const [{ name }, error] of errors) run.recordFailure(name, ArchipelagoError.fromBody(error));
-    }
+  }
+
+  conclude(): boolean {
+    const { pool, surveyed } = this;
+    const { repeated } = this.run;
     if (pool.failure !== null) throw pool.failure;
+    pool.shrink();
+    this.done += this.count('failed');
+    // A volume that keeps failing must not cost a pass over the whole target each hour.
+    if (repeated === null || !hasOnlyVolumeErrors(repeated) || this.count('failed') === 0) return true;
+    return surveyed !== repeated.succeeded || surveyed !== this.count('stored');
   }
 
-  private async attempt(groups: readonly Group[]): Promise<void> {
-    this.show('backing up');
-    await Promise.all(groups.map((group) => this.attemptGroup(group)));
-    this.run.signal.throwIfAborted();
-  }
-
-  private async attemptGroup(group: Group): Promise<void> {
-    const members = this.existing(group);
-    if (members.length === 0) return this.finish(group, members);
-    const outcomes = await this.assign(members).catch((error: unknown) => [
-      ArchipelagoError.from(error, 'backing up').toBody(),
-    ]);
-    const errors = new Map(outcomes.flatMap((error, place) => (error ? [[members[place]!, error] as const] : [])));
-    if (errors.size === 0) return this.finish(group, members);
-    // The failure of the whole pool is recorded once.
-    if (this.pool.failure === null) this.pending.set(group, errors);
-    if (this.existing(group).length < members.length) await this.attemptGroup(group);
-  }
-
-  private async assign(group: Group) {
-    refuseOversized(group, this.run.schedule.groupBy);
-    return this.pool.perform('backUp', { ids: group.map(({ id }) => id), targetKey: this.targetKey }, ownerOf(group));
-  }
-
-  /** A volume that was removed meanwhile no longer belongs to the schedule. */
-  private existing(group: Group): VolumeRecord[] {
+  existing(group: Group): VolumeRecord[] {
     return group.flatMap(({ id }) => this.run.cluster.registry.byId(id) ?? []);
   }
 
@@ -195,7 +204,7 @@ class BackupRun {
   }
 
   /** Returns its failures. They must not prevent the backups of volumes, or the pruning. */
-  private async writeCatalog(step: 'beginCatalog' | 'finishCatalog') {
+  async writeCatalog(step: CatalogStep) {
     const { run, pool, targetKey } = this;
     if (!supports(run.cluster.registry.level, 'siteBackups')) return [];
     const remedies = [...REMEDIES];
@@ -232,17 +241,16 @@ class BackupRun {
 
   /** A new backup can inherit damage that only the verification finds. The repeat of the run repairs it. */
   private failUnrestorable(restorable: ReadonlySet<string>): void {
-    const { run } = this;
     const error = new ArchipelagoError('corrupt', 'the new backup is damaged or missing in the target', {
       hint: 'check the storage of the target; the next attempt sends the damaged chunks again',
     });
-    for (const group of this.finished) {
-      const lacking = this.existing(group).filter(({ id }) => !restorable.has(String(id)));
-      if (lacking.length === 0) continue;
-      run.outcome.succeeded -= group.length;
-      run.outcome.failed += group.length;
-      for (const { name } of lacking) run.recordFailure(name, error);
+    const stored = this.groups.filter(({ state }) => state === 'stored');
+    for (const group of stored) {
+      const lacking = this.existing(group.members).filter(({ id }) => !restorable.has(String(id)));
+      group.errors = new Map(lacking.map((volume) => [volume, error.toBody()]));
+      if (lacking.length > 0) group.state = 'failed';
     }
+    this.record(stored);
   }
 
   private recordErrors({ isSuspended, errors }: Maintenance): void {

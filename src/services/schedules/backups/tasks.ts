@@ -1,6 +1,7 @@
 /** The tasks of a backup worker. Each manifest names its schedule and run, so the target records what is done. */
 import { targetKeyOf } from '../../../backup/bases.ts';
 import { backUpGroup } from '../../../backup/batch.ts';
+import { completeGroups } from '../../../backup/groups.ts';
 import { listHeaders } from '../../../backup/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
@@ -8,7 +9,6 @@ import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
-import { completeGroups } from './expiry.ts';
 import { headersOfRun, maintain } from './maintenance.ts';
 import type { WorkerContext } from './methods.ts';
 

@@ -6,7 +6,8 @@ const identityOf = (letter: string) => ({ clusterId: letter < 'a' ? 'other' : 'o
 
 /**
  * An id starts with the volume, in uppercase for another cluster, and the run. These may follow: `t` for another
- * schedule of the same name, `-` for none, `g1` for a group of two, `<A` for the source of a restore, `!` for damage.
+ * schedule of the same name, `-` for none, `g1` for a group of two, `<A` for the source of a restore, `!` for damage,
+ * `?` for a backup of damaged data.
  */
 function backupOf(id: string): ScheduledBackup {
   const [, volume, day, schedule = 's', group, source] = /^(\w)(\d)([t-])?(g\d)?(?:<(\w))?/.exec(id)!;
@@ -14,6 +15,7 @@ function backupOf(id: string): ScheduledBackup {
   return {
     ...{ id, clusterId, volumeId, snapshotAt: dayOf(day!) },
     schedule: schedule === '-' ? null : { id: schedule, name: 'nightly', run: dayOf(day!) },
+    sourceDamage: id.endsWith('?') ? 'damaged' : undefined,
     group: group ? { id: group, members: 2 } : null,
     settings: { restoredFrom: source ? identityOf(source) : null },
   };
@@ -41,7 +43,10 @@ it.each([
   ['neither manual backups nor those of another schedule', 'a1- a1t a1 a2t a3- a5', ''],
   ['one of two backups of a run, which count as one', "a3 a5 a5'", 'a5'],
   ['the damaged one of those', 'a3 a3! a5', 'a3!'],
-  ['by the order of the runs, whatever the clocks of the leaders', 'a5 a3 a2', 'a2'],
+  ['by the order of the runs, whatever the clocks of the leaders', 'a9 a1 a5', 'a9'],
+  ['not the last backup of good data', 'a1 a2 a3? a4? a5?', 'a1 a3?'],
+  ['backups of damaged data if there are no others', 'a3? a4? a5?', 'a3?'],
+  ['no member of the last group with good data', 'a1g1 b1g1 a3g3 b3g3? a5g5 b5g5?', ''],
   ['nothing of later runs', 'a3 a5 a6 a7 a8', ''],
   ['not the last good backup', 'a1 a2 a3! a4! a5!', 'a1 a3!'],
   ['nothing of a volume without a good backup', 'a3! a4! a5!', ''],
@@ -77,6 +82,10 @@ it('keeps the source of a restored volume, even if an earlier restore of it was 
 
 it("expires a removed volume's backups on request, once the newest is old enough", () => {
   expect(expired('a1 x1 x2 y1 y4 Z1 v1 w1 b5<w', false, { keepRemovedDays: 2 })).toBe('x1 x2');
+});
+
+it('does not wait for the wrong date of a removed volume', () => {
+  expect(expired('x9 a1 y8 a5', false, { keepRemovedDays: 2 })).toBe('x9');
 });
 
 it('adopts only the catalogs of a cluster that has not run since the restore', () => {

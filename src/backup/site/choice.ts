@@ -1,0 +1,108 @@
+/**
+ * Chooses the backup from which each volume of a site returns: its newest one, unless that has damaged data or would
+ * split a group. Retention keeps what this choice needs.
+ */
+import { z } from 'zod';
+import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import { completeGroups, groupKeyOf, hasGoodData } from '../groups.ts';
+import type { Header } from '../manifest.ts';
+import { describeDated } from '../order-doubts.ts';
+import { ACCOUNT_LABEL } from '../volumes/labels.ts';
+import type { RestoreSource } from './source.ts';
+
+export interface Candidates {
+  readonly description: VolumeDescription;
+  /** Oldest first, and not empty. */
+  readonly backups: readonly Header[];
+}
+
+export interface Choice {
+  readonly header: Header;
+  readonly warnings: readonly string[];
+  /** True if the volume's group has no backup from one instant. */
+  readonly isSplit: boolean;
+}
+
+const groupingSchedule = z.object({
+  target: z.object({}),
+  groupBy: z.string(),
+  labels: z.record(z.string(), z.string()),
+});
+
+const SPLIT = 'not all volumes of its group return from the same instant';
+
+/** Returns the choices by volume id. */
+export function chooseBackups(volumes: readonly Candidates[], source: RestoreSource): Map<string, Choice> {
+  const isUsable = (header: Header) => hasGoodData(header) || source.acceptsLoss || source.requested.has(header);
+  const chosen = new Map(volumes.map((each) => [each, each.backups.findLast(isUsable) ?? each.backups.at(-1)!]));
+  const headersOf = (members: readonly Candidates[]) => members.map((member) => chosen.get(member)!);
+  const isApart = (members: readonly Candidates[]) => new Set(headersOf(members).map(groupKeyOf)).size > 1;
+  const groups = findGroups(chosen, source);
+  // A later backup of each single member, as before a planned move, is not given up for an older group.
+  const enforced = groups.filter((members) => {
+    const singles = headersOf(members).filter(({ group }) => !group);
+    return singles.length < members.length && !singles.some((header) => source.requested.has(header));
+  });
+  for (const members of enforced)
+    if (isApart(members))
+      for (const [member, header] of bestInstantOf(members, isUsable, source)) chosen.set(member, header);
+  const [apart, split] = [new Set(groups.filter(isApart).flat()), new Set(enforced.filter(isApart).flat())];
+  const whole = new Set(completeGroups([...chosen.values()]).flat());
+  return new Map(
+    Array.from(chosen, ([volume, header]) => {
+      const newest = volume.backups.at(-1)!;
+      const reason = isUsable(newest) ? 'would split its group' : 'has damaged data';
+      const warnings = [
+        ...(header === newest ? [] : [`it returns as of ${header.snapshotAt}: ${describeDated(newest)} ${reason}`]),
+        ...(apart.has(volume) || !whole.has(header) ? [SPLIT] : []),
+      ];
+      return [volume.description.id, { header, warnings, isSplit: split.has(volume) }];
+    }),
+  );
+}
+
+/** Returns the groups of the backup schedules, and those of which another group backup has stopped halfway. */
+function findGroups(chosen: ReadonlyMap<Candidates, Header>, { runs }: RestoreSource): Candidates[][] {
+  const volumes = [...chosen.keys()];
+  const schedules = new Map(runs.flatMap(({ catalog }) => catalog.schedules).map((each) => [each.name, each]));
+  const grouping = [...schedules.values()].flatMap((each) => groupingSchedule.safeParse(each).data ?? []);
+  const groups = grouping.flatMap(({ groupBy, labels: wanted }) => {
+    const isMember = ({ description: { labels } }: Candidates) =>
+      Object.hasOwn(labels, groupBy) &&
+      labels[groupBy] !== '' &&
+      Object.entries(wanted).every(([key, value]) => labels[key] === value);
+    const keyOf = ({ description: { labels } }: Candidates) => `${labels[ACCOUNT_LABEL] ?? ''}\n${labels[groupBy]}`;
+    return [...Map.groupBy(volumes.filter(isMember), keyOf).values()];
+  });
+  const grouped = new Set(groups.flat());
+  const others = new Map(volumes.filter((each) => !grouped.has(each)).map((each) => [each.description.id, each]));
+  const complete = completeGroups([...others.values()].flatMap(({ backups }) => backups.filter(({ group }) => group)));
+  const byMember = new Map(complete.flatMap((members) => members.map((header) => [header, members] as const)));
+  const unscheduled = new Set<Header[]>();
+  for (const volume of others.values()) {
+    const newest = volume.backups.at(-1)!;
+    const last = volume.backups.findLast((header) => byMember.has(header));
+    if (newest.group && last && (last !== newest || chosen.get(volume) !== newest))
+      unscheduled.add(byMember.get(last)!);
+  }
+  return [...groups, ...Array.from(unscheduled, (members) => members.map(({ volumeId }) => others.get(volumeId)!))];
+}
+
+/** Prefers the group snapshot with the most members, then one with good data, and then the newest. */
+function bestInstantOf(members: readonly Candidates[], isUsable: (header: Header) => boolean, source: RestoreSource) {
+  const pairs = members.flatMap((member) =>
+    member.backups.filter(({ group }) => group).map((header) => [member, header] as const),
+  );
+  const instants = Array.from(Map.groupBy(pairs, ([, header]) => groupKeyOf(header)).values(), (same) => {
+    const headers = new Map(same);
+    return { headers, isGood: [...headers.values()].every(isUsable), sample: same[0]![1] };
+  });
+  instants.sort(
+    (a, b) =>
+      a.headers.size - b.headers.size ||
+      Number(a.isGood) - Number(b.isGood) ||
+      source.timeline.compareData(a.sample, b.sample),
+  );
+  const { headers } = instants.at(-1)!;
+  return headers.size > 1 ? headers : [];
+}

@@ -1,0 +1,70 @@
+/** The order of runs and backups under wrong clocks. */
+import { expect, it } from 'vitest';
+import { listBackups } from '../../../src/backup/list.ts';
+import { history } from './history.ts';
+import { at, idOf } from './support.ts';
+
+const FUTURE = 1_000_000;
+
+it.each(['new new new', 'old old old', 'old new old', 'new old new'])(
+  'orders runs by versions %s',
+  async (versions) => {
+    const { site, run, runs, restored, latest, prune } = history();
+    const isOld = versions.split(' ').map((version) => version === 'old');
+    await run(FUTURE, { isOld: isOld[0]! });
+    await run(5, { isOld: isOld[1]! });
+    await run(1, { isOld: isOld[2]!, covered: [1, 3] });
+    expect([await runs(), await restored(), await latest()]).toEqual([[FUTURE, 5, 1], [1, 1], [1]]);
+    const { removedVolumes, warnings } = await site.contents();
+    expect([removedVolumes, warnings[0]!.includes('in doubt')]).toEqual([1, isOld[2]]);
+    for (const hour of [FUTURE, 5, 1])
+      for (const request of [{ run: idOf(hour) }, { at: at(hour) }, { at: at(hour + 0.25) }, { at: at(hour + 1) }])
+        expect(await restored(request)).toEqual([hour, hour]);
+    await prune({ keep: 2 });
+    expect(await runs()).toEqual([5, 1]);
+  },
+);
+
+it('orders runs without volumes, and refuses to guess among those of an older version', async () => {
+  const { site, run, runs } = history();
+  for (const hour of [FUTURE, 5]) await run(hour, { covered: [], isOld: true });
+  await expect(site.contents()).rejects.toThrow(`run ${idOf(FUTURE)} of ${at(FUTURE)} is dated in the future`);
+  expect((await site.contents({ run: idOf(5) })).site?.view.id).toBe(idOf(5));
+  for (const hour of [7, 6]) await run(hour, { covered: [] });
+  expect(await runs()).toEqual([5, FUTURE, 7, 6]);
+  expect((await site.contents()).site?.view.id).toBe(idOf(6));
+});
+
+it('lists the backup of an old snapshot last, but does not take it for the latest', async () => {
+  const { context, backUp, latest, restored } = history();
+  await backUp(FUTURE, 1);
+  await backUp(2, 1);
+  await backUp(3, 1, { snapshotId: '5', snapshotName: 'v1@old', snapshotAt: at(1) });
+  expect((await listBackups(context)).backups.at(-1)!.snapshotName).toBe('v1@old');
+  expect([await latest(), await restored(), await restored({ at: at(1) })]).toEqual([[2], [2], [3]]);
+});
+
+it('selects a backup by its time without the fraction of a second', async () => {
+  const { backUp, restored } = history();
+  await backUp(1, 1);
+  await backUp(2, 1, { snapshotAt: at(2).replace('.000', '.700') });
+  await backUp(3, 1);
+  expect(await restored({ at: at(2) })).toEqual([2]);
+});
+
+it('orders by dates what an older version has written around a rollback of its cluster', async () => {
+  const { backUp, latest } = history();
+  for (const [hour, snapshotId] of ['4', '5', '4'].entries())
+    await backUp(hour + 5, 1, { snapshotId, nextVolumeId: undefined });
+  expect(await latest()).toEqual([7]);
+  await backUp(1, 1);
+  expect(await latest()).toEqual([1]);
+});
+
+it('does not take an unreadable manifest for older than a run from the future', async () => {
+  const { site, run, latest } = history();
+  await run(FUTURE);
+  site.files.files.set(`manifests/${idOf(9)}`, Buffer.from('damaged'));
+  await expect(site.contents()).rejects.toThrow('may be the newest');
+  await expect(latest()).rejects.toThrow('may be the latest');
+});
