@@ -1,7 +1,7 @@
 /** Keeps the failure of one item with that item, in background work that visits many. */
 import { ArchipelagoError, type ErrorCode } from '../base/index.ts';
 
-/** These concern the store or the cluster, so the next item would fail too. */
+/** These concern the store or the cluster, so the next item would fail too. One unreadable page is `corrupt`. */
 const SHARED_CODES: readonly ErrorCode[] = [
   'unavailable',
   'timeout',

@@ -1,5 +1,5 @@
 /** The keys of a table as of its last checkpoint: pages in the store, read on demand. */
-import { ArchipelagoError, BoundedMap, type PageRef } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, type ErrorCode, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type BloomFilter, hashOf } from './core/bloom-filter.ts';
@@ -64,9 +64,9 @@ export class KeyTree {
     return new KeyTree(this.store, this.cache, root, this.known);
   }
 
-  /** Fails with `corrupt` if the page is damaged or missing. */
+  /** Fails with `corrupt` if the page is damaged, missing or unreadable. */
   async page(ref: PageRef): Promise<TablePage> {
-    const bytes = await this.cache.read(this.store, ref).catch(missingAsCorrupt);
+    const bytes = await this.cache.read(this.store, ref).catch((error) => this.readAgain(ref, error));
     let page = this.known.pages.get(bytes);
     if (page === undefined) {
       page = new TablePage(ref, bytes);
@@ -77,7 +77,16 @@ export class KeyTree {
 
   /** Like `page`, for a leaf that a checkpoint is about to replace. */
   async pageOnce(ref: PageRef): Promise<TablePage> {
-    return new TablePage(ref, await this.cache.readOnce(this.store, ref).catch(missingAsCorrupt));
+    return new TablePage(ref, await this.cache.readOnce(this.store, ref).catch((error) => this.readAgain(ref, error)));
+  }
+
+  /** An I/O error is damage of one page only if it recurs while the store still reads the root. */
+  private async readAgain(ref: PageRef, error: unknown): Promise<Uint8Array> {
+    if (!hasCode(error, 'io-error') || this.root === null) throw hasCode(error, 'not-found') ? damaged(error) : error;
+    await this.store.readPage(this.root.generation, this.root.sequence).catch(() => Promise.reject(error));
+    return this.cache.readOnce(this.store, ref).catch((again: unknown) => {
+      throw hasCode(again, 'io-error') || hasCode(again, 'not-found') ? damaged(again) : again;
+    });
   }
 
   /**
@@ -154,10 +163,11 @@ export class KeyTree {
   }
 }
 
+const hasCode = (error: unknown, code: ErrorCode): boolean => error instanceof ArchipelagoError && error.code === code;
+
 /** A client would take `not-found` to mean that its object does not exist. */
-function missingAsCorrupt(error: unknown): never {
-  if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
-  throw new ArchipelagoError('corrupt', `the object index is damaged: ${error.message}`, {
+function damaged(error: unknown): ArchipelagoError {
+  return new ArchipelagoError('corrupt', `the object index is damaged: ${(error as Error).message}`, {
     cause: error,
     hint: DAMAGE_HINT,
   });

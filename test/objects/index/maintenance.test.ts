@@ -1,6 +1,6 @@
 /** The damage of one account stops no background work for another, and is reported. */
 import { beforeEach, expect, it, vi } from 'vitest';
-import { collect, silentLog } from '../../../src/base/index.ts';
+import { ArchipelagoError, collect, silentLog } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { storedAccounts } from '../../../src/objects/backup/source.ts';
 import { bareEntry } from '../../../src/objects/codec.ts';
@@ -92,16 +92,38 @@ it('lifecycle rules pass a damaged object of their bucket, and a damaged record 
   expect([await node.stat('z'), failing()]).toEqual([null, ['lifecycle 2 demo']]);
 });
 
-it('lifecycle rules and the scan of the scrub pass a lost page, at which other scans fail', async () => {
+/** Moves the index to a node with an empty cache. Returns the page of object `c`, and the spy on page reads. */
+async function reopenWithPages() {
   // Each of these records fills a page.
   for (const name of 'abcde') await node.put(name, { contentType: 'x'.repeat(40_000) });
   await table().checkpoint();
   const root = await table().tree.page(table().tree.root!);
   const { generation, sequence } = root.child(root.rowFor('odemo\0box\0c'));
   await node.owner.release();
-  await cluster.store.remove('page', [{ generation, index: sequence }]);
   node = cluster.start('b', Infinity, { pageCache: new PageCache() });
-  const scan = (skipsDamage: boolean) => node.owner.handle('scanContents', { from: '', limit: 9, skipsDamage });
+  const read = cluster.store.readPage.bind(cluster.store);
+  return { generation, sequence, read, reads: vi.spyOn(cluster.store, 'readPage') };
+}
+
+const scan = (skipsDamage: boolean) => node.owner.handle('scanContents', { from: '', limit: 9, skipsDamage });
+const EIO = new ArchipelagoError('io-error', 'EIO');
+
+it('neither an outage of the store nor one failed read counts as damage', async () => {
+  const { read, reads } = await reopenWithPages();
+  await node.stat('a');
+  reads.mockRejectedValue(EIO);
+  await expect(scan(true)).rejects.toMatchObject({ code: 'io-error' });
+  reads.mockImplementation(read).mockRejectedValueOnce(EIO);
+  expect((await scan(false)).contents).toHaveLength(5);
+});
+
+it.each(['lost', 'unreadable'])('only lifecycle rules and the scrub pass a page that is %s', async (fault) => {
+  const { generation, sequence, read, reads } = await reopenWithPages();
+  if (fault === 'lost') await cluster.store.remove('page', [{ generation, index: sequence }]);
+  else
+    reads.mockImplementation((...name) =>
+      name[0] === generation && name[1] === sequence ? Promise.reject(EIO) : read(...name),
+    );
   await expect(scan(false)).rejects.toMatchObject({ code: 'corrupt' });
   expect(await scan(true)).toMatchObject({ contents: { length: 4 }, unreadable: [{ name: 'c' }] });
   await expireByRule(CONTAINER);
