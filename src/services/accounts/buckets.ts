@@ -20,7 +20,7 @@ const INDEX_TIMEOUT_MS = 10_000;
 
 export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
   const { registry, clock } = cluster;
-  const flagsOf = publicFlags(files, clock, INDEX_TIMEOUT_MS);
+  const flagsOf = publicFlags(files, cluster, INDEX_TIMEOUT_MS);
 
   /** Returns null if the cluster has no object index: a request would create it. */
   async function readIndex<Result>(subject: string, read: () => Promise<Result>): Promise<Result | null> {

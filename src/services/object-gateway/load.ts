@@ -16,10 +16,10 @@ const LOOKUPS_MS = 500;
 const MIN_SHARE_MS = 250;
 const SHARE_MS_PER_NODE = 15;
 
-type LoadCluster = Pick<ClusterAccess, 'clock' | 'members' | 'atNodes' | 'now' | 'registry'>;
+type LoadCluster = Pick<ClusterAccess, 'clock' | 'log' | 'members' | 'atNodes' | 'now' | 'registry'>;
 
 export function objectLoadHandlers(cluster: LoadCluster, files: IndexCaller) {
-  const flagsOf = publicFlags(files, cluster.clock, LOOKUPS_MS);
+  const flagsOf = publicFlags(files, cluster, LOOKUPS_MS);
   const shared = new Map<TrafficOrder, Promise<Required<ObjectLoadView>>>();
   return {
     async objectLoad({ query: { limit, sort } }, { principal }) {

@@ -19,6 +19,7 @@ async function setUp() {
   const files = vi.fn((name: 'look', request: never) => world.core.index[name](request));
   const cluster = {
     clock,
+    log: { warn: vi.fn() },
     registry: { tokenSecret: 'secret' },
     now: () => '',
     members: () => ['n1', 'n2', 'n3', 'n4'],
@@ -33,7 +34,7 @@ async function setUp() {
   const ended = (count: number) =>
     vi.waitUntil(() => monitor.ended.requests === count, { interval: 1, timeout: 10_000 });
   const get = async (path: string) => (await fetch(world.endpoint + path)).text();
-  return { ...world, clock, monitor, files, load, ended, get };
+  return { ...world, log: cluster.log, clock, monitor, files, load, ended, get };
 }
 
 it('counts a request for its user or for the account that admits it, and shows buckets only to admins', async () => {
@@ -78,6 +79,16 @@ it('marks a bucket with a public policy, and does not wait for a stalled index',
   await nextTurn();
   clock.advance(500);
   expect((await stalled).buckets).toMatchObject([{ public: null }]);
+});
+
+it('logs the cause of a failed lookup, but not at each refresh', async () => {
+  const { anna, clock, files, log, ended, load } = await setUp();
+  await anna.send(new sdk.HeadBucketCommand({ Bucket }));
+  await ended(1);
+  files.mockRejectedValue(new ArchipelagoError('corrupt', 'a damaged page'));
+  for (let count = 0; count < 2; count++, clock.advance(1000)) await load();
+  expect(files).toHaveBeenCalledTimes(2);
+  expect(log.warn.mock.calls).toMatchObject([[{ bucket: 'demo/bucket', error: 'a damaged page' }, expect.any(String)]]);
 });
 
 it('counts no failure that a tenant can provoke', async () => {
