@@ -14,7 +14,7 @@ export const SLICE_MS = 0.25;
 export const ACTIVE_MS = 5000;
 
 /** The light tasks of a tenant that start together, so that they share journal appends and system calls. */
-export const BATCH = { alone: 32, contended: 8 };
+export const BATCH = { alone: 32, contended: 4 };
 
 const RESOLVED = Promise.resolve();
 
@@ -32,6 +32,7 @@ interface Share {
 
 export class FairTurns {
   private readonly clock: Pick<Clock, 'nowMs'>;
+  private readonly parent: FairTurns | undefined;
   private readonly shares = new Map<string | null, Share>();
   private readonly backlogged = new Set<Share>();
   /** The least use among the waiting tenants when this iteration began. A new tenant starts here, and so is next. */
@@ -46,13 +47,15 @@ export class FairTurns {
   private lastTenantMs = Number.NEGATIVE_INFINITY;
   private contendedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Pick<Clock, 'nowMs'>) {
+  /** If only some tenants pass through this queue, `parent` is the one on this event loop that sees all of them. */
+  constructor(clock: Pick<Clock, 'nowMs'>, parent?: FairTurns) {
+    this.parent = parent;
     this.clock = clock;
   }
 
   /** Whether more than one tenant is active. */
   get isContended(): boolean {
-    return this.nowMs < this.contendedUntilMs;
+    return this.parent?.isContended ?? this.nowMs < this.contendedUntilMs;
   }
 
   /**

@@ -6,7 +6,15 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { ArchipelagoError, type Clock, retryUntil } from '../base/index.ts';
-import { type IndexCaller, type IndexRequest, IndexRequests, type ListQuery, listInParts } from '../objects/index.ts';
+import {
+  AccountOverload,
+  type CallOrigin,
+  type IndexCaller,
+  type IndexRequest,
+  IndexRequests,
+  type ListQuery,
+  listInParts,
+} from '../objects/index.ts';
 import {
   Channel,
   type ChannelPeer,
@@ -17,6 +25,7 @@ import {
   toJson,
 } from '../rpc/index.ts';
 import {
+  type ChargedCall,
   INDEX_ROUTER,
   type IndexClientMethods,
   type IndexRouterMethods,
@@ -105,13 +114,14 @@ class Connection<Remote extends MethodTable> {
 
 /** Retries each request while no owner responds. `sender` makes the request ids unique. */
 export function retrying(
-  send: (request: IndexCall) => Promise<unknown>,
+  send: (request: ChargedCall) => Promise<unknown>,
   clock: Clock,
   sender = randomBytes(9).toString('base64url'),
 ): IndexCaller {
-  const requests = new IndexRequests(((name, request) => send({ name, request })) as IndexCaller, clock, sender);
-  const pass = ({ name, request }: IndexCall): Promise<unknown> => {
-    const attempts = requests.begin(name, request);
+  const ask = ((name, request, origin) => send({ name, request, payer: origin?.payer })) as IndexCaller;
+  const requests = new IndexRequests(ask, clock, sender);
+  const pass = ({ name, request }: IndexCall, origin?: CallOrigin): Promise<unknown> => {
+    const attempts = requests.begin(name, request, origin);
     const deadlineMs = clock.nowMs() + TIMEOUT_MS - RETRY_MS;
     const first = attempts.send();
     return first.catch(() => retry(name, attempts, first, deadlineMs));
@@ -126,14 +136,15 @@ export function retrying(
       // Wrapped, because a result of `false` would be retried.
       return (await retryUntil(options, async () => [await (count++ === 0 ? first : attempts.send())]))[0];
     } catch (error) {
-      throw attempts.mayRetry && ArchipelagoError.from(error, name).code === 'stale-epoch' ? noOwner(error) : error;
+      if (attempts.mayRetry && ArchipelagoError.from(error, name).code === 'stale-epoch') throw noOwner(error);
+      throw AccountOverload.restore(error);
     }
   };
-  return ((name, request) => {
-    if (name !== 'objects' && name !== 'containers') return pass({ name, request });
+  return ((name, request, origin) => {
+    if (name !== 'objects' && name !== 'containers') return pass({ name, request }, origin);
     return listInParts(
       (request as { query: ListQuery }).query,
-      (query) => pass({ name, request: { ...request, query } }) as Promise<never>,
+      (query) => pass({ name, request: { ...request, query } }, origin) as Promise<never>,
     );
   }) as IndexCaller;
 }

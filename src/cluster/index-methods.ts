@@ -32,6 +32,14 @@ export interface IndexState extends LeaseNotice {
 
 /** The forwarding node has its own timeout. `IndexRequests` decides whether a request may be retried. */
 const REQUEST = { timeoutMs: Number.POSITIVE_INFINITY };
+export interface ChargedCall extends IndexCall {
+  /** The account whose turn the call uses. Versions before 0.6.0 neither send nor read it. */
+  readonly payer?: string | undefined;
+}
+
+/** Needs an owner that has opened the index, but reads no page and changes nothing. */
+export const INDEX_PROBE = { name: 'keepGenerations', request: { generations: [], released: [] } } satisfies IndexCall;
+
 /** An `IndexCall` and its result, both as JSON, which the data process passes on without parsing. */
 const relay = method<Uint8Array, Uint8Array>(REQUEST);
 const files = method<IndexCall, unknown>(REQUEST);

@@ -22,7 +22,13 @@ import {
 } from '../rpc/index.ts';
 import type { RegistryPort } from '../volume/index.ts';
 import type { IndexChild } from './index-child.ts';
-import { INDEX_CLIENT, INDEX_ROUTER, type IndexClientMethods, type IndexRouterMethods } from './index-methods.ts';
+import {
+  INDEX_CLIENT,
+  INDEX_PROBE,
+  INDEX_ROUTER,
+  type IndexClientMethods,
+  type IndexRouterMethods,
+} from './index-methods.ts';
 import { FILES_SOCKET } from './objects-methods.ts';
 import type { IndexCall } from './protocol.ts';
 
@@ -65,7 +71,7 @@ const TIMEOUT_MS = 10_000;
 const DIAL_TIMEOUT_MS = 1500;
 
 /** Changes nothing. Like every request, it makes a node acquire an index that has no owner. */
-const PROBE = toJson({ name: 'keepGenerations', request: { generations: [], released: [] } } satisfies IndexCall);
+const PROBE = toJson(INDEX_PROBE);
 
 export interface IndexRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;

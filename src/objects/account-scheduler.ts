@@ -5,7 +5,7 @@
  */
 import { ArchipelagoError, type Clock, FairTurns, Windows } from '../base/index.ts';
 import { AccountOverload } from './account-overload.ts';
-import type { IndexCaller, IndexCalls, OnceRequest } from './calls.ts';
+import type { CallOrigin, IndexCaller, IndexCalls, OnceRequest } from './calls.ts';
 
 /** Each kind has its own window, so that an account's downloads wait neither for its listings nor for the journal. */
 export const WINDOWS = {
@@ -18,7 +18,7 @@ export const WINDOWS = {
   longChange: { alone: 8, contended: 2 },
   /** The documents that another thread parses. */
   document: { alone: 2, contended: 1 },
-  /** The chunks that copies read from the store. */
+  /** The chunks that copies and verifications read from the store. */
   chunk: { alone: 32, contended: 4 },
 } as const;
 
@@ -29,6 +29,7 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
   look: 'lookup',
   lookShared: 'lookup',
   findBucket: 'lookup',
+  findLink: 'lookup',
   findVersion: 'lookup',
   findUpload: 'lookup',
   findBlock: 'lookup',
@@ -57,7 +58,7 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
 /** A call that has waited longer is refused, so that it never takes effect long after its authorization. */
 export const MAX_WAIT_MS = 20_000;
 
-/** Returns the account whose records a call concerns, or null if it names none. */
+/** For a call without a payer. Returns the account whose records it concerns, or null if it names none. */
 export function chargedAccount(name: keyof IndexCalls, request: unknown): string | null {
   type Named = { readonly account?: unknown; readonly reader?: { readonly account?: unknown } } | undefined;
   const named = (name === 'once' ? (request as OnceRequest | undefined)?.request : request) as Named;
@@ -88,7 +89,7 @@ export class AccountScheduler {
 
   /** `ask` must make its own retries. */
   schedule(ask: IndexCaller): IndexCaller {
-    return ((name, request) => this.call(ask, name, request as never)) as IndexCaller;
+    return ((name, request, origin) => this.call(ask, name, request as never, origin)) as IndexCaller;
   }
 
   /** `work` must not wait for its client, or for other work of its kind. */
@@ -125,11 +126,12 @@ export class AccountScheduler {
     }
   }
 
-  private async call(ask: IndexCaller, name: keyof IndexCalls, request: never): Promise<unknown> {
-    const account = chargedAccount(name, request);
+  private async call(ask: IndexCaller, name: keyof IndexCalls, request: never, origin?: CallOrigin): Promise<unknown> {
+    const account = origin?.payer ?? chargedAccount(name, request);
     const kind = KINDS[name];
     const isLight = isLightCall(name, request);
-    if (account === null || kind === null) return ask(name, request).finally(() => this.turns.next(account, isLight));
+    if (account === null || kind === null)
+      return ask(name, request, origin).finally(() => this.turns.next(account, isLight));
     const windows = this.windows[kind ?? 'change'];
     const entered = windows.enter(account);
     if (entered !== null) {
@@ -141,7 +143,7 @@ export class AccountScheduler {
       }
     }
     try {
-      return await ask(name, request);
+      return await ask(name, request, origin);
     } catch (error) {
       shareOutage(windows, account, error);
       throw error;

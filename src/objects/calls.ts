@@ -513,7 +513,19 @@ export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCall
 
 export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]>[0];
 type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;
-export type IndexCaller = <Name extends keyof IndexCalls>(name: Name, request: Request<Name>) => Reply<Name>;
+export type IndexCaller = <Name extends keyof IndexCalls>(
+  name: Name,
+  request: Request<Name>,
+  origin?: CallOrigin,
+) => Reply<Name>;
+
+/** The client request that has caused a call. */
+export interface CallOrigin {
+  /** The account whose windows and turns the request uses. */
+  payer: string;
+  /** Prevents the idle timeout, and throws `cancelled` if the client has disconnected. */
+  readonly keepAlive: () => void;
+}
 
 /** The calls of `ObjectCalls` that need no receipt. */
 const REPEATABLE = [
@@ -543,9 +555,10 @@ const REPEATABLE = [
   'convertObject',
 ] satisfies (keyof ObjectCalls)[];
 
+export const OBJECT_CALLS = [...REPEATABLE, ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
+
 /** Returns an `ObjectCalls` that forwards each call to `ask`. */
 export function objectCalls(ask: IndexCaller): ObjectCalls {
-  const names = [...REPEATABLE, ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
-  const calls = names.map((name) => [name, (request: never) => ask(name, request)]);
+  const calls = OBJECT_CALLS.map((name) => [name, (request: never) => ask(name, request)]);
   return Object.fromEntries(calls) as ObjectCalls;
 }

@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import {
+  type CallOrigin,
   CHANGES,
   type Change,
   type Commit,
@@ -37,9 +38,9 @@ export class IndexRequests {
     this.ids = new RequestIds(ask, clock, sender);
   }
 
-  begin(name: keyof IndexCalls, request: unknown): IndexRequest {
-    if (!isChange(name)) return { send: () => this.ask(name, request as never), mayRetry: true };
-    return new ChangeRequest(name, request, this.ask, this.ids);
+  begin(name: keyof IndexCalls, request: unknown, origin?: CallOrigin): IndexRequest {
+    if (!isChange(name)) return { send: () => this.ask(name, request as never, origin), mayRetry: true };
+    return new ChangeRequest(name, request, this.ask, this.ids, origin);
   }
 }
 
@@ -49,6 +50,7 @@ class ChangeRequest implements IndexRequest {
   private readonly request: unknown;
   private readonly ask: IndexCaller;
   private readonly ids: RequestIds;
+  private readonly origin: CallOrigin | undefined;
   /**
    * Null below feature level 4. A request that began without an id never gets one, because its first attempt left no
    * receipt.
@@ -57,7 +59,8 @@ class ChangeRequest implements IndexRequest {
   /** An earlier attempt may have been applied, or may still be. */
   private isRetry = false;
 
-  constructor(name: Change, request: unknown, ask: IndexCaller, ids: RequestIds) {
+  constructor(name: Change, request: unknown, ask: IndexCaller, ids: RequestIds, origin?: CallOrigin) {
+    this.origin = origin;
     this.name = name;
     this.request = request;
     this.ask = ask;
@@ -66,13 +69,16 @@ class ChangeRequest implements IndexRequest {
 
   async send(): Promise<unknown> {
     if (this.id === undefined) this.id = await this.ids.next();
+    // A change that has waited for its window or for an owner must not undo what its client has written since it
+    // disconnected. A posted block undoes nothing, and serves the resumed upload.
+    if (this.name !== 'postBlock') this.origin?.keepAlive();
     return this.id === null ? this.sendWithoutId() : this.sendWithId(this.id);
   }
 
   private async sendWithId(id: string): Promise<unknown> {
     const { name, request, isRetry } = this;
     this.isRetry = true;
-    const response = await this.ask('once', { attempt: { id, isRetry }, name, request });
+    const response = await this.ask('once', { attempt: { id, isRetry }, name, request }, this.origin);
     if (response !== null) return response.result;
     this.ids.dropStamp();
     if (isRetry) {
@@ -91,7 +97,11 @@ class ChangeRequest implements IndexRequest {
     // These fields need feature level 4. Without `inPlace`, the conditions of the request guard the copy.
     const { inPlace: _inPlace, writer: _writer, ...request } = this.request as Partial<Commit>;
     try {
-      return await this.ask(name, (this.isRetry ? request : withoutTombstoneCheck(name, request)) as never);
+      return await this.ask(
+        name,
+        (this.isRetry ? request : withoutTombstoneCheck(name, request)) as never,
+        this.origin,
+      );
     } catch (error) {
       const { code } = ArchipelagoError.from(error, name);
       if (code !== 'unavailable' && code !== 'stale-epoch') this.isRetry = true;

@@ -28,7 +28,7 @@ export type {
   Removed,
   StatResult,
 } from './calls.ts';
-export { LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from './calls.ts';
+export { type CallOrigin, LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from './calls.ts';
 export type { AttributeChange, ObjectAttributes, Retention, Tag } from './core/attributes.ts';
 export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
@@ -98,7 +98,9 @@ export { deleteMany } from './operations/bulk-delete.ts';
 export * from './operations/configurations.ts';
 export * from './operations/containers.ts';
 export {
+  chargeTo,
   confirmAuthorized,
+  coreForRequest,
   enforce,
   isAllowed,
   isFiltered,
@@ -155,7 +157,7 @@ export {
   targetOf,
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
-export { runBulkChange, takeTurn } from './operations/pacing.ts';
+export { type ChargedRequest, pacedChunks, runBulkChange, takeTurn } from './operations/pacing.ts';
 export { abortHashmaps, abortOwnHashmap, listHashmaps } from './operations/pending-uploads.ts';
 export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';

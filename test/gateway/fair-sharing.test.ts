@@ -29,7 +29,7 @@ async function prepare() {
   for (const path of ['busy/box', 'quiet/box']) await request({ method: 'PUT', path });
   for (const path of ['busy/box/a', 'quiet/box/a']) await request({ method: 'PUT', path, body: 'content' });
   await request({ method: 'PUT', path: 'busy/box/large', body: '', headers: { 'x-object-manifest': 'box/a' } });
-  return { request, objects, core, turns: vi.spyOn(scheduler.turns, 'next') };
+  return { request, objects, core, scheduler, turns: vi.spyOn(scheduler.turns, 'next') };
 }
 
 const BULK_DELETE = { method: 'POST', path: 'busy?bulk-delete', body: 'box/missing\n'.repeat(40) };
@@ -109,4 +109,49 @@ test('the hashmap of a range of zeros takes a turn for each block', async () => 
   const { body } = await request({ method: 'GET', path: 'busy/box/static?hashmap' });
   expect(JSON.parse(String(body)).hashes).toEqual(Array(24).fill(ZERO_HASH));
   expect(turns.mock.calls.length).toBeGreaterThan(24);
+});
+
+test('a download of zeros takes a turn for each chunk', async () => {
+  const { request, turns } = await prepare();
+  await request(hashmapOfZeros(2));
+  turns.mockClear();
+  await request({ method: 'GET', path: 'busy/box/zeros' });
+  expect(turns.mock.calls.filter(([account, isLight]) => account === 'busy' && !isLight)).toHaveLength(8);
+});
+
+test('a download of a snapshot takes a turn for each chunk', async () => {
+  const { request, turns } = await prepare();
+  await request({ method: 'GET', path: 'busy/snapshots/monday' });
+  expect(turns.mock.calls).toEqual([['busy']]);
+});
+
+test("verifications read within the account's window", async () => {
+  const { request, scheduler } = await prepare();
+  await request({ ...MANIFEST, body: '[{"path":"/box/a","range":"1-"}]' });
+  const body = String((await request({ method: 'GET', path: 'busy/box/a?hashmap' })).body);
+  const pace = vi.spyOn(scheduler, 'pace');
+  for (const name of ['a', 'static']) await request({ method: 'GET', path: `busy/box/${name}?hashmap&verify` });
+  await request({ method: 'PUT', path: 'busy/box/a?hashmap&verify', body });
+  expect(pace.mock.calls.map(([account]) => account)).toEqual(['busy', 'busy', 'busy']);
+});
+
+test('a long hashmap is parsed in parts, and its missing hashes are listed in parts', async () => {
+  const { request } = await prepare();
+  const hashes = Array.from({ length: 5000 }, (_, place) => String(place).padStart(64, '0'));
+  const body = JSON.stringify({ bytes: hashes.length * BLOCK_BYTES, hashes });
+  const [parse, stringify] = [vi.spyOn(JSON, 'parse'), vi.spyOn(JSON, 'stringify')];
+  onTestFinished(() => void vi.restoreAllMocks());
+  const response = await request({ ...hashmapOfZeros(0), body });
+  const texts = [...parse.mock.calls.map(([text]) => text), ...stringify.mock.results.map(({ value }) => value)];
+  expect(texts.some((text) => text?.length > 300_000)).toBe(false);
+  expect(JSON.parse(String(response.body))).toEqual(hashes);
+  expect(Number(response.headers['content-length'])).toBe(String(response.body).length);
+});
+
+test('the segments of a dynamic manifest count as a long listing', async () => {
+  const { request, scheduler } = await prepare();
+  for (let at = 0; at < 500; at++) await request({ method: 'PUT', path: `busy/box/a${at}`, body: '' });
+  const runLong = vi.spyOn(scheduler, 'runLong');
+  await request({ method: 'HEAD', path: 'busy/box/large' });
+  expect(runLong).toHaveBeenCalledExactlyOnceWith('longListing', 'busy', expect.any(Function));
 });

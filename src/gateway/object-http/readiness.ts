@@ -14,7 +14,7 @@ const READY_URL = /^\/healthcheck\?(.*&)?ready($|[=&])/;
 export interface ReadinessOptions {
   /** Asks the control process why the node cannot serve. */
   readonly nodeProblem: () => Promise<string | null>;
-  /** Reads from the object index, with the retries of any request. */
+  /** Calls the index owner, with retries. It must read no page, whose damage would make all gateways unready. */
   readonly lookUp: () => Promise<unknown>;
   readonly clock: Clock;
 }

@@ -139,7 +139,8 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
 }
 
 function recordFailure(log: Log, record: RequestRecord, error: Error | undefined, event: string): void {
-  if (error === undefined) return;
+  // A client may disconnect at any time.
+  if (error === undefined || (error instanceof ArchipelagoError && error.code === 'cancelled')) return;
   const { method, url, requestId } = record;
   const { code, message, hint } = ArchipelagoError.from(error, 'sending the response');
   // A tenant can break its own large object or reach its own limits, and a full store has its own finding.
@@ -155,7 +156,9 @@ function handle(
   request: HttpRequest,
 ): Promise<HttpResponse> {
   const isPaced = turns !== undefined && account !== null && connections.requestsTo(account) > MAX_UNPACED_REQUESTS;
-  return isPaced ? turns.next(account, true).then(() => handler.handle(request)) : handler.handle(request);
+  if (!isPaced) return handler.handle(request);
+  // Any client can claim the account, so its requests must not queue before those from other addresses.
+  return turns.next(`${account} ${request.address}`, true).then(() => handler.handle(request));
 }
 
 /** Only a client that asks for it gets `102 Processing`: Python's HTTP client takes it for the final response. */
@@ -167,7 +170,7 @@ function keepAliveOf({ socket, headers }: IncomingMessage, response: ServerRespo
     if (nowMs - lastMs < KEEP_ALIVE_MS) return;
     lastMs = nowMs;
     socket.setTimeout(IDLE_TIMEOUT_MS);
-    if (/\bprocessing\b/i.test(String(headers.prefer))) response.writeProcessing();
+    if (!response.headersSent && /\bprocessing\b/i.test(String(headers.prefer))) response.writeProcessing();
   };
 }
 

@@ -107,10 +107,7 @@ function checksummerOf(request: S3Request) {
     create() {
       const running = createChecksum(algorithm);
       return {
-        update(bytes: Uint8Array) {
-          request.keepAlive?.(request.core.clock.nowMs());
-          running.update(bytes);
-        },
+        update: (bytes: Uint8Array) => running.update(bytes),
         digest() {
           checksummer.result = { algorithm, value: running.digest() };
           return checksummer.result;

@@ -71,15 +71,16 @@ export class S3 implements http.ProtocolHandler {
 
   async handle(received: HttpRequest): Promise<HttpResponse> {
     const requestId = `tx${randomUUID().replaceAll('-', '')}`;
+    const objectCore = core.coreForRequest(this.core, received.keepAlive);
     let target: Target | undefined;
     let request: S3Request | undefined;
     let response: HttpResponse;
     try {
       await core.requireObjectFeature(this.core, 's3');
       target = parseTarget(received, this.domain);
-      if (received.method === 'OPTIONS') response = await handlePreflight(received, this.core, target.bucket);
+      if (received.method === 'OPTIONS') response = await handlePreflight(received, objectCore, target.bucket);
       else {
-        request = await this.parse(received, target, requestId);
+        request = await this.parse(objectCore, received, target, requestId);
         response = await dispatch(request);
       }
       if (received.method === 'GET') response = await http.prefetch(response);
@@ -89,7 +90,7 @@ export class S3 implements http.ProtocolHandler {
     const identity = request?.identity ?? null;
     if (received.method === 'OPTIONS') response = withCors(response);
     else if (target !== undefined && received.headers.origin !== undefined)
-      response = await withBucketCors(response, received, this.core, { bucket: target.bucket, identity });
+      response = await withBucketCors(response, received, objectCore, { bucket: target.bucket, identity });
     return {
       user: identity ? `${identity.account}:${identity.user}` : null,
       ...response,
@@ -103,9 +104,15 @@ export class S3 implements http.ProtocolHandler {
     };
   }
 
-  private async parse(request: HttpRequest, target: Target, requestId: string): Promise<S3Request> {
+  private async parse(
+    objectCore: core.ObjectCore,
+    request: HttpRequest,
+    target: Target,
+    requestId: string,
+  ): Promise<S3Request> {
     const authenticated = await authenticate(request, target, this.core, this.domain);
-    return { ...request, ...target, ...authenticated, core: this.core, ownBuckets: this.ownBuckets, requestId };
+    core.chargeTo(objectCore, authenticated.identity?.account);
+    return { ...request, ...target, ...authenticated, core: objectCore, ownBuckets: this.ownBuckets, requestId };
   }
 }
 

@@ -5,7 +5,7 @@ import * as core from '../../objects/index.ts';
 import { withBlanks } from '../object-http/blanks.ts';
 import { conditionsOf, firstHeader, type HttpResponse, json as jsonResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
-import { hasMoreValues } from './json-values.ts';
+import { hasMoreValues, parseFields } from './json-values.ts';
 import { FORMS, formOf } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
 import { pithosHeaders } from './pithos-headers.ts';
@@ -21,6 +21,9 @@ const MAX_LONG_HASHMAPS = 4;
 const MAX_LONG_HASHMAPS_PER_ACCOUNT = 2;
 const VERIFIED_BYTES_PER_BLANK = 64 << 20;
 const CHUNK_BYTES = 64 << 10;
+const HASHES_PER_CHUNK = 1024;
+/** With its quotes and the preceding comma or bracket. */
+const LISTED_HASH_BYTES = 67;
 const BAD_HASHES = 'The field "hashes" of a hashmap must be an array of SHA-256 hashes in hex.';
 /** These headers describe the object's content, and would be wrong for its hashmap. */
 const CONTENT_HEADERS = ['accept-ranges', 'content-encoding', 'content-length'];
@@ -41,7 +44,7 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
   const verifies = request.query.has('verify');
   // Verification costs the client nothing, and serves only a client that can repair the object.
   if (verifies) core.enforce(context, 'write');
-  const chunks = verifies ? verificationText(context.core, object) : hashmapText(context, object);
+  const chunks = verifies ? verificationText(context, object) : hashmapText(context, object);
   const body = withBlanks(chunks, context.core.clock);
   return { status: 200, headers: { ...Object.fromEntries(headers), 'content-type': FORMS.json }, body };
 }
@@ -62,13 +65,14 @@ async function* hashmapText(context: core.ObjectContext, object: core.StoredObje
 }
 
 /** The blanks let a disconnect end the work. */
-async function* verificationText({ data }: core.ObjectCore, object: core.StoredObject): AsyncGenerator<Uint8Array> {
+async function* verificationText(context: core.ObjectContext, object: core.StoredObject): AsyncGenerator<Uint8Array> {
   let [bytes, isAbandoned, blank] = [0, false, Promise.withResolvers<null>()];
-  const verifying = data.verify(object, (verifiedBytes) => {
+  const progress = (verifiedBytes: number) => {
     if (isAbandoned) throw new ArchipelagoError('cancelled', 'the client has disconnected');
     bytes += verifiedBytes;
     if (bytes >= VERIFIED_BYTES_PER_BLANK) blank.resolve(null);
-  });
+  };
+  const verifying = context.core.data.verify(object, progress, (chunks) => core.pacedChunks(context, chunks));
   try {
     while ((await Promise.race([verifying, blank.promise])) === null) {
       [bytes, blank] = [0, Promise.withResolvers()];
@@ -128,11 +132,9 @@ async function readBody({ headers, body }: SwiftRequest, admitLong: () => void):
 
 async function parseHashmap(body: Buffer, context: core.ObjectContext): Promise<core.Hashmap> {
   if (await hasMoreValues(body, MAX_VALUES, context)) throw new core.ObjectError('too-many-blocks');
-  const json = body.toString();
-  await core.takeTurn(context);
   let fields: Record<string, unknown>;
   try {
-    fields = JSON.parse(json) ?? {};
+    fields = await parseFields(body, context);
   } catch {
     throw invalid('The hashmap is not valid JSON.');
   }
@@ -168,7 +170,7 @@ export async function handleBlockUpload(
   if (changing !== undefined) return text(400, `${changing}: an upload of blocks cannot also change the container.`);
   const length = headers['transfer-encoding'] === undefined ? Number(firstHeader(headers, 'content-length')) : null;
   const hashes = await core.postBlocks(objectCore, identity, body!, length, mustBeRequested);
-  if (formOf(request) === 'json') return hashList(202, hashes);
+  if (formOf(request) === 'json') return hashList(202, hashes, { core: objectCore, resource: identity });
   return { status: 202, headers: { 'content-type': FORMS.plain }, body: hashes.map((hash) => `${hash}\n`).join('') };
 }
 
@@ -183,8 +185,17 @@ export async function listHashmaps({ query }: SwiftRequest, context: core.Contai
   );
 }
 
-export function hashList(status: number, hashes: readonly string[]): HttpResponse {
-  return { status, headers: { 'content-type': FORMS.json }, body: JSON.stringify(hashes) };
+export function hashList(status: number, hashes: readonly string[], request: core.ChargedRequest): HttpResponse {
+  const headers = { 'content-type': FORMS.json };
+  if (hashes.length <= HASHES_PER_CHUNK) return { status, headers, body: JSON.stringify(hashes) };
+  async function* chunks() {
+    for (let first = 0; first < hashes.length; first += HASHES_PER_CHUNK) {
+      await core.takeTurn(request);
+      yield Buffer.from(`${first === 0 ? '[' : ','}"${hashes.slice(first, first + HASHES_PER_CHUNK).join('","')}"`);
+    }
+    yield Buffer.from(']');
+  }
+  return { status, headers: { ...headers, 'content-length': LISTED_HASH_BYTES * hashes.length + 1 }, body: chunks() };
 }
 
 const invalid = (message: string) => new ArchipelagoError('invalid-argument', message);

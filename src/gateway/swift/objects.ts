@@ -71,7 +71,9 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
   const contentType = declaredType ?? guessType(context.resource.name);
   if (query.has('hashmap')) {
     const result = await putHashmap(request, context, { ...change, contentType });
-    return 'missing' in result ? hashList(409, result.missing) : created(result, { 'x-object-hash': result.merkle });
+    return 'missing' in result
+      ? hashList(409, result.missing, context)
+      : created(result, { 'x-object-hash': result.merkle });
   }
   const declared = encoding === undefined ? Number(length) : null;
   const fields = { ...change, contentType, conditions: conditionsOf(headers), length: declared };

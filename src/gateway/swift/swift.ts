@@ -21,11 +21,9 @@ import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
 import { refuseUnsupported } from './unsupported.ts';
 import { handleVersions } from './versions.ts';
 
-/**
- * Set only after authentication has succeeded, so that the access log never has a name that a client has merely
- * claimed.
- */
 interface Client {
+  readonly core: core.ObjectCore;
+  /** Set only after authentication, so that the access log never has a name that a client has merely claimed. */
   user: string | null;
 }
 
@@ -58,7 +56,7 @@ export class Swift implements http.ProtocolHandler {
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
     const id = `tx${randomUUID().replaceAll('-', '')}`;
-    const client: Client = { user: null };
+    const client: Client = { core: core.coreForRequest(this.core, request.keepAlive), user: null };
     const routed = this.route(request, client);
     const response = await (request.method === 'GET' ? routed.then(http.prefetch) : routed).catch(errorResponse);
     const ids = { 'x-trans-id': id, 'x-openstack-request-id': id };
@@ -77,30 +75,32 @@ export class Swift implements http.ProtocolHandler {
     if (endpoint === 'info') return http.json(infoOf(this.version, await this.supports('sharing')));
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
-    if (path.startsWith(LINK_PREFIX)) return handleLink(request, this.core, path.slice(LINK_PREFIX.length));
+    if (path.startsWith(LINK_PREFIX)) return handleLink(request, client.core, path.slice(LINK_PREFIX.length));
     if (/^\/v1\/?$/.test(path) && isReading(request.method) && request.headers['x-auth-token'] !== undefined)
       return this.listAccounts({ ...request, query: new URLSearchParams(query) }, client);
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
-    const prefixed = await this.resourceOf(segments);
+    const prefixed = await this.resourceOf(segments, client);
     if (prefixed === null) return { ...text(412, ''), body: 'Invalid UTF8 or contains NULL' };
     if (prefixed.account === '') return { ...text(412, ''), body: 'Bad URL' };
     const parsed = { ...request, query: new URLSearchParams(query) };
     if (request.headers.origin === undefined) return this.handleStorage(parsed, prefixed, client);
-    return handleCrossOrigin(request, this.core, prefixed, () => this.handleStorage(parsed, prefixed, client));
+    // The user pays for the lookup of the CORS rules.
+    await this.identify(tokenOf(request), client);
+    return handleCrossOrigin(request, client.core, prefixed, () => this.handleStorage(parsed, prefixed, client));
   }
 
   /**
    * Returns the resource with the prefix on its account, or null for an invalid name. Swift decodes a path before it
    * splits it, so `%2F` separates like `/`.
    */
-  private async resourceOf(segments: readonly string[]): Promise<core.Resource | null> {
+  private async resourceOf(segments: readonly string[], client: Client): Promise<core.Resource | null> {
     const names = segments.map(decodePath);
     if (!names.every((name) => name !== null)) return null;
     // Version 0.3.0 could create a container with a slash in its name. Such a container stays reachable.
     const [first = '', second = ''] = names;
     const mayBeLegacy = second.includes('/') && first.startsWith(ACCOUNT_PREFIX);
-    const isLegacy = mayBeLegacy && (await core.peekContainer(this.core, first.slice(ACCOUNT_PREFIX.length), second));
+    const isLegacy = mayBeLegacy && (await core.peekContainer(client.core, first.slice(ACCOUNT_PREFIX.length), second));
     const [account = '', container, ...name] = isLegacy ? names : names.join('/').split('/');
     return { account, container: container || null, name: name.join('/') || null };
   }
@@ -130,30 +130,31 @@ export class Swift implements http.ProtocolHandler {
   private async identify(token: string | undefined, client: Client): Promise<core.Identity | null> {
     const identity = await this.core.authentication.identify(token);
     client.user = identity && `${identity.account}:${identity.user}`;
+    core.chargeTo(client.core, identity?.account);
     return identity;
   }
 
   private async listAccounts(request: SwiftRequest, client: Client): Promise<HttpResponse> {
     const identity = await this.identify(firstHeader(request.headers, 'x-auth-token'), client);
     if (identity === null) throw new core.ObjectError('unauthenticated');
-    return listSharers(request, this.core, identity);
+    return listSharers(request, client.core, identity);
   }
 
   private async handleStorage(request: SwiftRequest, prefixed: core.Resource, client: Client): Promise<HttpResponse> {
-    const { headers } = request;
-    const token = firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
+    const token = tokenOf(request);
     const hasPrefix = prefixed.account.startsWith(ACCOUNT_PREFIX);
     const identity = await this.identify(token, client);
     if (identity === null && (token !== undefined || !hasPrefix))
       return unauthorized(prefixed.account, 'X-Auth-Token is missing, invalid or expired. Authenticate at /auth/v1.0.');
     if (!hasPrefix) throw new core.ObjectError('forbidden');
     const resource = { ...prefixed, account: prefixed.account.slice(ACCOUNT_PREFIX.length) };
-    const serve = () => this.handleResource(request, resource, token, identity);
-    return withHashmapUploads(request, { core: this.core, identity, resource }, serve);
+    const serve = () => this.handleResource(request, client, resource, token, identity);
+    return withHashmapUploads(request, { core: client.core, identity, resource }, serve);
   }
 
   private async handleResource(
     request: SwiftRequest,
+    client: Client,
     resource: core.Resource,
     token: string | undefined,
     identity: core.Identity | null,
@@ -162,7 +163,7 @@ export class Swift implements http.ProtocolHandler {
     const ignoresSignature = method !== 'COPY' && core.isVirtual(this.core, resource);
     const isSignedWith = ignoresSignature ? null : signatureTest(request, resource);
     const context = await core.openRequest(
-      this.core,
+      client.core,
       { token, isSignedWith, referer: firstHeader(headers, 'referer') },
       identity,
       {
@@ -179,6 +180,9 @@ export class Swift implements http.ProtocolHandler {
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);
   }
 }
+
+const tokenOf = ({ headers }: HttpRequest) =>
+  firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
 
 function endpointOf(path: string): 'healthcheck' | 'info' | 'authenticate' | null {
   if (/^\/auth\/v1(\.0)?\/?$/.test(path) || isAstakosPath(path)) return 'authenticate';

@@ -13,6 +13,7 @@ import {
 } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import {
+  type ChargedCall,
   INDEX_PARENT,
   type IndexParentMethods,
   type IndexProcessMethods,
@@ -196,18 +197,18 @@ class IndexServices {
   }
 
   /** The steps of the index read the level synchronously, so it must be current before a call starts. */
-  serve(call: IndexCall): Promise<unknown> {
+  serve(call: ChargedCall): Promise<unknown> {
     if (supports(this.level, NEWEST_INDEX_FEATURE)) return this.serveInTurn(call);
     return this.confirm(NEWEST_INDEX_FEATURE).then(() =>
       call.name === 'stamp' && !supports(this.level, 'receipts') ? null : this.serveInTurn(call),
     );
   }
 
-  private serveInTurn(call: IndexCall): Promise<unknown> {
+  private serveInTurn(call: ChargedCall): Promise<unknown> {
     if (this.turns === undefined) return this.monitor.serve(call);
-    const { name, request } = call;
+    const { name, request, payer } = call;
     return this.turns
-      .next(chargedAccount(name, request), isLightCall(name, request))
+      .next(payer ?? chargedAccount(name, request), isLightCall(name, request))
       .then(() => this.monitor.serve(call));
   }
 }

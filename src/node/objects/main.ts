@@ -4,8 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { s3HostIdOf } from '../../api/s3-host-id.ts';
-import { ArchipelagoError, FairTurns, supports } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
 import {
@@ -13,7 +12,6 @@ import {
   GATEWAY_CONTROL,
   type GatewayControlMethods,
   type GatewayMethods,
-  gatewayFeatureCheck,
   LISTENER_DESCRIPTOR,
 } from '../../cluster/objects-methods.ts';
 import { systemClock } from '../../daemon/clock.ts';
@@ -23,43 +21,18 @@ import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
 import { openLog } from '../../daemon/log.ts';
 import { openStore } from '../../daemon/open-store.ts';
 import { Tasks } from '../../daemon/tasks.ts';
-import { VERSION } from '../../daemon/version.ts';
-import { AccessLog } from '../../gateway/object-http/access-log.ts';
-import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
-import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
-import { Readiness } from '../../gateway/object-http/readiness.ts';
-import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
-import { S3 } from '../../gateway/s3/s3.ts';
-import { Swift } from '../../gateway/swift/swift.ts';
-import { PageCache } from '../../mapper/index.ts';
-import {
-  AccountRateLimiter,
-  AccountScheduler,
-  Authentication,
-  DamageRecord,
-  DigestThreads,
-  GatewayGenerations,
-  ObjectData,
-  objectCalls,
-} from '../../objects/index.ts';
+import { DamageRecord } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
-import { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
-import { SnapshotObjects } from '../../services/disk-objects/snapshot-objects.ts';
+import type { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
-
-/** The total buffer memory of all uploads. Further uploads wait. */
-const UPLOAD_BYTES = 128 << 20;
+import { startGateway } from './services.ts';
 
 /** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
 const tasks = new Tasks();
-let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null; data: ObjectData } | null =
-  null;
-let rateLimiter: AccountRateLimiter | undefined;
-let readiness: Readiness | undefined;
+let listening: Awaited<ReturnType<typeof startGateway>> | null = null;
 let store: NodeStore | undefined;
 const damage: DamageRecord = new DamageRecord((command) => channel.request('changeDamage', command));
-let releaseGenerations = async (): Promise<void> => undefined;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
 const handlers: Handlers<GatewayMethods> = {
@@ -71,13 +44,13 @@ const handlers: Handlers<GatewayMethods> = {
     listening?.monitor.traffic.sample();
     return {
       ...(listening?.monitor.ended ?? { requests: 0, errors: 0, failures: 0 }),
-      indexProblem: readiness?.sample() ?? null,
+      indexProblem: listening?.readiness.sample() ?? null,
       certificates: certificatesInUse(systemClock.wallMs()),
     };
   },
   statistics() {
     if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
-    const { server, monitor, accessLog, data } = listening;
+    const { server, monitor, accessLog, data, rateLimiter } = listening;
     const droppedLogLines = accessLog?.droppedLines ?? null;
     const checksumMismatches = data.reader.mismatches;
     return {
@@ -99,7 +72,7 @@ const handlers: Handlers<GatewayMethods> = {
     damage.update(entry, isDropped);
     if (entry.isHealed) store?.evict?.(entry);
   },
-  releaseGenerations: () => releaseGenerations(),
+  releaseGenerations: () => listening?.releaseGenerations(),
   layOut: ({ task, ...request }) => tasks.run({ task }, async (job) => (await disks.promise).layOut(request, job)),
   task: (query) => tasks.status(query),
 };
@@ -117,57 +90,13 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   becomeDaemonProcess(log);
   const blockStore = await openStore(config, true, log, { reserve: 'use', servesGuests: false });
   store = blockStore;
-  const send = channel.request;
-  const users = {
-    user: (account: string, name: string) => send('user', { account, name }),
-    hasUsers: (account: string) => send('hasUsers', { account }),
-    tokenSecret: () => send('tokenSecret', {}),
-  };
-  const pageCache = new PageCache();
-  const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
   const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
-  const scheduler = new AccountScheduler(systemClock);
-  const index = objectCalls(scheduler.schedule(files));
-  const generations = new GatewayGenerations(files, systemClock, log);
-  const data = new ObjectData({
-    blockStore,
-    pageCache,
-    index,
-    supports: gatewayFeatureCheck(send),
-    threads: new DigestThreads(),
-    names: generations,
-    damage,
-    log,
-    clock: systemClock,
-    uploadBytes: UPLOAD_BYTES,
-  });
-  releaseGenerations = () => data.retireSharedGeneration().then(() => generations.report());
-  const authentication = new Authentication(users, systemClock);
-  const objects = config.objects!;
-  if (objects.accountRequestsPerSecond !== null)
-    rateLimiter = new AccountRateLimiter((budget) => send('takeRequests', { budget }), systemClock);
-  // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
-  data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
-  const core = { authentication, rateLimiter, scheduler, index, data, virtual, clock: systemClock };
-  disks.resolve(new DiskLayouts({ blockStore, core, files }));
-  // `/info` only reports the features, and must work without a quorum.
-  const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
-  readiness = new Readiness({
-    nodeProblem: () => send('readiness', {}),
-    // A real name would count as an active tenant.
-    lookUp: () => index.look({ account: '', container: null, name: null }),
-    clock: systemClock,
-  });
-  const s3 = new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) });
-  const handler = eitherProtocol(s3, eitherProtocol(readiness, swift));
-  const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
-  const monitor = new RequestMonitor(systemClock, accessLog);
-  // The server has only the account that a request claims, which must not use up that account's share.
-  const turns = new FairTurns(systemClock);
-  const server = await startObjectServer({ ...objects, fd: LISTENER_DESCRIPTOR, handler, log, monitor, turns });
-  listening = { server, monitor, accessLog, data };
+  const environment = { blockStore, files, damage, log, send: channel.request, clock: systemClock };
+  listening = await startGateway(config, { ...environment, fd: LISTENER_DESCRIPTOR });
+  disks.resolve(listening.disks);
+  const { port } = listening.server;
   // Not earlier: the command that creates the first user waits for this start, also on a busy host.
   lowerCpuPriority();
-  log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
-  return { port: server.port };
+  log.info({ host: config.objects!.host, port }, 'the object gateway is listening');
+  return { port };
 }

@@ -2,6 +2,7 @@
 
 import { BoundedMap } from '../../base/index.ts';
 import type { ConfigurationKind, ContainerRecord } from '../core/records.ts';
+import { cacheKeyOf } from '../request-calls.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { BucketCalls, ConfigurationName } from './calls.ts';
 import type { BucketConfiguration } from './records.ts';
@@ -18,31 +19,31 @@ interface Entry extends BucketConfiguration {
 }
 
 class ConfigurationCache {
-  private readonly index: Pick<BucketCalls, 'configuration'>;
   private readonly entries = new BoundedMap<string, Entry>(CAPACITY, ({ text }) => text.length + OVERHEAD);
 
-  constructor(index: Pick<BucketCalls, 'configuration'>) {
-    this.index = index;
-  }
-
   /** Returns the configuration with this revision if it is cached, and otherwise the current one. */
-  async read<Value>(name: ConfigurationName, revision: string, parse: (text: string) => Value): Promise<Value | null> {
+  async read<Value>(
+    index: BucketCalls,
+    name: ConfigurationName,
+    revision: string,
+    parse: (text: string) => Value,
+  ): Promise<Value | null> {
     const key = `${name.kind}/${name.account}/${name.container}`;
     const cached = this.entries.get(key);
-    const entry = cached?.revision === revision ? cached : await this.load(key, name);
+    const entry = cached?.revision === revision ? cached : await this.load(index, key, name);
     if (entry === null) return null;
     if (!entry.parsed.has(parse)) entry.parsed.set(parse, parse(entry.text));
     return entry.parsed.get(parse) as Value;
   }
 
-  private async load(key: string, name: ConfigurationName): Promise<Entry | null> {
-    const stored = await this.index.configuration(name);
+  private async load(index: BucketCalls, key: string, name: ConfigurationName): Promise<Entry | null> {
+    const stored = await index.configuration(name);
     this.entries.delete(key);
     return stored && this.entries.set(key, { ...stored, parsed: new WeakMap() });
   }
 }
 
-const caches = new WeakMap<BucketCalls, ConfigurationCache>();
+const caches = new WeakMap<object, ConfigurationCache>();
 
 /**
  * Returns a configuration without authorizing the request. It is that of `record`, or a newer one. The result of
@@ -57,7 +58,7 @@ export async function readConfiguration<Value>(
 ): Promise<Value | null> {
   const revision = record?.configurations?.[kind];
   if (revision === undefined) return null;
-  const cache = caches.get(index) ?? new ConfigurationCache(index);
-  caches.set(index, cache);
-  return cache.read({ account, container, kind }, revision, parse);
+  const cache = caches.get(cacheKeyOf(index)) ?? new ConfigurationCache();
+  caches.set(cacheKeyOf(index), cache);
+  return cache.read(index, { account, container, kind }, revision, parse);
 }

@@ -4,7 +4,7 @@ import type { ObjectName } from '../../blocker/index.ts';
 import { checksumsOf, withoutTrailingZeros } from '../core/hashes.ts';
 import { runsOf } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
-import type { ContentReader } from './content-reader.ts';
+import type { ContentReader, Pace } from './content-reader.ts';
 
 const ZEROS = Buffer.alloc(64 << 10);
 
@@ -15,19 +15,17 @@ const ZEROS = Buffer.alloc(64 << 10);
 export async function checksumsIfIntact(
   reader: Pick<ContentReader, 'read' | 'evict'>,
   { block, length, sha256 }: { block: ObjectName; length: number; sha256: string },
+  pace: Pace = (chunks) => chunks,
 ): Promise<string | null> {
   reader.evict(block);
+  const content = { size: length, blockBytes: length, blocks: runsOf([{ block }]) };
   const hash = createHash('sha256');
   const checksums: Buffer[] = [];
   // Zeros are hashed only once other bytes follow them.
   let zeros = 0;
   try {
     // All chunks but the last consist of whole checksum units.
-    for await (const chunk of reader.read(
-      { size: length, blockBytes: length, blocks: runsOf([{ block }]) },
-      0,
-      length,
-    )) {
+    for await (const chunk of pace(reader.read(content, 0, length))) {
       checksums.push(Buffer.from(checksumsOf(chunk), 'base64'));
       const data = withoutTrailingZeros(chunk);
       for (; data.byteLength > 0 && zeros > 0; zeros -= Math.min(zeros, ZEROS.byteLength))

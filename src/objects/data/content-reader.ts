@@ -17,6 +17,18 @@ const DAMAGE_HINT = '`archipelago scrub run` names the damaged objects; upload t
 
 export type Content = ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot'>>;
 
+export type TakeTurn = () => Promise<void> | undefined;
+/** Passes chunks through, within the share of the account that reads them. */
+export type Pace = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
+
+/** For chunks that may be read without I/O, such as holes. Nothing else would interrupt their consumer. */
+export async function* inTurns(chunks: AsyncIterable<Uint8Array>, takeTurn: TakeTurn | undefined) {
+  for await (const chunk of chunks) {
+    await takeTurn?.();
+    yield chunk;
+  }
+}
+
 export interface ContentReaderOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
@@ -46,12 +58,12 @@ export class ContentReader {
 
   /**
    * Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. Fails with
-   * `corrupt` instead of yielding damaged bytes.
+   * `corrupt` instead of yielding damaged bytes. `takeTurn` precedes the chunks that may need no I/O.
    */
-  async *read(content: Content, start: number, end: number): AsyncGenerator<Uint8Array> {
+  async *read(content: Content, start: number, end: number, takeTurn?: TakeTurn): AsyncGenerator<Uint8Array> {
     if (content.snapshot) {
       const snapshot = { root: content.snapshot.root, sizeBytes: content.size, blockSizeBytes: content.blockBytes };
-      yield* readSnapshot(snapshot, this.options, start, end);
+      yield* inTurns(readSnapshot(snapshot, this.options, start, end), takeTurn);
       return;
     }
     const first = content.pieces?.[0];
@@ -70,7 +82,10 @@ export class ContentReader {
     };
     this.downloads++;
     try {
-      yield* readAhead(start, end, plan, this.options.spareReads);
+      for await (const chunk of readAhead(start, end, plan, this.options.spareReads)) {
+        if (chunk.buffer === ZEROS.buffer) await takeTurn?.();
+        yield chunk;
+      }
     } finally {
       this.downloads--;
     }
@@ -82,10 +97,10 @@ export class ContentReader {
   }
 
   /** Resolves if the store has the content of the piece. */
-  async verify(piece: Piece): Promise<void> {
+  async verify(piece: Piece, pace: Pace = (chunks) => chunks): Promise<void> {
     if (piece.block !== null) this.evict(piece.block);
     const content = { size: piece.length, blockBytes: piece.length, blocks: [], pieces: [piece] };
-    for await (const _ of this.read(content, 0, piece.length));
+    for await (const _ of pace(this.read(content, 0, piece.length)));
   }
 
   /**

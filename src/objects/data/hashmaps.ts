@@ -15,6 +15,7 @@ import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges, type RangeReader, zeroHashes } from './block-hashing.ts';
+import { inTurns, type TakeTurn } from './content-reader.ts';
 import { convert, splitHashes } from './conversion.ts';
 import type { ObjectData } from './object-data.ts';
 import type { LargeObject, StoredObject } from './stored-object.ts';
@@ -28,7 +29,7 @@ const MAX_PER_ACCOUNT = 32;
 /** The account that is charged for a computation. */
 interface Payer {
   readonly account: string;
-  readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
+  readonly takeTurn?: TakeTurn | undefined;
 }
 
 const OPERATOR: Payer = { account: '' };
@@ -59,16 +60,6 @@ class Computations<Result> {
   }
 }
 
-/** Zeros are read without I/O, so nothing else would interrupt their hashing. */
-function inTurns({ takeTurn }: Payer, read: RangeReader): RangeReader {
-  return async function* (start, end) {
-    for await (const chunk of read(start, end)) {
-      await takeTurn?.();
-      yield chunk;
-    }
-  };
-}
-
 /** The hashmaps that the object index stores in pages. */
 export class HashmapPages {
   /** The number of computed pages that a full store has refused. */
@@ -88,7 +79,7 @@ export class HashmapPages {
   ): AsyncGenerator<string> {
     const { root, sizeBytes, blockSizeBytes } = snapshot;
     const map = { root, sizeBytes, blockSizeBytes };
-    const read = inTurns(payer, (start, end) => readSnapshot(map, this.options, start, end));
+    const read: RangeReader = (start, end) => inTurns(readSnapshot(map, this.options, start, end), payer.takeTurn);
     const allocated = new AllocatedBlocks(this.options.blockStore, map);
     for (const range of pageRanges(sizeBytes)) {
       const blocks = await allocated.within(range);
@@ -109,7 +100,7 @@ export class HashmapPages {
     object: Pick<StoredObject, 'bytes' | 'read'>,
     payer: Payer,
   ): AsyncGenerator<string> {
-    const read = inTurns(payer, (start, end) => object.read(start, end));
+    const read: RangeReader = (start, end) => inTurns(object.read(start, end), payer.takeTurn);
     const compute = async (range: ByteRange) => {
       const hashes: string[] = [];
       for await (const hash of hashBlocks(read, range)) hashes.push(hash);
@@ -174,7 +165,12 @@ export class Hashmaps {
       return await convert({ data, index, takeTurn }, key, record);
     } catch (error) {
       // The client will replace the object. Only the record then shows which blocks of its clones are damaged.
-      if (isDamageError(error) && data.healer.record.isComplete) await data.verify(object, () => undefined);
+      if (isDamageError(error) && data.healer.record.isComplete)
+        await data.verify(
+          object,
+          () => undefined,
+          (chunks) => inTurns(chunks, takeTurn),
+        );
       throw error;
     }
   }

@@ -7,7 +7,7 @@ import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { Healer } from '../damage/healer.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
-import { type Content, ContentReader, type ContentReaderOptions } from './content-reader.ts';
+import { type Content, ContentReader, type ContentReaderOptions, type Pace, type TakeTurn } from './content-reader.ts';
 import type { DigestThreads } from './digest-threads.ts';
 import { Hashmaps } from './hashmaps.ts';
 import { ManifestMemory } from './manifest-memory.ts';
@@ -264,14 +264,14 @@ export class ObjectData {
   }
 
   /** See `verifyObject`. */
-  async verify(object: StoredObject, progress: (bytes: number) => void): Promise<boolean> {
-    const isIntact = await verifyObject({ ...this.options, healer: this.healer }, object, progress);
+  async verify(object: StoredObject, progress: (bytes: number) => void, pace?: Pace): Promise<boolean> {
+    const isIntact = await verifyObject({ ...this.options, healer: this.healer, pace }, object, progress);
     if (!isIntact) this.reader.mismatches++;
     return isIntact;
   }
 
   /** See `ContentReader.read`. */
-  read(content: Content, start: number, end: number): AsyncGenerator<Uint8Array> {
-    return this.reader.read(content, start, end);
+  read(content: Content, start: number, end: number, takeTurn?: TakeTurn): AsyncGenerator<Uint8Array> {
+    return this.reader.read(content, start, end, takeTurn);
   }
 }

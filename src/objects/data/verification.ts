@@ -26,7 +26,7 @@ export async function verifyObject(
       for (const block of verdict?.blocks ?? []) await options.healer.report(block);
       if (verdict?.problem) isIntact = false;
       else if (verdict?.isUnhashed !== false)
-        for await (const chunk of object.read(start, end)) progress(chunk.byteLength);
+        for await (const chunk of verifier.pace(object.read(start, end))) progress(chunk.byteLength);
     }
   } catch (error) {
     if (!isDamageError(error)) throw error;

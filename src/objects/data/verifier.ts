@@ -15,7 +15,7 @@ import type { ObjectRecord } from '../core/records.ts';
 import { type Healer, isDamageError, pieceReport } from '../damage/healer.ts';
 import { examineRange, type HashedRange, objectsIn } from '../damage/snapshot-ranges.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges } from './block-hashing.ts';
-import { blockAt, ContentReader } from './content-reader.ts';
+import { blockAt, ContentReader, type Pace } from './content-reader.ts';
 import { md5Mismatch } from './conversion.ts';
 import type { ScanCalls } from './scanned-content.ts';
 import { UploadedBlocks } from './uploaded-blocks.ts';
@@ -33,6 +33,8 @@ export interface VerifierOptions {
   /** Rejects if the whole store is unreachable. In an unmounted directory, every block would seem to be missing. */
   readonly expectStore: () => Promise<void>;
   readonly bytesPerSecond: number;
+  /** For a verification at a client's request. */
+  readonly pace?: Pace | undefined;
   readonly clock: Clock;
 }
 
@@ -51,6 +53,7 @@ export type Advance = (bytes: number, resumeOffset: number | null) => void;
 const INTACT: Verification = { problem: null, blocks: [], isUnhashed: false };
 
 export class Verifier {
+  readonly pace: Pace;
   private readonly options: VerifierOptions;
   private readonly reader: ContentReader;
   private readonly limiter: RateLimiter;
@@ -59,6 +62,7 @@ export class Verifier {
 
   constructor(options: VerifierOptions) {
     this.options = options;
+    this.pace = options.pace ?? ((chunks) => chunks);
     this.reader = new ContentReader(options);
     this.uploaded = new UploadedBlocks(options.index, this.reader);
     this.limiter = new RateLimiter(options.clock, options.bytesPerSecond);
@@ -105,7 +109,7 @@ export class Verifier {
     if (this.intact.has(id)) return null;
     const { healer } = this.options;
     const entry = healer.record.entryOf(block);
-    const error = await this.attempt(() => this.admit(length).then(() => this.reader.verify(piece)));
+    const error = await this.attempt(() => this.admit(length).then(() => this.reader.verify(piece, this.pace)));
     if (error !== null && !(await healer.healFromIndex(pieceReport(piece)))) return error;
     if (entry?.isHealed === false && (piece.sha256 === null || piece.sha256 !== entry.sha256))
       await healer.clear(block);
@@ -129,7 +133,7 @@ export class Verifier {
       const error = await this.attempt(async () => {
         await this.admit(end - start);
         md5 = before.copy();
-        for await (const chunk of this.reader.read(record, start, end)) md5.update(chunk);
+        for await (const chunk of this.pace(this.reader.read(record, start, end))) md5.update(chunk);
       });
       if (error !== null) return { ...INTACT, problem: describe(error, start), blocks: [reportAt(start)] };
       advance(end - start, null);
@@ -188,7 +192,8 @@ export class Verifier {
     const { blockStore, healer } = this.options;
     const error = await this.attempt(async () => {
       await this.admit(range.end - range.start);
-      for await (const hash of hashBlocks((start, end) => readSnapshot(range.map, this.options, start, end), range))
+      const read = (start: number, end: number) => this.pace(readSnapshot(range.map, this.options, start, end));
+      for await (const hash of hashBlocks(read, range))
         if (hash !== range.sha256) throw new ArchipelagoError('corrupt', 'a block differs from its hash');
     });
     if (error === null) return this.useIntact(range).then(() => INTACT);

@@ -4,8 +4,9 @@
  * GC relies on one rule, which is asserted here: an entry may refer to a block only if the block's generation is open,
  * or if an entry that this very step has read refers to it. A block that has become unreachable thus stays unreachable.
  */
-import { ArchipelagoError, assert, type Generation, supports } from '../../base/index.ts';
+import { assert, type Generation, supports } from '../../base/index.ts';
 import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
+import { AccountOverload } from '../account-overload.ts';
 import type { Attempt, Refusal } from '../calls.ts';
 import { type AccountLimits, DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
 import type { Receipts } from './receipts.ts';
@@ -169,8 +170,6 @@ export class Steps {
         loaded = [...loaded, ...error.keys];
       }
     }
-    throw new ArchipelagoError('unavailable', 'other requests kept changing the records that this request needs', {
-      hint: 'try again',
-    });
+    throw new AccountOverload('other requests kept changing the records that this request needs');
   }
 }

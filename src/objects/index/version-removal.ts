@@ -6,7 +6,7 @@
  * still the predecessor if the step finds it, and the step itself reads whether its target is still the newest. Only a
  * restore adds older versions. It counts them in the name's history, and a new count needs a new scan.
  */
-import { ArchipelagoError } from '../../base/index.ts';
+import { AccountOverload } from '../account-overload.ts';
 import type { Attempt, Refused, Removed, VersionRemoval } from '../calls.ts';
 import { evaluateConditions } from '../core/conditions.ts';
 import type { ObjectRecord } from '../core/records.ts';
@@ -63,9 +63,7 @@ export async function removeVersion(
       scanned = { below, insertions, number: older && numberOf(older) };
     }
   }
-  throw new ArchipelagoError('unavailable', 'other requests kept deleting the versions of this object', {
-    hint: 'try again',
-  });
+  throw new AccountOverload('other requests kept deleting the versions of this object');
 }
 
 function decide(

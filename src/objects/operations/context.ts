@@ -10,7 +10,7 @@ import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
 import type { AccountRateLimiter } from '../auth/rate-limit.ts';
-import type { ObjectCalls, StatResult } from '../calls.ts';
+import type { CallOrigin, IndexCaller, ObjectCalls, StatResult } from '../calls.ts';
 import type { Identity } from '../core/identity.ts';
 import type { ListQuery } from '../core/listing.ts';
 import type { ObjectData } from '../data/object-data.ts';
@@ -25,6 +25,7 @@ import {
   permissionFor,
   reachesOldVersions,
 } from '../policy/permissions.ts';
+import { requestCalls } from '../request-calls.ts';
 import type { SharingChange } from '../sharing/calls.ts';
 import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
@@ -42,9 +43,28 @@ export interface ObjectCore {
   readonly scheduler?: AccountScheduler;
   /** The owner of the object index, which has the records. The bytes go straight to the store through `data`. */
   readonly index: ObjectCalls;
+  /** The caller behind `index`. Absent if `index` is the owner itself. */
+  readonly ask?: IndexCaller;
+  /** Present in the core of one request. */
+  readonly origin?: CallOrigin;
   readonly data: ObjectData;
   readonly virtual: VirtualContainers;
   readonly clock: Clock;
+}
+
+/** The payer of all requests that have neither a user nor a grant yet. No account has this name. */
+const ANONYMOUS = '/';
+
+/** Returns the core for one request. Its client must not use the share of an account merely by naming it. */
+export function coreForRequest(core: ObjectCore, keepAlive: ((nowMs: number) => void) | undefined): ObjectCore {
+  const { index, ask, clock } = core;
+  const origin = { payer: ANONYMOUS, keepAlive: () => keepAlive?.(clock.nowMs()) };
+  return { ...core, origin, index: ask === undefined ? index : requestCalls(index, ask, origin) };
+}
+
+/** The first account stays the payer: that of the user, or else the one that has admitted the anonymous client. */
+export function chargeTo({ origin }: ObjectCore, account: string | undefined): void {
+  if (origin?.payer === ANONYMOUS && account !== undefined) origin.payer = account;
 }
 
 export interface Credentials {
@@ -212,6 +232,7 @@ async function admit<Target extends Resource>(request: Request<Target>): Promise
     const isAnonymous = principal.identity === null || principal.temporaryUrl !== null;
     throw new ObjectError(isAnonymous ? 'unauthenticated' : 'forbidden', resource.account);
   }
+  if (verdict !== null) chargeTo(core, resource.account);
   if (request.trace?.account === null) traceAdmission(request.trace, request);
   return { ...request, wallMs: core.clock.wallMs(), openedMs: core.clock.nowMs() };
 }

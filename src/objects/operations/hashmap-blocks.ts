@@ -22,7 +22,7 @@ import type { Uploader } from '../index/posted-blocks.ts';
 import type { RequestContext } from './context.ts';
 import { mayUseHashIndex } from './hash-access.ts';
 import type { ObjectContext } from './objects.ts';
-import { takeTurn } from './pacing.ts';
+import { pacedChunks, takeTurn } from './pacing.ts';
 import { RetainedBlocks } from './retained-blocks.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -206,12 +206,12 @@ export class HashmapBlocks {
         !data.healer.record.isDamaged(block)
       )
         return { ...retained, block, sha256, shared };
-      const checksums = await checksumsIfIntact(data.reader, { block, length, sha256 });
+      const checksums = await this.inspect(block, length, sha256);
       if (checksums !== null) {
         await this.healOthers(sha256, block);
         return { length, block, sha256, checksums, shared };
       }
-      if (length < BLOCK_BYTES && (await checksumsIfIntact(data.reader, { block, length: BLOCK_BYTES, sha256 })))
+      if (length < BLOCK_BYTES && (await this.inspect(block, BLOCK_BYTES, sha256)))
         throw new ObjectError('block-length');
       data.reader.mismatches++;
       await data.healer.report(hashedReport(block, sha256));
@@ -221,14 +221,20 @@ export class HashmapBlocks {
     }
   }
 
+  private inspect(block: ObjectName, length: number, sha256: string): Promise<string | null> {
+    const { context } = this;
+    return checksumsIfIntact(context.core.data.reader, { block, length, sha256 }, (chunks) =>
+      pacedChunks(context, chunks),
+    );
+  }
+
   /** Clones may use the block that the replaced object has for this hash, and nothing would verify it again. */
   private async healOthers(sha256: string, intact: ObjectName): Promise<void> {
-    const { healer, reader } = this.context.core.data;
+    const { healer } = this.context.core.data;
     await healer.offer(sha256, intact);
     const block = this.retained.pieces.get(sha256)?.shared.block;
     if (block === undefined || isSameBlock(block, intact)) return;
-    if ((await checksumsIfIntact(reader, { block, length: BLOCK_BYTES, sha256 })) === null)
-      await healer.heal(block, sha256, intact);
+    if ((await this.inspect(block, BLOCK_BYTES, sha256)) === null) await healer.heal(block, sha256, intact);
   }
 }
 

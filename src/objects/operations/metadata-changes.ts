@@ -15,6 +15,7 @@ import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './eff
 import { enforceRenewal } from './large/reach.ts';
 import { commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { existingRecord } from './own-content.ts';
+import { pacedChunks } from './pacing.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** For an object that other clients keep replacing. */
@@ -99,7 +100,7 @@ async function addVersion(
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
   const result = await (snapshot === null
     ? data.write<Committed>(
-        data.read(record, 0, size),
+        pacedChunks(context, data.read(record, 0, size)),
         size,
         async (written) => {
           const version = { ...commit, ...written, ...(slo && { slo }) };

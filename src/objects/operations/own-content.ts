@@ -2,6 +2,7 @@
 import type { ObjectKey } from '../core/keys.ts';
 import { md5Of } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import { inTurns } from '../data/content-reader.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { isMd5 } from '../object-codec.ts';
 import { enforce, isVirtual, type ObjectCore, type RequestContext } from './context.ts';
@@ -17,13 +18,15 @@ export async function getOwnContent(context: RequestContext<ObjectKey>): Promise
   if (!isVirtual(core, resource)) return ownContentOf(core, name, existingRecord(context));
   const object = await core.virtual.object(account, container, name, principal.identity!);
   if (object === null) throw new ObjectError('no-object');
-  return object;
+  return { ...object, read: (start, end) => inTurns(object.read(start, end), turnsOf(core)) };
 }
+
+const turnsOf = (core: ObjectCore) => () => core.scheduler?.turns.next(core.origin?.payer ?? null);
 
 export function ownContentOf(core: ObjectCore, name: string, record: ObjectRecord): StoredObject {
   const { size: bytes, etag, contentType, modifiedAtMs, snapshot } = record;
   const content = { hasMd5: isMd5(etag), record, ...(snapshot !== null && { snapshotId: snapshot.id }) };
-  const read = (start: number, end: number) => core.data.read(record, start, end);
+  const read = (start: number, end: number) => core.data.read(record, start, end, turnsOf(core));
   return { name, bytes, etag, contentType, modifiedAtMs, ...content, metadata: record, read };
 }
 

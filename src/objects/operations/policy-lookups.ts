@@ -7,6 +7,7 @@ import type { Lookup } from '../policy/decision.ts';
 import { InvalidPolicy } from '../policy/document.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import type { Policy } from '../policy/policy.ts';
+import { cacheKeyOf } from '../request-calls.ts';
 
 const MAX_REMEMBERED = 10_000;
 
@@ -34,14 +35,14 @@ export function parseStoredPolicy(text: string): Policy {
  * The containers in which a gateway has found a policy after an upload without a lookup. The commit of each further
  * such upload would be refused too. This is only a hint.
  */
-const guarded = new WeakMap<ObjectCalls, BoundedMap<string, true>>();
+const guarded = new WeakMap<object, BoundedMap<string, true>>();
 
 export const isKnownToHavePolicy = (index: ObjectCalls, { account, container }: Resource): boolean =>
-  guarded.get(index)?.has(`${account}/${container}`) ?? false;
+  guarded.get(cacheKeyOf(index))?.has(`${account}/${container}`) ?? false;
 
 export function rememberPolicy(index: ObjectCalls, { account, container }: Resource, isPresent: boolean): void {
-  const known = guarded.get(index) ?? new BoundedMap<string, true>(MAX_REMEMBERED);
-  guarded.set(index, known);
+  const known = guarded.get(cacheKeyOf(index)) ?? new BoundedMap<string, true>(MAX_REMEMBERED);
+  guarded.set(cacheKeyOf(index), known);
   if (isPresent) known.set(`${account}/${container}`, true);
   else known.delete(`${account}/${container}`);
 }

@@ -10,6 +10,7 @@ import type { Segment, StoredObject } from '../data/stored-object.ts';
 import { openOther } from './context.ts';
 import { SegmentError } from './large/segments.ts';
 import { getObject, type ObjectContext } from './objects.ts';
+import { pacedChunks } from './pacing.ts';
 import { ObjectError } from './types.ts';
 
 export class RetainedBlocks {
@@ -70,7 +71,8 @@ export class RetainedBlocks {
     if (range === undefined) return null;
     const fill = async (bytes: Uint8Array) => {
       let at = 0;
-      for await (const chunk of range.object.read(range.start, Math.min(range.end, range.start + length))) {
+      const chunks = range.object.read(range.start, Math.min(range.end, range.start + length));
+      for await (const chunk of pacedChunks(this.context, chunks)) {
         bytes.set(chunk, at);
         at += chunk.byteLength;
       }
@@ -91,9 +93,11 @@ export class RetainedBlocks {
     const { data } = this.context.core;
     if (!data.healer.record.isComplete || this.verified.has(object)) return;
     this.verified.add(object);
-    await data.verify(object, this.progress).catch((error: unknown) => {
-      if (!isUnreadable(error)) throw error;
-    });
+    await data
+      .verify(object, this.progress, (chunks) => pacedChunks(this.context, chunks))
+      .catch((error: unknown) => {
+        if (!isUnreadable(error)) throw error;
+      });
   }
 
   private addPiece({ sha256, shared, length, checksums }: NewPiece): void {

@@ -17,6 +17,7 @@ import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from
 import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
 import { type ContainerContext, inPages } from './containers.ts';
 import {
+  chargeTo,
   enforce,
   enforceListing,
   isAllowed,
@@ -103,6 +104,7 @@ export async function getLinkedObject(
 ): Promise<StoredObject> {
   const context = { ...(await openLink(core, token)), conditionValues };
   if (!isAllowed(context, 'read')) throw new ObjectError('no-object');
+  chargeTo(core, context.resource.account);
   if (trace) traceAdmission(trace, context);
   const own = await getOwnContent(context);
   if (own.record === undefined || !isManifest(own.record)) return own;

@@ -1,6 +1,7 @@
 /** Derives the state of the object index from the requests and checks that the index process serves. */
 import type { IndexProbe } from '../../api/probes.ts';
 import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../base/index.ts';
+import { INDEX_PROBE } from '../../cluster/index-methods.ts';
 import type { IndexCall } from '../../cluster/protocol.ts';
 import { FailureHistory } from '../../daemon/failure-history.ts';
 import type { IndexOwner, IndexReport } from '../../objects/index.ts';
@@ -16,7 +17,6 @@ const LABEL_TIMEOUT_MS = 5000;
 const BULK_CALLS = new Set<IndexCall['name']>(['giveUpGraves', 'accountUsage', 'mapDisk', 'mapPieces', 'layOut']);
 /** A failover, a drain and a repair cause these. */
 const TRANSIENT_CODES: readonly string[] = ['stale-epoch', 'unavailable', 'timeout'];
-const NO_CHANGE: IndexCall = { name: 'keepGenerations', request: { generations: [], released: [] } };
 
 export interface IndexMonitorOptions {
   readonly node: string;
@@ -71,7 +71,7 @@ export class IndexMonitor {
       return { state: owner === null ? 'no-owner' : 'hung', error: 'a request does not complete' };
     if (owner === node && openError !== null && !TRANSIENT_CODES.includes(openError.code)) {
       const isDamaged = record?.labels[INDEX_DAMAGE_LABEL] !== undefined;
-      if (!isDamaged && ++this.samples % REOPEN_SAMPLES === 0) void this.serve(NO_CHANGE);
+      if (!isDamaged && ++this.samples % REOPEN_SAMPLES === 0) void this.serve(INDEX_PROBE);
       return { state: 'failing', error: `it cannot be opened: ${openError.message}` };
     }
     if (this.storeFailures.isRecurring) return { state: 'failing', error: 'its requests to the store keep failing' };

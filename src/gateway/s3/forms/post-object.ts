@@ -48,6 +48,7 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   if (key.includes('\0') || !key.isWellFormed())
     throw new S3Error('InvalidArgument', 'The key must be UTF-8 without a zero byte.');
   const caller = await authenticateForm(form.fields, received, received.core);
+  core.chargeTo(received.core, caller.identity?.account);
   const encodedPolicy = form.fields.get('policy');
   const policy = encodedPolicy === undefined ? null : parsePolicy(encodedPolicy);
   if (policy !== null) enforcePolicy(policy, fields, received.core.clock.wallMs());

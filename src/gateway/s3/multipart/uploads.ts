@@ -67,7 +67,6 @@ export async function copyPart(request: S3Request, context: core.ObjectContext):
     conditions,
     range,
     ...(scheme && { createChecksum: () => startChecksum(scheme) }),
-    progress: () => request.keepAlive?.(context.core.clock.nowMs()),
   };
   return respondEventually(request, async () => {
     const { source, ...part } = await core.copyPart(upload, copy).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 /** The index owner's lookups and listings of what is shared. Their cost does not depend on what is not shared. */
-import { ArchipelagoError } from '../../../base/index.ts';
 import { type ScanQuery, type Table, toBytes, toText } from '../../../mapper/index.ts';
+import { AccountOverload } from '../../account-overload.ts';
 import { LISTED_AT_ONCE, type ListedContainer, type PackedList, type Request, type StatResult } from '../../calls.ts';
 import { accountOf, containerOf } from '../../codec.ts';
 import * as keys from '../../core/keys.ts';
@@ -84,9 +84,7 @@ export class ShareQueries {
       // Shares and objects from different moments could disclose a name that was never shared.
       if ((await revision()) === before) return packList(rows);
     }
-    throw new ArchipelagoError('unavailable', 'the shares of the container changed during each attempt to list it', {
-      hint: 'try again',
-    });
+    throw new AccountOverload('the shares of the container changed during each attempt to list it');
   }
 
   async paths({ account, container, query, reader, linksOnly }: Request<'sharedPaths'>) {

@@ -15,6 +15,7 @@ import type { Segment } from '../../data/stored-object.ts';
 import { objectsIn } from '../../packed-list.ts';
 import type { Reader } from '../../sharing/grants.ts';
 import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
+import { readPages } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
 import { overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
 import { findWriter } from './writer.ts';
@@ -36,7 +37,7 @@ export async function openDynamic(opened: RequestContext<ObjectKey>, manifest: O
   const { container, prefix } = target;
   const reader = opened.core.virtual.has(container) ? await withViewOf(manifest, opened) : opened;
   const list = await authorizeListing(reader, container, prefix);
-  const { pages, ...totals } = await survey(reader.resource, list);
+  const { pages, ...totals } = await survey(reader, list);
   async function* segments(wanted: ByteRange): AsyncGenerator<Segment> {
     const walk = new SegmentWalk(reader, manifest);
     let pageOffset = 0;
@@ -98,20 +99,21 @@ async function sharedReader(context: RequestContext, container: string, prefix: 
   return { account: principal.identity!.account, user: principal.identity!.user };
 }
 
-async function survey(manifest: ObjectKey, list: ListPage) {
+async function survey(reader: RequestContext<ObjectKey>, list: ListPage) {
   const pages: Page[] = [];
   const hash = createHash('md5');
-  let [size, count] = [0, 0];
-  for (let marker = ''; ; ) {
+  let [size, count, marker] = [0, 0, ''];
+  await readPages(reader, async () => {
     const rows = await list(marker, LISTED_AT_ONCE);
     const bytes = rows.reduce((sum, row) => sum + row.bytes, 0);
     [size, count] = [size + bytes, count + rows.length];
-    if (count > MANIFEST_LIMITS.totalSegments) throw tooManySegments(manifest);
-    for (const { etag } of rows) hash.update(etag);
+    if (count > MANIFEST_LIMITS.totalSegments) throw tooManySegments(reader.resource);
+    hash.update(rows.map(({ etag }) => etag).join(''));
     pages.push({ marker, count: rows.length, bytes, digest: digestOf(rows) });
-    if (rows.length < LISTED_AT_ONCE) return { pages, size, etag: hash.digest('hex') };
-    marker = rows.at(-1)!.name;
-  }
+    marker = rows.at(-1)?.name ?? marker;
+    return rows.length >= LISTED_AT_ONCE;
+  });
+  return { pages, size, etag: hash.digest('hex') };
 }
 
 const digestOf = (rows: readonly ListedObject[]): string => md5Of(rows.map((row) => `${row.etag} ${row.bytes}`).join());

@@ -28,8 +28,6 @@ export interface PartCopy {
   readonly conditions: Conditions;
   /** The default is the whole source. */
   readonly range: ByteRange | undefined;
-  /** Called for each chunk that is read. It may throw to end the copy. */
-  readonly progress?: () => void;
   /** Absent if the upload has no checksums. */
   readonly createChecksum?: () => { update(bytes: Uint8Array): void; digest(): ObjectRecord['checksum'] };
 }
@@ -68,7 +66,6 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
   const checksum = copy.createChecksum?.();
   async function* body() {
     for await (const chunk of pacedChunks(upload.context, source.read(range.start, range.end))) {
-      copy.progress?.();
       checksum?.update(chunk);
       yield chunk;
     }
@@ -118,7 +115,6 @@ async function digestsOf(upload: OpenUpload, copy: PartCopy, source: StoredObjec
   }
   const [md5, hasher] = [createHash('md5'), copy.createChecksum?.()];
   for await (const chunk of pacedChunks(upload.context, source.read(range.start, range.end))) {
-    copy.progress?.();
     md5.update(chunk);
     hasher?.update(chunk);
   }

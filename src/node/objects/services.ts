@@ -1,0 +1,99 @@
+/** Assembles the components of an object gateway process. */
+import { s3HostIdOf } from '../../api/s3-host-id.ts';
+import { type Clock, FairTurns, type Log, supports } from '../../base/index.ts';
+import type { NodeStore } from '../../blocker/index.ts';
+import { INDEX_PROBE } from '../../cluster/index-methods.ts';
+import { type GatewayControlMethods, gatewayFeatureCheck } from '../../cluster/objects-methods.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { VERSION } from '../../daemon/version.ts';
+import { AccessLog } from '../../gateway/object-http/access-log.ts';
+import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
+import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
+import { Readiness } from '../../gateway/object-http/readiness.ts';
+import { startObjectServer } from '../../gateway/object-http/server.ts';
+import { S3 } from '../../gateway/s3/s3.ts';
+import { Swift } from '../../gateway/swift/swift.ts';
+import { PageCache } from '../../mapper/index.ts';
+import {
+  AccountRateLimiter,
+  AccountScheduler,
+  Authentication,
+  type DamageRecord,
+  DigestThreads,
+  GatewayGenerations,
+  type IndexCaller,
+  ObjectData,
+  objectCalls,
+} from '../../objects/index.ts';
+import type { Caller } from '../../rpc/index.ts';
+import { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
+import { SnapshotObjects } from '../../services/disk-objects/snapshot-objects.ts';
+
+/** The total buffer memory of all uploads. Further uploads wait. */
+const UPLOAD_BYTES = 128 << 20;
+
+interface GatewayEnvironment {
+  readonly blockStore: NodeStore;
+  /** Calls the index owner, with retries. */
+  readonly files: IndexCaller;
+  /** Calls the control process. */
+  readonly send: Caller<GatewayControlMethods>;
+  readonly damage: DamageRecord;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The inherited listener. Without it, the server binds the configured address. */
+  readonly fd?: number;
+}
+
+export async function startGateway(config: Pick<NodeConfig, 'objects' | 'clusterId'>, environment: GatewayEnvironment) {
+  const { blockStore, files, send, damage, clock, log, ...listener } = environment;
+  const users = {
+    user: (account: string, name: string) => send('user', { account, name }),
+    hasUsers: (account: string) => send('hasUsers', { account }),
+    tokenSecret: () => send('tokenSecret', {}),
+  };
+  const pageCache = new PageCache();
+  const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
+  const scheduler = new AccountScheduler(clock);
+  const ask = scheduler.schedule(files);
+  const index = objectCalls(ask);
+  const generations = new GatewayGenerations(files, clock, log);
+  const data = new ObjectData({
+    blockStore,
+    pageCache,
+    index,
+    supports: gatewayFeatureCheck(send),
+    threads: new DigestThreads(),
+    names: generations,
+    damage,
+    log,
+    clock,
+    uploadBytes: UPLOAD_BYTES,
+  });
+  const releaseGenerations = () => data.retireSharedGeneration().then(() => generations.report());
+  const authentication = new Authentication(users, clock);
+  const objects = config.objects!;
+  const rateLimiter =
+    objects.accountRequestsPerSecond === null
+      ? undefined
+      : new AccountRateLimiter((budget) => send('takeRequests', { budget }), clock);
+  // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
+  data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
+  const core = { authentication, rateLimiter, scheduler, ask, index, data, virtual, clock };
+  const disks = new DiskLayouts({ blockStore, core, files });
+  // `/info` only reports the features, and must work without a quorum.
+  const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
+  const readiness = new Readiness({
+    nodeProblem: () => send('readiness', {}),
+    lookUp: () => files(INDEX_PROBE.name, INDEX_PROBE.request),
+    clock,
+  });
+  const s3 = new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) });
+  const handler = eitherProtocol(s3, eitherProtocol(readiness, swift));
+  const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, clock, log);
+  const monitor = new RequestMonitor(clock, accessLog);
+  // The server has only the account that a request claims, which must not use up that account's share.
+  const turns = new FairTurns(clock, scheduler.turns);
+  const server = await startObjectServer({ ...objects, ...listener, handler, log, monitor, turns });
+  return { server, monitor, accessLog, data, rateLimiter, readiness, disks, releaseGenerations };
+}
