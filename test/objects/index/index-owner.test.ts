@@ -392,7 +392,7 @@ describe('a store failure', () => {
   it('of a page read is an error, not a missing object', async () => {
     await a.owner.release();
     await b.owner.own();
-    b.calls.fail('readPage');
+    for (let reads = 0; reads < 2; reads++) b.calls.fail('readPage');
     await expect(b.stat('x')).rejects.toMatchObject({ code: 'io-error' });
     expect(await b.stat('x')).toMatchObject({ upload: stored.upload });
     expect(b.takeovers).toHaveLength(1);
