@@ -22,8 +22,9 @@ export async function prepareForBackup(context: ClusterContext, volumes: VolumeS
   if (identity.isEmpty) await refuseEmptied(context, volumes);
   if (!identity.isEncrypted) await refusePlain(context);
   if (identity.isEmpty) await warnOfEmptied(context);
+  const keyWarnings = identity.isEmpty ? identity.keyWarnings : [];
   const id = await identity.initialize();
-  for (const defect of identity.defects) context.onWarning?.(defect);
+  for (const warning of [...identity.defects, ...keyWarnings]) context.onWarning?.(warning);
   return id;
 }
 

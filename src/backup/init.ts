@@ -4,7 +4,7 @@ import type { InitializedTarget, KeyChange } from '../api/backup-targets.ts';
 import type { AdminClient } from '../api/client.ts';
 import { plural } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
-import { readKeyFile } from './crypto/key-file.ts';
+import { readKeyFile, weakKeyWarnings } from './crypto/key-file.ts';
 import { ownStoreWarnings } from './own-store.ts';
 
 /** Needs no cluster, but warns of a target in the store of `client`. */
@@ -17,13 +17,15 @@ export async function initTarget({
   const repaired = created ? [] : await identity.repair();
   const id = await identity.initialize();
   const warnings = client ? await ownStoreWarnings({ target, client }) : [];
+  warnings.push(...identity.defects, ...identity.keyWarnings);
   return { id, encrypted: identity.isEncrypted, created, repaired, warnings };
 }
 
 export async function changeKey(newKeyFile: string, { target: { identity } }: TargetContext): Promise<KeyChange> {
-  const others = await identity.changeKey(await readKeyFile(newKeyFile));
+  const key = await readKeyFile(newKeyFile);
+  const others = await identity.changeKey(key);
   const warning =
     `the target still has ${plural(others, 'other key')}, from an interrupted or concurrent change; ` +
     'repeat the command with each as the old key';
-  return { id: identity.id!, warnings: others === 0 ? [] : [warning] };
+  return { id: identity.id!, warnings: [...(others === 0 ? [] : [warning]), ...weakKeyWarnings(key)] };
 }

@@ -152,7 +152,7 @@ describe('initialization', () => {
     const memory = new MemoryFiles();
     const results = await Promise.all(Array.from({ length: 50 }, () => init(memory, 'a')));
     expect(new Set(results.map(({ id }) => id)).size).toBe(1);
-    expect(memory.files.size).toBe(3);
+    expect(memory.files.size).toBe(4);
   });
 
   it('can be repeated after a crash at any point', async () => {
@@ -186,7 +186,7 @@ describe('a key change', () => {
       }
     }
     expect(await workingKeys(memory.afterPowerFailure(''), ['old', 'new'])).toEqual(['new']);
-    expect([...files.keys()].filter((key) => files.get(key) !== before.get(key))).toEqual(keysOf(memory, /keys/));
+    expect([...files.keys()].filter((key) => files.get(key) !== before.get(key))).toEqual(keysOf(memory, /keys|macs/));
     const keyring = async () => [Buffer.from('unrelated'), target.identity.master!.export()];
     expect(await restoresAs(await openTarget(memory.connect(), { keyring }), id, IMAGE)).toBe(true);
   });

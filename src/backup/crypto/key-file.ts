@@ -5,6 +5,8 @@ import { buffer } from 'node:stream/consumers';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 
 const MAX_KEY_FILE_BYTES = 16 * 1024;
+/** Even as random hexadecimal digits, fewer characters have less than 56 bits. */
+const MIN_KEY_CHARACTERS = 14;
 const hint = 'a key file holds a passphrase or random bytes, such as the output of `openssl rand -base64 32`';
 
 export const readKeyFile = async (path: string) => (await loadKeyFile(path)).key;
@@ -31,6 +33,20 @@ export function parseKey(content: Buffer, what: string): Buffer {
   // After a power failure, a new file can consist of zeros.
   if (key.every((byte) => byte === 0)) throw new ArchipelagoError('invalid-argument', `${what} is empty`, { hint });
   return key;
+}
+
+/** Repetitions and runs such as `1234` add nothing to a key. No rule can recognize a long but well-known phrase. */
+export function weakKeyWarnings(key: Buffer): string[] {
+  const codes = isUtf8(key) ? Array.from(key.toString().toLowerCase(), (each) => each.codePointAt(0)!) : [...key];
+  const pairs = codes.flatMap((code, place) => {
+    const previous = codes[place - 1];
+    return previous !== undefined && Math.abs(code - previous) <= 1 ? [] : `${previous} ${code}`;
+  });
+  if (new Set(pairs).size >= MIN_KEY_CHARACTERS) return [];
+  return [
+    "the key is short or repetitive, so the target's host can guess it; replace it with the output of " +
+      '`openssl rand -base64 32`, using `archipelago backup change-key`',
+  ];
 }
 
 /** Converts UTF-16, which Windows PowerShell writes, to UTF-8. */

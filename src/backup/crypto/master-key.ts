@@ -53,6 +53,11 @@ export class MasterKey {
     return createHmac('sha256', this.#nameKey).update(data).digest('hex');
   }
 
+  /** Returns the MAC of a key slot, by which a process without the user's key can check it. */
+  authenticate(wrapped: Buffer): Buffer {
+    return createHmac('sha256', this.derive('slots')).update(wrapped).digest();
+  }
+
   encrypt(name: string, content: Uint8Array): Buffer {
     return encrypt(this.#fileKey, name, content);
   }

@@ -1,10 +1,20 @@
 /** The id and the master key of an open target. Once the id is known, no change of the location can alter either. */
 import { ArchipelagoError, SerialQueue } from '../../base/index.ts';
+import { weakKeyWarnings } from '../crypto/key-file.ts';
 import { MasterKey } from '../crypto/master-key.ts';
 import { hasCode, notATarget } from './errors.ts';
 import { DIRECTORIES, randomId } from './format.ts';
-import { EMPTY_LOCATION, inspect, missingKey, requireSlot, requiresEncryption, type TargetKeys } from './inspect.ts';
-import { addSlot, removeSlot, replaceSlots, writeCopies } from './key-slots.ts';
+import {
+  acceptSlots,
+  EMPTY_LOCATION,
+  type Inspection,
+  inspect,
+  missingKey,
+  requireSlot,
+  requiresEncryption,
+  type TargetKeys,
+} from './inspect.ts';
+import { addSlot, isAuthentic, macKeyOf, removeSlot, replaceSlots, writeCopies, writeMac } from './key-slots.ts';
 import { createTargetFile, readTargetFile, TARGET_FILE, writeTargetFile } from './target-file.ts';
 import type { Transport } from './transport.ts';
 
@@ -13,6 +23,8 @@ export class TargetIdentity {
   readonly #keys: TargetKeys;
   private readonly updates = new SerialQueue();
   private state = EMPTY_LOCATION;
+  /** The result of `acceptSlots`. */
+  acceptedSlots: readonly string[] = [];
 
   constructor(transport: Transport, keys: TargetKeys) {
     this.transport = transport;
@@ -45,13 +57,27 @@ export class TargetIdentity {
     if (id === null || master === null) return [];
     const describe = (key: string, command: string) =>
       `${this.transport.name}/${key} is missing or damaged; repair it with \`archipelago backup ${command}\``;
+    const intact = slots.filter(({ wrapped }) => wrapped !== null);
+    const unproven =
+      `the key slot of ${this.transport.name} was replaced, so the key file may no longer open any backup; ` +
+      'run `archipelago backup init` with --key-file, and if that reports a wrong key, `archipelago backup ' +
+      "change-key` with the target's file in a node's backup-keys as the old key";
     return [
+      ...(intact.length > 0 && this.acceptedSlots.length === 0 ? [unproven] : []),
+      ...intact.flatMap((slot) =>
+        slot.mac && !isAuthentic(slot, master) ? describe(macKeyOf(slot.name), 'init') : [],
+      ),
       ...(targetFile === 'intact' ? [] : [describe(TARGET_FILE, 'init')]),
       ...(slots.length > 0 ? [] : [describe('keys', 'change-key')]),
       ...slots.flatMap(({ lostCopies, wrapped }) =>
         lostCopies.map((key) => describe(key, wrapped ? 'init' : 'change-key')),
       ),
     ];
+  }
+
+  /** Warns if the key that the user has given is guessable. */
+  get keyWarnings(): string[] {
+    return this.#keys.key === undefined ? [] : weakKeyWarnings(this.#keys.key);
   }
 
   /** Like `read`, but takes a missing directory or bucket for an empty location. */
@@ -78,6 +104,10 @@ export class TargetIdentity {
       if (master !== null) requireSlot(this.transport, slots);
       // Version 0.4.0 would start a plain target here.
       if (targetFile === 'missing') await this.rewriteTargetFile();
+      await this.repairMac().catch((error: unknown) => {
+        // A scheduled run must still be able to free space.
+        if (!hasCode(error, 'no-space')) throw error;
+      });
       return id;
     });
   }
@@ -86,7 +116,7 @@ export class TargetIdentity {
   async repair(): Promise<string[]> {
     const repaired = this.state.targetFile === 'intact' ? [] : [TARGET_FILE];
     if (repaired.length > 0) await this.rewriteTargetFile();
-    return [...repaired, ...(await this.repairSlots())];
+    return [...repaired, ...(await this.repairSlots()), ...(await this.repairMac())];
   }
 
   /** Replaces the key with which the target was opened. Returns the number of other keys that still open it. */
@@ -111,7 +141,14 @@ export class TargetIdentity {
       throw new ArchipelagoError('conflict', `the target ${transport.name} was removed or replaced while in use`, {
         hint: 'check that the file system is still mounted',
       });
-    this.state = { ...state, id: state.id ?? id };
+    await this.adopt({ ...state, id: state.id ?? id });
+  }
+
+  private async adopt(found: Inspection): Promise<void> {
+    // Later inspections use the master key.
+    const state = { ...found, opened: found.opened ?? this.state.opened };
+    this.acceptedSlots = await acceptSlots(this.transport, state, this.#keys);
+    this.state = state;
   }
 
   private async refreshIfPresent(): Promise<void> {
@@ -139,13 +176,25 @@ export class TargetIdentity {
     if (typeof file === 'string') throw notATarget(transport);
     const isOwnKey = file.id === master?.id;
     if (slot !== null && !isOwnKey) await removeSlot(transport, slot);
-    this.state = await inspect(transport, isOwnKey ? { key: master.export() } : this.#keys);
+    await this.adopt(await inspect(transport, isOwnKey ? { key: master.export() } : this.#keys));
   }
 
   private async repairSlots(): Promise<string[]> {
     const slots = this.state.slots.filter(({ wrapped }) => wrapped !== null);
     for (const { wrapped, lostCopies } of slots) await writeCopies(this.transport, lostCopies, wrapped!);
+    const repaired = this.state.slots.map((slot) => (slots.includes(slot) ? { ...slot, lostCopies: [] } : slot));
+    this.state = { ...this.state, slots: repaired };
     return slots.flatMap(({ lostCopies }) => lostCopies);
+  }
+
+  /** Only a user's key proves a slot. With a master key, this would authenticate a replaced one. */
+  private async repairMac(): Promise<string[]> {
+    const { master, slots, opened } = this.state;
+    const slot = slots.find(({ wrapped }) => opened && wrapped?.equals(opened));
+    if (master === null || slot === undefined || isAuthentic(slot, master)) return [];
+    const repaired = await writeMac(this.transport, master, slot);
+    this.state = { ...this.state, slots: slots.with(slots.indexOf(slot), repaired) };
+    return [macKeyOf(slot.name)];
   }
 
   private async rewriteTargetFile(): Promise<void> {

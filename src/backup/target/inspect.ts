@@ -3,8 +3,8 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { looksEncrypted, prefixSize } from '../crypto/cipher.ts';
 import { MasterKey } from '../crypto/master-key.ts';
 import { KeyError } from './errors.ts';
-import { CHUNKS, MANIFESTS } from './format.ts';
-import { type KeySlot, openSlot, readSlots, SLOT_DIRECTORIES } from './key-slots.ts';
+import { CHUNKS, listNames, MANIFESTS, sha256 } from './format.ts';
+import { isAuthentic, type KeySlot, openSlot, readSlots, SLOT_DIRECTORIES, SLOT_MACS } from './key-slots.ts';
 import { encodeTargetFile, readTargetFile, refusePlainTargetFile, TARGET_FILE } from './target-file.ts';
 import type { Transport } from './transport.ts';
 
@@ -17,6 +17,8 @@ export interface TargetKeys {
   /** Returns the keys to try if there is no `key`. */
   readonly keyring?: (() => Promise<Buffer[]>) | undefined;
   readonly mustBeEncrypted?: boolean | undefined;
+  /** Returns the SHA-256 of each key slot that this node has accepted for a target. */
+  readonly knownSlots?: ((targetId: string) => Promise<string[]>) | undefined;
 }
 
 export interface Inspection {
@@ -25,6 +27,8 @@ export interface Inspection {
   /** Without an id, that of an initialization that may not have finished. */
   readonly master: MasterKey | null;
   readonly slots: readonly KeySlot[];
+  /** The slot that a user's key has opened. A master key needs none. */
+  readonly opened?: Buffer | undefined;
   readonly targetFile: 'intact' | 'missing' | 'damaged';
   readonly isEmpty: boolean;
 }
@@ -46,7 +50,7 @@ export async function inspect(transport: Transport, keys: TargetKeys): Promise<I
   const allSlots = await readSlots(transport);
   const slots = slotsOf(allSlots, id);
   if (slots.length === 0 && allSlots.length > 0) return inspectContent(transport, keys, 'damaged');
-  return { ...intact, slots, master: await unlock(transport, slots, keys, (master) => master.id === id) };
+  return { ...intact, slots, ...(await unlock(transport, slots, keys, (master) => master.id === id)) };
 }
 
 /** Without a usable target file, the key slots and the data identify the target. */
@@ -63,9 +67,9 @@ async function inspectContent(
     // An initialization that lost a race may have left the slot of another master key.
     const isOwn = (master: MasterKey) =>
       hasData ? samples.some(({ key, start }) => master.decrypt(key, start, 1)) : slotsOf(slots, master.id).length > 0;
-    const master = await unlock(transport, slots, keys, isOwn);
+    const { master, opened } = await unlock(transport, slots, keys, isOwn);
     const id = hasData || targetFile === 'damaged' ? master.id : null;
-    return { id, master, slots: slotsOf(slots, master.id), targetFile, isEmpty: false };
+    return { id, master, opened, slots: slotsOf(slots, master.id), targetFile, isEmpty: false };
   }
   if (targetFile === 'damaged') return refusePlainTargetFile(transport);
   if (hasData && requiresEncryption(keys)) throw notEncrypted(transport, slots);
@@ -88,18 +92,32 @@ async function unlock(
   slots: readonly KeySlot[],
   { key, keyring }: TargetKeys,
   isOwn: (master: MasterKey) => boolean,
-): Promise<MasterKey> {
+): Promise<{ master: MasterKey; opened?: Buffer }> {
   const candidates = key === undefined ? ((await keyring?.()) ?? []) : [key];
   // Master keys come first, because they need neither a slot nor a key derivation.
-  for (const master of candidates.map(MasterKey.parse)) if (master !== null && isOwn(master)) return master;
+  for (const master of candidates.map(MasterKey.parse)) if (master !== null && isOwn(master)) return { master };
   for (const candidate of candidates) {
     for (const slot of slots) {
       const master = await openSlot(slot, candidate);
-      if (master !== null && isOwn(master)) return master;
+      if (master !== null && isOwn(master)) return { master, opened: slot.wrapped! };
     }
   }
   requireSlot(transport, slots);
   throw key === undefined ? missingKey(transport) : wrongKey(transport);
+}
+
+/**
+ * Returns the SHA-256 of the slots that are taken to open with a user's key. A target of version 0.5.0 has no MACs, and
+ * neither has one whose host has deleted them. A node then accepts only the slots that it has found before, if any.
+ */
+export async function acceptSlots(transport: Transport, { master, slots, opened }: Inspection, keys: TargetKeys) {
+  if (master === null) return [];
+  const digestsOf = (some: readonly KeySlot[]) => some.flatMap(({ wrapped }) => (wrapped ? sha256(wrapped) : []));
+  const proven = slots.filter((slot) => isAuthentic(slot, master) || (opened && slot.wrapped?.equals(opened)));
+  if (proven.length > 0) return digestsOf(proven);
+  const known = (await keys.knownSlots?.(master.id)) ?? [];
+  if (known.length > 0) return digestsOf(slots).filter((digest) => known.includes(digest));
+  return (await listNames(transport, SLOT_MACS)).some((name) => name.startsWith(master.id)) ? [] : digestsOf(slots);
 }
 
 export function requireSlot({ name }: Transport, slots: readonly KeySlot[]): void {

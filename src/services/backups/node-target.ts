@@ -9,6 +9,7 @@ import { type Target, withTarget } from '../../backup/target/target.ts';
 import type { TransportOptions } from '../../backup/target/transport.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { Keyring } from './keyring.ts';
+import { KnownSlots } from './known-slots.ts';
 import type { Preparation, PreparedTarget, TargetCall } from './methods.ts';
 import { checkLocation, checkTarget, explainFailure } from './target-checks.ts';
 
@@ -24,15 +25,21 @@ export async function withNodeTarget<Result>(
       key: key === undefined ? undefined : parseKey(Buffer.from(key, 'base64'), 'the key'),
       keyring: () => new Keyring(call.node.keysDirectory).readAll(),
       mustBeEncrypted: encrypted,
+      knownSlots: new KnownSlots(call.node.keysDirectory).list,
     };
     await checkLocation(location);
     return await withTarget(location, { ...access, ...options, ...keys }, async (target) => {
       await checkTarget(target, call.target);
+      await rememberSlots(call, target);
       return work({ target, clock, signal, client: new AdminClient(call.node.adminSocket, clock) });
     });
   } catch (error) {
     throw explainFailure(error, call);
   }
+}
+
+async function rememberSlots({ node }: TargetCall, { identity }: Target): Promise<void> {
+  if (identity.id !== null) await new KnownSlots(node.keysDirectory).add(identity.id, identity.acceptedSlots);
 }
 
 /** Makes a target usable for the schedules of this node. */
@@ -47,10 +54,11 @@ export async function prepareNodeTarget(
     });
   const id = await (call.volumes ? prepareForBackup(context, call.volumes) : target.identity.initialize());
   await probeTarget(target);
-  const { master, defects } = target.identity;
+  await rememberSlots(call, target);
+  const { master, defects, keyWarnings } = target.identity;
   if (master !== null) await new Keyring(call.node.keysDirectory).add(master);
   const warnings = call.target.id === undefined ? await ownStoreWarnings(context) : [];
-  return { id, isEncrypted: target.isEncrypted, warnings: [...defects, ...warnings] };
+  return { id, isEncrypted: target.isEncrypted, warnings: [...defects, ...keyWarnings, ...warnings] };
 }
 
 /** Throws unless this process can write to the target. */
