@@ -65,6 +65,7 @@ export const backupVerification = (z: Zod) =>
         ok: z.boolean(),
         damagedChunks: z.number().describe('missing chunks included'),
         problems: z.array(z.string()).describe('at most the first 100'),
+        sourceDamage: backupView(z).shape.sourceDamage,
       }),
     ),
     chunks: z.number(),

@@ -13,7 +13,9 @@ import type { Target } from './target/target.ts';
 const ENTRIES_PER_REQUEST = 32;
 /** A larger target is listed in parallel, which takes at least one request for each shard. */
 const MAX_SERIAL_ENTRIES = 16 * PAGE_ENTRIES;
-const UNKNOWN_SIZE = 2 ** 32 - 1;
+const UNKNOWN_SIZE = 2 ** 31 - 1;
+/** Is added to the size. */
+const ARCHIVED = 2 ** 31;
 
 const formatWord = (word: number) => word.toString(16).padStart(8, '0');
 
@@ -60,7 +62,8 @@ export class ChunkIndex {
   cachedCopiesOf(hash: string): ChunkFile[] {
     return this.files.get(hash).map((record) => ({
       name: `${hash}.${formatWord(record[0]!)}${formatWord(record[1]!)}`,
-      sizeBytes: record[2] === UNKNOWN_SIZE ? null : record[2]!,
+      sizeBytes: record[2] === UNKNOWN_SIZE ? null : record[2]! % ARCHIVED,
+      isArchived: record[2]! >= ARCHIVED || undefined,
     }));
   }
 
@@ -127,10 +130,10 @@ export class ChunkIndex {
     for await (const file of listChunks(this.target, directory)) this.record(file);
   }
 
-  private record({ name, sizeBytes }: ChunkFile): void {
+  private record({ name, sizeBytes, isArchived }: ChunkFile): void {
     const tag = tagOf(name);
     const [high, low] = [parseHex(tag, 0, 8), parseHex(tag, 8, 8)];
     if (this.files.get(name).some((record) => record[0] === high && record[1] === low)) return;
-    this.files.add(name, high, low, Math.min(sizeBytes ?? UNKNOWN_SIZE, UNKNOWN_SIZE));
+    this.files.add(name, high, low, Math.min(sizeBytes ?? UNKNOWN_SIZE, UNKNOWN_SIZE) + (isArchived ? ARCHIVED : 0));
   }
 }

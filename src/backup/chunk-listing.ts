@@ -4,6 +4,7 @@ import { CHUNK_NAME, type ChunkFile, chunkKey, shardOf } from './chunks.ts';
 import { hasCode } from './target/errors.ts';
 import { CHUNKS } from './target/format.ts';
 import type { Target } from './target/target.ts';
+import type { FileStatus } from './target/transport.ts';
 
 /** The entries in one response of an S3 server. */
 export const PAGE_ENTRIES = 1000;
@@ -11,23 +12,29 @@ const NAME_LENGTH = 81;
 const SHARDS = Array.from({ length: 256 }, (_, shard) => shardOf(shard.toString(16).padStart(2, '0')));
 const PARALLEL_SHARDS = 8;
 
+const fileOf = (name: string, status: FileStatus | null): ChunkFile => ({
+  name,
+  sizeBytes: status?.sizeBytes ?? null,
+  isArchived: status?.isArchived,
+});
+
 export async function* listChunks(target: Target, directory = CHUNKS, prefix?: string): AsyncIterable<ChunkFile> {
   for await (const { key, stat } of target.list(directory, prefix)) {
     const name = key.slice(-NAME_LENGTH);
     if (!CHUNK_NAME.test(name) || key !== chunkKey(name)) continue;
     // In a directory, each size would cost a system call.
-    yield { name, sizeBytes: target.listsByPrefix ? ((await stat())?.sizeBytes ?? null) : null };
+    yield fileOf(name, target.listsByPrefix ? await stat() : null);
   }
 }
 
 export const listCopies = (target: Target, hash: string) => collect(listChunks(target, shardOf(hash), hash));
 
-/** Returns null if the file is missing, or if the target has lost it. */
-export async function sizeOf(target: Target, { name, sizeBytes }: ChunkFile): Promise<number | null> {
+/** The size stays null if the file is missing, or if the target has lost it. */
+export async function withStatus(target: Target, file: ChunkFile): Promise<ChunkFile> {
   try {
-    return sizeBytes ?? (await target.stat(chunkKey(name)))?.sizeBytes ?? null;
+    return file.sizeBytes === null ? fileOf(file.name, await target.stat(chunkKey(file.name))) : file;
   } catch (error) {
-    if (hasCode(error, 'io-error')) return null;
+    if (hasCode(error, 'io-error')) return file;
     throw error;
   }
 }

@@ -2,8 +2,9 @@
 import { EMPTY } from '../base/index.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import { listCopies } from './chunk-listing.ts';
-import { missingChunk, readChunk, wrongLength } from './chunks.ts';
+import { missingChunk, readChunk, unlessArchived, wrongLength } from './chunks.ts';
 import { PARALLEL_REQUESTS, parallelChunks, type TargetContext } from './context.ts';
+import { ArchivedError } from './target/errors.ts';
 import { DAMAGED } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
@@ -29,21 +30,27 @@ export class ChunkReader {
   /** Returns the verified data, or the problem if no copy is intact. Throws if the target is unavailable. */
   async read(hash: string, lengthBytes: number): Promise<Buffer | string> {
     let problem = missingChunk(hash);
+    let archived: ArchivedError | null = null;
     for await (const names of this.candidates(hash)) {
       for (const name of names) {
-        const read = await readChunk(this.target, name, lengthBytes);
-        if (read === null) continue;
+        const read = await readChunk(this.target, name, lengthBytes).catch(unlessArchived);
+        if (read instanceof ArchivedError) archived = read;
+        if (read === null || read instanceof ArchivedError) continue;
         if ('data' in read) return read.data.length === lengthBytes ? read.data : wrongLength(hash);
         problem = read.problem;
         if (this.isWritable) await this.markDamaged(name);
       }
     }
-    return problem;
+    // A backup sends the chunk again. A restore must not accept its loss.
+    if (archived !== null && !this.mustMarkDamage) throw archived;
+    return archived?.message ?? problem;
   }
 
   /** Yields the indexed files of a chunk, and then the newer ones: a prune may have kept one of those instead. */
   async *candidates(hash: string): AsyncIterable<string[]> {
-    const indexed = (await this.index.copiesOf(hash)).map(({ name }) => name);
+    const indexed = (await this.index.copiesOf(hash))
+      .sort((a, b) => (a.isArchived ? 1 : 0) - (b.isArchived ? 1 : 0))
+      .map(({ name }) => name);
     yield indexed;
     yield (await listCopies(this.target, hash)).map(({ name }) => name).filter((name) => !indexed.includes(name));
   }

@@ -1,6 +1,6 @@
-/** Detects empty and truncated chunk files, almost always without reading them. */
+/** Detects empty, truncated and archived chunk files, almost always without reading them. */
 import { BoundedMap, SECTOR_BYTES } from '../base/index.ts';
-import { sizeOf } from './chunk-listing.ts';
+import { withStatus } from './chunk-listing.ts';
 import { type ChunkFile, compressChunk, isIntact, recordedSize } from './chunks.ts';
 import type { SizeRecord } from './size-records.ts';
 import type { Target } from './target/target.ts';
@@ -14,6 +14,8 @@ const MAX_VERDICTS = 65_536;
 const keyOf = (name: string, sizeBytes: number) => `${name} ${sizeBytes}`;
 
 export class SizeChecker {
+  /** How often a chunk had no usable file, but an archived one. */
+  archivedChunks = 0;
   private readonly target: Target;
   private readonly verdicts = new BoundedMap<string, boolean>(MAX_VERDICTS);
   private spotChecks = 0;
@@ -25,9 +27,11 @@ export class SizeChecker {
   /** A backup must pass its `record`, which makes the result exact for files of 0.4.0 too. `data` may save a read. */
   async hasWholeCopy(copies: readonly ChunkFile[], record?: SizeRecord, data?: Uint8Array): Promise<boolean> {
     const unproven: [name: string, sizeBytes: number][] = [];
+    let hasArchived = false;
     for (const copy of copies) {
-      const sizeBytes = await sizeOf(this.target, copy);
-      if (sizeBytes === null || sizeBytes === 0) continue;
+      const { sizeBytes, isArchived = false } = await withStatus(this.target, copy);
+      hasArchived ||= isArchived;
+      if (sizeBytes === null || sizeBytes === 0 || isArchived) continue;
       if (sizeBytes === recordedSize(copy.name)) return true;
       unproven.push([copy.name, sizeBytes]);
     }
@@ -36,6 +40,7 @@ export class SizeChecker {
       if (record === undefined && !this.needsVerdict(name, sizeBytes)) return true;
       if (await (record?.admit(name, sizeBytes, examine) ?? examine())) return true;
     }
+    if (hasArchived) this.archivedChunks++;
     return false;
   }
 

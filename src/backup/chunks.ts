@@ -10,7 +10,7 @@ import { constants, zstdCompress, zstdCompressSync, zstdDecompress } from 'node:
 import { MAX_BLOCK_BYTES } from '../base/index.ts';
 import { freeBuffer } from './buffers.ts';
 import { unpackRawFrame } from './raw-frames.ts';
-import { hasCode } from './target/errors.ts';
+import { ArchivedError, hasCode } from './target/errors.ts';
 import { CHUNKS, randomId } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
@@ -27,6 +27,7 @@ export interface ChunkFile {
   readonly name: string;
   /** Null if the listing does not include it. */
   readonly sizeBytes: number | null;
+  readonly isArchived?: true | undefined;
 }
 
 export const hashOf = (name: string) => name.slice(0, HASH_LENGTH);
@@ -118,8 +119,14 @@ async function decompress(frame: Buffer, expectedBytes: number): Promise<Buffer 
   return data;
 }
 
+/** For a caller of `readChunk` that can continue with another file of the chunk. */
+export function unlessArchived(error: unknown): ArchivedError {
+  if (error instanceof ArchivedError) return error;
+  throw error;
+}
+
 export async function isIntact(target: Target, name: string): Promise<boolean> {
-  const read = await readChunk(target, name);
+  const read = await readChunk(target, name).catch(unlessArchived);
   if (read === null || !('data' in read)) return false;
   freeBuffer(read.data);
   return true;

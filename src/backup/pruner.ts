@@ -3,7 +3,7 @@
  * of the protocol.
  */
 import { forEachBounded, SerialQueue } from '../base/index.ts';
-import { scanChunks, sizeOf } from './chunk-listing.ts';
+import { scanChunks, withStatus } from './chunk-listing.ts';
 import { CHUNK_NAME, type ChunkFile, chunkKey, hashOf, isIntact, shardOf, tagOf, writerOf } from './chunks.ts';
 import { readUnusable } from './completeness.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from './context.ts';
@@ -120,7 +120,8 @@ export class Pruner {
     if (this.duplicated.length === 0 || (await listNames(target, RESTORING)).length > 0) return;
     const kept = new Map<string, string>();
     await forEachBounded(this.duplicated, PARALLEL_READS, async (copies) => {
-      for (const { name } of copies) {
+      // A retrieved file is readable only for some days.
+      for (const { name } of copies.filter(({ isArchived }) => !isArchived)) {
         this.report();
         if (!this.remaining.has(name) && (await isIntact(target, name))) return void kept.set(hashOf(name), name);
       }
@@ -146,7 +147,7 @@ export class Pruner {
     while (files.length > 0) {
       const { lists, count } = await this.announce(files);
       await forEachBounded(await decide(files.splice(0, count)), PARALLEL_LOOKUPS, async (file) => {
-        const sizeBytes = await sizeOf(target, file);
+        const { sizeBytes } = await withStatus(target, file);
         await target.remove(chunkKey(file.name));
         this.remaining.delete(file.name);
         this.totals.removedChunks++;

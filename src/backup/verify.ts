@@ -5,12 +5,12 @@ import { ByteBudget } from './byte-budget.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import { positionOf } from './chunk-listing.ts';
 import { ChunkReader } from './chunk-reader.ts';
-import { chunkKey, missingChunk, readChunk, wrongLength } from './chunks.ts';
+import { chunkKey, missingChunk, readChunk, unlessArchived, wrongLength } from './chunks.ts';
 import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from './context.ts';
 import { HashTable } from './hash-table.ts';
 import { chunkLength, expectRemoved, type Manifest, readHeader, readManifest } from './manifest.ts';
 import { findManifestFiles, forEachManifest, listManifestFiles, type ManifestFile } from './manifest-files.ts';
-import { hasCode, isUnreadable, noSuchBackup, notATarget } from './target/errors.ts';
+import { ArchivedError, hasCode, isUnreadable, noSuchBackup, notATarget } from './target/errors.ts';
 import { DAMAGED, listNames, MANIFESTS } from './target/format.ts';
 
 const MAX_PROBLEMS = 100;
@@ -120,7 +120,14 @@ class Verifier {
     const named = damaged.slice(0, this.reportedProblems < MAX_TOTAL_PROBLEMS ? MAX_PROBLEMS : 1);
     this.reportedProblems += named.length;
     const problems = named.map((hash) => this.problemOf(hash));
-    return { id, ok: damaged.length === 0, damagedChunks: damaged.length, problems };
+    const { sourceDamage } = manifest.header;
+    return {
+      id,
+      ok: damaged.length === 0,
+      damagedChunks: damaged.length,
+      problems,
+      ...(sourceDamage && { sourceDamage }),
+    };
   }
 
   private async findDamaged({ header, table }: Manifest): Promise<Set<string>> {
@@ -190,8 +197,15 @@ class Verifier {
     let problem = missingChunk(hash);
     for await (const names of this.reader.candidates(hash)) {
       for (const name of names) {
-        const read = await readChunk(this.context.target, name, expectedBytes);
+        const read = await readChunk(this.context.target, name, expectedBytes).catch(unlessArchived);
         if (read === null) continue;
+        if (read instanceof ArchivedError) {
+          problem = `${chunkKey(name)} is in an archive storage class, and must be retrieved first`;
+          // If listings do not show the archive tier, only a marker makes the next backup send the chunk again.
+          if (this.index.cachedCopiesOf(hash).some((file) => file.name === name && !file.isArchived))
+            await this.mark(name, true);
+          continue;
+        }
         this.totals.readBytes += read.fileBytes;
         if ('data' in read) length = read.data.length;
         else problem = read.problem;

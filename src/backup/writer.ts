@@ -5,13 +5,13 @@
  */
 import { ArchipelagoError, assert, EMPTY, forEachBounded, isZero } from '../base/index.ts';
 import { ChunkIndex } from './chunk-index.ts';
-import { missingChunk, writeChunk } from './chunks.ts';
+import { chunkKey, missingChunk, writeChunk } from './chunks.ts';
 import { type Base, findMissingChunks, readUnusable, syncChunks } from './completeness.ts';
 import { parallelChunks, type TargetContext } from './context.ts';
 import { withHeartbeat } from './heartbeat.ts';
 import { type ChunkHashes, chunkLength, encodeManifest, type Geometry, type Header, totalLength } from './manifest.ts';
 import { SizeRecord } from './size-records.ts';
-import { hasCode } from './target/errors.ts';
+import { ArchivedError, hasCode } from './target/errors.ts';
 import { INTERRUPTED, MANIFESTS, PENDING, RUNNING, randomId, UNCONFIRMED } from './target/format.ts';
 
 /** A disk whose changes are known in advance. */
@@ -96,6 +96,12 @@ export class BackupWriter {
     return withHeartbeat(heartbeat, context, work, (error) =>
       this.offered.size === 0 || hasCode(error, 'no-space') ? null : `${INTERRUPTED}/${source.id}`,
     );
+  }
+
+  get warnings(): string[] {
+    if (this.index.sizes.archivedChunks === 0) return [];
+    const cause = `${this.context.target.name} has moved chunks to an archive storage class, so they were sent again`;
+    return [`${cause}; remove that lifecycle rule`];
   }
 
   private streamOf(source: BackupSource): StreamSource {
@@ -188,7 +194,10 @@ export class BackupWriter {
       if (source.reread === undefined) throw lostChunk(target.name, hash);
       const data = await source.reread(index);
       if ((await target.hash(data)) !== hash) throw changedData(header, index);
-      await this.send(hash, id, data);
+      const key = chunkKey(await this.send(hash, id, data));
+      // A bucket may archive files as they arrive.
+      if (this.index.sizes.archivedChunks > 0 && (await target.stat(key))?.isArchived)
+        throw new ArchivedError(`writing ${target.name}/${key}`);
       this.readBytes += data.length;
       this.report();
     });
@@ -201,10 +210,12 @@ export class BackupWriter {
     return forEachBounded(indexes, Math.min(indexes.length, parallelChunks(geometry.chunkSize)), work);
   }
 
-  private async send(hash: string, id: string, data: Uint8Array): Promise<void> {
+  /** Returns the name of the file. */
+  private async send(hash: string, id: string, data: Uint8Array): Promise<string> {
     const file = await writeChunk(this.context.target, hash, id, data);
     this.index.add(file);
     this.transferredBytes += file.sizeBytes;
+    return file.name;
   }
 
   private report(): void {

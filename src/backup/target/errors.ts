@@ -5,6 +5,15 @@ import type { Transport } from './transport.ts';
 /** The key of an encrypted target is wrong or missing. */
 export class KeyError extends ArchipelagoError {}
 
+/** A file exists, but its storage class serves no reads. It never counts as lost. */
+export class ArchivedError extends ArchipelagoError {
+  constructor(what: string) {
+    super('forbidden', `${what}: the file is in an archive storage class, such as GLACIER`, {
+      hint: "remove the bucket's rule that archives files, and retrieve them, as with `aws s3api restore-object`",
+    });
+  }
+}
+
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is ArchipelagoError {
   return error instanceof ArchipelagoError && codes.includes(error.code);
 }

@@ -14,6 +14,8 @@ import type { S3Settings } from './s3/settings.ts';
 export interface FileStatus {
   readonly sizeBytes: number;
   readonly modifiedAtMs: number;
+  /** The file is in a storage class that serves no reads, except temporarily after a retrieval. */
+  readonly isArchived?: true;
 }
 
 export type Upload = readonly [key: string, content: Uint8Array];

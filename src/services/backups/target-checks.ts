@@ -1,7 +1,7 @@
 /** Ensures that a node accesses the target that the admin meant. A path can mean another directory in each process. */
 
 import { refuseUnmountedTarget } from '../../backup/target/directory-root.ts';
-import { hasCode, KeyError } from '../../backup/target/errors.ts';
+import { ArchivedError, hasCode, KeyError } from '../../backup/target/errors.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import type { Target } from '../../backup/target/target.ts';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
@@ -53,6 +53,7 @@ export function explainFailure(cause: unknown, call: TargetCall): ArchipelagoErr
 }
 
 function accessHint(error: ArchipelagoError, { node, target }: TargetCall): string {
+  if (error instanceof ArchivedError) return error.hint!;
   if (error instanceof KeyError) {
     if ((target.key ?? target.access?.keyFile) !== undefined) return error.hint!;
     const command = target.id === undefined ? 'pass' : 'run `archipelago schedule update` with';

@@ -1,18 +1,23 @@
 /** The client of one bucket. It makes single attempts, and classifies their errors. */
 import { S3 } from '@aws-sdk/client-s3';
 import { ArchipelagoError, type Timer } from '../../../base/index.ts';
-import { fullTarget } from '../errors.ts';
+import { ArchivedError, fullTarget } from '../errors.ts';
 import type { S3Location } from '../location.ts';
 import { TransientError } from '../retries.ts';
 import type { TransportOptions } from '../transport.ts';
 import { ConnectionPool, loadCaBundle } from './connections.ts';
 import { DirectReads } from './direct-reads.ts';
+import { CredentialRenewal } from './renewal.ts';
 import { resolveSettings, type S3Settings } from './settings.ts';
 
 /** How long requests may continue after an abort, so that the operation can remove its markers. */
 const ABORT_GRACE_MS = 2000;
 /** The errors with a status of 4xx that a bad link or a busy server causes. */
 const TRANSIENT_NAMES = /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted|SlowDown)/;
+/** The errors of expired and withdrawn credentials. */
+const EXPIRED_NAMES = /Token|InvalidAccessKeyId|SignatureDoesNotMatch/;
+/** The SDK's names for a response without an error code, such as that to HEAD. */
+const UNNAMED = /^(Unknown(Error)?|Error|NotFound|\d+)$/;
 const TLS_CODES = /CERT|UNABLE_TO_|INVALID_CA|ERR_SSL|ERR_TLS|^EPROTO$/;
 
 export type SdkError = NodeJS.ErrnoException & {
@@ -30,6 +35,8 @@ export class Bucket {
   readonly directReads: DirectReads;
   private readonly s3: S3;
   private readonly options: TransportOptions;
+  /** Null unless the credentials come from a file. */
+  private readonly renewal: CredentialRenewal | null;
   private grace: Timer | null = null;
 
   static async open(location: S3Location, options: TransportOptions): Promise<Bucket> {
@@ -49,7 +56,9 @@ export class Bucket {
     this.name = `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
     this.location = location;
     this.endpoint = settings.endpoint === undefined ? 'AWS' : new URL(settings.endpoint).href;
-    this.s3 = createClient(settings, connections);
+    const fromFile = options.s3?.credentials === undefined && settings.credentials;
+    this.renewal = fromFile ? new CredentialRenewal(fromFile, settings.endpoint, options.clock) : null;
+    this.s3 = createClient(settings, connections, this.renewal);
     this.connections = connections;
     this.directReads = new DirectReads(this.s3, connections, options.clock);
     this.options = options;
@@ -61,12 +70,29 @@ export class Bucket {
   }
 
   async attempt<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+    const generation = this.renewal?.generation ?? 0;
     try {
-      return await call(this.s3);
+      const result = await call(this.s3);
+      this.renewal?.succeeded();
+      return result;
     } catch (error) {
       this.options.signal?.throwIfAborted();
-      throw error instanceof ArchipelagoError ? error : this.explain(error as SdkError, `${verb} ${this.name}/${key}`);
+      if (error instanceof ArchipelagoError) throw error;
+      const what = `${verb} ${this.name}/${key}`;
+      if ((error as SdkError).name === 'InvalidObjectState') throw new ArchivedError(what);
+      const failure = this.explain(error as SdkError, what);
+      const isRepeated = failure.code === 'forbidden' && (await this.expectsRenewal(error as SdkError, generation));
+      throw isRepeated ? new TransientError('busy', failure.message, { hint: 'renew the S3 credentials' }) : failure;
     }
+  }
+
+  /** Returns true if the file has newer credentials than a refused request had, or may get them soon. */
+  private async expectsRenewal({ name, $metadata }: SdkError, generation: number): Promise<boolean> {
+    const { renewal, s3 } = this;
+    if (renewal === null) return false;
+    if (await renewal.renew(generation, () => s3.config.credentials({ forceRefresh: true }))) return true;
+    const mayHaveExpired = UNNAMED.test(name) && [400, 403].includes($metadata?.httpStatusCode ?? 0);
+    return (EXPIRED_NAMES.test(name) || mayHaveExpired) && renewal.mayWait();
   }
 
   close(): void {
@@ -105,7 +131,7 @@ export class Bucket {
       });
     }
     if (status === 507 || /Quota|StorageFull/.test(name)) return fullTarget(this, undefined);
-    const reason = /^(Unknown(Error)?|Error|NotFound|\d+)$/.test(name) ? '' : ` (${name})`;
+    const reason = UNNAMED.test(name) ? '' : ` (${name})`;
     const message = `${what}: ${server} responded with HTTP ${status}${reason}`;
     // A proxy responds in the place of a server that it cannot reach. A reverse proxy may drop its route.
     const isFromProxy = status === 404 ? $metadata?.requestId === undefined : status >= 500 && proxy !== null;
@@ -124,12 +150,16 @@ export class Bucket {
   }
 }
 
-function createClient({ endpoint, region, credentials, addressingStyle }: S3Settings, connections: ConnectionPool): S3 {
+function createClient(
+  { endpoint, region, credentials, addressingStyle }: S3Settings,
+  connections: ConnectionPool,
+  renewal: CredentialRenewal | null,
+): S3 {
   // The SDK has no option to disable its fallback to instance metadata. A profile's `credential_source` still works.
   process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
   const s3 = new S3({
     region,
-    ...(credentials && { credentials: { ...credentials } }),
+    ...(credentials && { credentials: renewal?.provide ?? { ...credentials } }),
     // The SDK would take the variants of AWS endpoints from ~/.aws/config, and then refuse any other server.
     ...(endpoint === undefined
       ? { followRegionRedirects: true }

@@ -6,7 +6,7 @@
 import { createHmac, hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { S3 } from '@aws-sdk/client-s3';
-import type { HttpRequest } from '@smithy/types';
+import type { AwsCredentialIdentity, HttpRequest } from '@smithy/types';
 import type { Clock } from '../../../base/index.ts';
 import type { ConnectionPool } from './connections.ts';
 
@@ -23,7 +23,8 @@ export class DirectReads {
   private readonly connections: ConnectionPool;
   private readonly clock: Clock;
   private model: { readonly request: HttpRequest; readonly region: string } | null = null;
-  private isRefused = false;
+  /** The credentials with which a direct request was refused. They may merely have expired. */
+  private refused: AwsCredentialIdentity | null = null;
 
   constructor(s3: S3, connections: ConnectionPool, clock: Clock) {
     this.s3 = s3;
@@ -45,23 +46,27 @@ export class DirectReads {
 
   /** Returns null if the SDK must make the request. */
   async get(key: string): Promise<IncomingMessage | null> {
-    if (this.model === null || this.isRefused || key.search(CHUNK_KEY) !== 0) return null;
+    if (this.model === null || key.search(CHUNK_KEY) !== 0) return null;
     const { request, region } = this.model;
+    const credentials = await this.s3.config.credentials();
+    const { refused } = this;
+    if (refused?.accessKeyId === credentials.accessKeyId && refused.sessionToken === credentials.sessionToken)
+      return null;
     const path = request.path.replace(CHUNK_KEY, key);
-    const headers = await this.sign(request.headers['host']!, path, region);
+    const headers = this.sign(request.headers['host']!, path, region, credentials);
     const { response } = await this.connections.handle({ ...request, path, query: {}, headers });
     const message = response.body as IncomingMessage;
     if (response.statusCode === 200) return message;
     message.resume();
     this.model = null;
     // A policy may require a header that only the SDK sends.
-    this.isRefused ||= response.statusCode === 400 || response.statusCode === 403;
+    if (response.statusCode === 400 || response.statusCode === 403) this.refused = credentials;
     return null;
   }
 
-  private async sign(host: string, path: string, region: string): Promise<Record<string, string>> {
+  private sign(host: string, path: string, region: string, credentials: AwsCredentialIdentity): Record<string, string> {
     const { config } = this.s3;
-    const { accessKeyId, secretAccessKey, sessionToken } = await config.credentials();
+    const { accessKeyId, secretAccessKey, sessionToken } = credentials;
     const time = new Date(this.clock.wallMs() + config.systemClockOffset).toISOString().replace(/[-:]|\.\d+/g, '');
     const scope = [time.slice(0, 8), region, 's3', 'aws4_request'];
     // In the order of their names.

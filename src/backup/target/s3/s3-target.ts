@@ -47,8 +47,8 @@ export class S3Target implements Transport {
   stat(key: string): Promise<FileStatus | null> {
     return this.request('examining', key, async (s3) => {
       try {
-        const { ContentLength, LastModified } = await s3.headObject(this.bucket.addressOf(key));
-        return statusOf({ Size: ContentLength, LastModified });
+        const head = await s3.headObject(this.bucket.addressOf(key));
+        return statusOf({ ...head, Size: head.ContentLength });
       } catch (error) {
         const { httpStatusCode, requestId } = (error as SdkError).$metadata ?? {};
         // The response has no error code, and may come from a reverse proxy that has lost its server.
@@ -127,8 +127,17 @@ export class S3Target implements Transport {
   }
 }
 
-export function statusOf(object: { Size?: number | undefined; LastModified?: Date | undefined }): FileStatus {
-  return { sizeBytes: object.Size ?? 0, modifiedAtMs: object.LastModified?.getTime() ?? Infinity };
+interface ObjectFields {
+  readonly Size?: number | undefined;
+  readonly LastModified?: Date | undefined;
+  readonly StorageClass?: string | undefined;
+  /** The archive tier of Intelligent-Tiering, which listings omit. */
+  readonly ArchiveStatus?: string | undefined;
+}
+
+export function statusOf({ Size = 0, LastModified, StorageClass, ArchiveStatus }: ObjectFields): FileStatus {
+  const isArchived = StorageClass === 'GLACIER' || StorageClass === 'DEEP_ARCHIVE' || ArchiveStatus !== undefined;
+  return { sizeBytes: Size, modifiedAtMs: LastModified?.getTime() ?? Infinity, ...(isArchived && { isArchived }) };
 }
 
 function unlessMissing(error: Error): null {

@@ -32,6 +32,8 @@ function verificationReport({ backups, chunks, readBytes }: BackupVerification):
     ...problems.map((problem) => `  ${visible(problem)}`),
     ...(damagedChunks > problems.length ? [`  and ${damagedChunks - problems.length} more`] : []),
   ]);
+  for (const { id, sourceDamage } of backups)
+    if (sourceDamage !== undefined) details.push(`Backup ${id} was taken of damaged data: ${visible(sourceDamage)}.`);
   const amount = `${plural(backups.length, 'backup')} (${plural(chunks, 'chunk')}, ${formatSize(readBytes)})`;
   return [...details, `Verified ${amount}: ${damaged.length || 'none'} damaged.`].join('\n');
 }
