@@ -23,7 +23,14 @@ export interface Choice {
   readonly isSplit: boolean;
 }
 
+interface Group {
+  readonly members: readonly Candidates[];
+  /** Returns false for the backup of another schedule, which may group the volumes differently. */
+  isOwn(header: Header): boolean;
+}
+
 const groupingSchedule = z.object({
+  name: z.string(),
   target: z.object({}),
   groupBy: z.string(),
   labels: z.record(z.string(), z.string()),
@@ -37,11 +44,12 @@ export function chooseBackups(volumes: readonly Candidates[], source: RestoreSou
   const chosen = new Map(volumes.map((each) => [each, each.backups.findLast(isUsable) ?? each.backups.at(-1)!]));
   const headersOf = (members: readonly Candidates[]) => members.map((member) => chosen.get(member)!);
   const isApart = (members: readonly Candidates[]) => new Set(headersOf(members).map(groupKeyOf)).size > 1;
-  const groups = findGroups(chosen, source);
-  // A later backup of each single member, as before a planned move, is not given up for an older group.
-  const enforced = groups.filter((members) => {
-    const singles = headersOf(members).filter(({ group }) => !group);
-    return singles.length < members.length && !singles.some((header) => source.requested.has(header));
+  const found = findGroups(chosen, source);
+  const groups = found.map(({ members }) => members);
+  // Once each member has a later backup from elsewhere, as before a planned move, the group's own are obsolete.
+  const enforced = found.flatMap(({ members, isOwn }) => {
+    const others = headersOf(members).filter((header) => !header.group || !isOwn(header));
+    return others.length < members.length && !others.some((header) => source.requested.has(header)) ? [members] : [];
   });
   for (const members of enforced)
     if (isApart(members))
@@ -62,19 +70,20 @@ export function chooseBackups(volumes: readonly Candidates[], source: RestoreSou
 }
 
 /** Returns the groups of the backup schedules, and those of which another group backup has stopped halfway. */
-function findGroups(chosen: ReadonlyMap<Candidates, Header>, { runs }: RestoreSource): Candidates[][] {
+function findGroups(chosen: ReadonlyMap<Candidates, Header>, { runs }: RestoreSource): Group[] {
   const volumes = [...chosen.keys()];
   const schedules = new Map(runs.flatMap(({ catalog }) => catalog.schedules).map((each) => [each.name, each]));
   const grouping = [...schedules.values()].flatMap((each) => groupingSchedule.safeParse(each).data ?? []);
-  const groups = grouping.flatMap(({ groupBy, labels: wanted }) => {
+  const groups = grouping.flatMap(({ name, groupBy, labels: wanted }) => {
     const isMember = ({ description: { labels } }: Candidates) =>
       Object.hasOwn(labels, groupBy) &&
       labels[groupBy] !== '' &&
       Object.entries(wanted).every(([key, value]) => labels[key] === value);
     const keyOf = ({ description: { labels } }: Candidates) => `${labels[ACCOUNT_LABEL] ?? ''}\n${labels[groupBy]}`;
-    return [...Map.groupBy(volumes.filter(isMember), keyOf).values()];
+    const isOwn = ({ schedule }: Header) => schedule?.name === name;
+    return Array.from(Map.groupBy(volumes.filter(isMember), keyOf).values(), (members) => ({ members, isOwn }));
   });
-  const grouped = new Set(groups.flat());
+  const grouped = new Set(groups.flatMap(({ members }) => members));
   const others = new Map(volumes.filter((each) => !grouped.has(each)).map((each) => [each.description.id, each]));
   const complete = completeGroups([...others.values()].flatMap(({ backups }) => backups.filter(({ group }) => group)));
   const byMember = new Map(complete.flatMap((members) => members.map((header) => [header, members] as const)));
@@ -85,7 +94,8 @@ function findGroups(chosen: ReadonlyMap<Candidates, Header>, { runs }: RestoreSo
     if (newest.group && last && (last !== newest || chosen.get(volume) !== newest))
       unscheduled.add(byMember.get(last)!);
   }
-  return [...groups, ...Array.from(unscheduled, (members) => members.map(({ volumeId }) => others.get(volumeId)!))];
+  const membersOf = (headers: Header[]) => [...new Set(headers.map(({ volumeId }) => others.get(volumeId)!))];
+  return [...groups, ...Array.from(unscheduled, (headers) => ({ members: membersOf(headers), isOwn: () => true }))];
 }
 
 /** Prefers the group snapshot with the most members, then one with good data, and then the newest. */

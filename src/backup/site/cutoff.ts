@@ -26,11 +26,14 @@ export function upToTime(headers: readonly Header[], at: string): Cutoff {
   const atMs = Date.parse(at);
   // Tables omit the fraction of a second.
   const isListed = (time: string) => [Date.parse(time), Math.floor(Date.parse(time) / 1000) * 1000].includes(atMs);
+  const runs = runsOf(headers).filter(({ view }) => isListed(view.startedAt));
   const requested = new Set([
-    ...runsOf(headers).flatMap(({ view, manifests }) => (isListed(view.startedAt) ? manifests : [])),
+    ...runs.flatMap(({ manifests }) => manifests),
     ...headers.filter((header) => isVolumeBackup(header) && isListed(header.snapshotAt)),
   ]);
-  const kept = new Set<Header>();
+  const kept = new Set(
+    runs.flatMap((run) => upToRun(headers, run).headers.filter(({ clusterId }) => clusterId === run.view.clusterId)),
+  );
   const warnings: string[] = [];
   for (const own of Map.groupBy(headers, ({ clusterId }) => clusterId).values()) {
     const dated = own.filter((header) => requested.has(header) || startMsOf(header) <= atMs);

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { removeWithParts } from '../../../src/backup/site/retention.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';
 import { history } from './history.ts';
-import { idOf } from './support.ts';
+import { at, idOf } from './support.ts';
 
 it('keeps the backups of a kept run beyond an interrupted one, until that run expires', async () => {
   const { run, prune } = history();
@@ -55,6 +55,14 @@ it('restores a group from its last common instant, until each member has a later
   expect(await restored()).toEqual([1, 1, 2]);
   await backUp(4, 2);
   expect(await restored()).toEqual([3, 4, 2]);
+});
+
+it('prefers the later backups of a schedule with other groups', async () => {
+  const { run, backUp, restored } = history({ isGrouped: true });
+  await run(1);
+  const schedule = { id: 'other', name: 'other', run: at(2) };
+  for (const id of [1, 2]) await backUp(2, id, { schedule, group: { id: `own${id}`, members: 1 } });
+  expect(await restored()).toEqual([2, 2]);
 });
 
 it('reports a group without a common instant, but does not wait for a removed member', async () => {

@@ -46,16 +46,17 @@ daemonTest('a group is backed up from one snapshot, incrementally, and is repeat
   await api('createVolume', {
     body: { name: 'extra', size: MIB, labels: { schedule: 'groups', 'archipelago/doubtful': 'x' } },
   });
-  expect(await run()).toMatchObject({ succeeded: 3, failed: 1, pruned: 3 });
+  // The last complete run keeps its backups.
+  expect(await run()).toMatchObject({ succeeded: 3, failed: 1, pruned: 0 });
   expect([await readBytes('data'), await readBytes('log')]).toEqual([MIB, 0]);
   const before = await byVolume();
-  rmSync(join(path, 'manifests', before['log']![0]!.id));
+  rmSync(join(path, 'manifests', before['log']![1]!.id));
   await api('removeVolume', { name: 'extra' });
   await cluster().json('schedule', 'run', 'groups', '--failed');
   expect(await finishedRun(api, 'groups')).toMatchObject({ ok: true, succeeded: 3 });
   const { data, log, single } = await byVolume();
   const { id, group, snapshotAt } = data![0]!;
-  expect(single).toEqual(before['single']);
+  expect(single).toEqual(before['single']!.slice(1));
   expect(data).toMatchObject([{ group: { members: 2 }, snapshotName: null }]);
   expect(log).toMatchObject([{ group, snapshotAt }]);
   expect(group).not.toEqual(before['data']![0]!.group);

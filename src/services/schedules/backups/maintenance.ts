@@ -1,6 +1,7 @@
 /** Verifies a target and applies a schedule's retention, in this order: the last good backup must stay. */
 import type { TargetContext } from '../../../backup/context.ts';
 import { summarizeDamage } from '../../../backup/findings.ts';
+import { hasGoodData } from '../../../backup/groups.ts';
 import { listHeaders } from '../../../backup/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { readIfIntact } from '../../../backup/site/catalog.ts';
@@ -9,7 +10,7 @@ import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention
 import { runsOf } from '../../../backup/site/runs.ts';
 import { isVolumeBackup, type Timeline } from '../../../backup/timeline.ts';
 import { verifyBackups } from '../../../backup/verify.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, plural } from '../../../base/index.ts';
 import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
@@ -33,6 +34,7 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   const damagedIds = new Set(headers.map(({ id }) => id).filter((id) => !intactIds.has(id)));
   const ofRun = headersOfRun(headers, context);
   const errors: unknown[] = !isFull && (await hasDamagedPart(ofRun, damagedIds, context)) ? [damagedPart()] : [];
+  if (!isFull) errors.push(...damagedSources(ofRun));
   const facts = await context.retentionFacts();
   const { schedule } = facts;
   const expired = await findExpired(timeline, { damagedIds, isFull }, facts, context);
@@ -91,6 +93,18 @@ async function hasDamagedPart(ofRun: readonly Header[], damagedIds: ReadonlySet<
   if (newest === undefined || damagedIds.size === 0) return false;
   const catalog = await readIfIntact(newest.id, context);
   return !catalog || [...catalog.snapshotParts, ...(catalog.objects?.parts ?? [])].some((id) => damagedIds.has(id));
+}
+
+/** Such a run is no success, because restores keep using older backups. A repeat would not help. */
+function damagedSources(ofRun: readonly Header[]): ArchipelagoError[] {
+  const newest = new Map(ofRun.map((header) => [header.snapshotName ?? header.volume, header]));
+  const damaged = [...newest].filter(([, header]) => !hasGoodData(header));
+  return damaged.slice(0, 1).map(([name, { sourceDamage }]) => {
+    const message = `the run has ${plural(damaged.length, 'backup')} of damaged data; in '${name}', ${sourceDamage}`;
+    return new ArchipelagoError('corrupt', message, {
+      hint: 'the last good backups stay; see `archipelago scrub status`',
+    });
+  });
 }
 
 /** Not `corrupt`, because a run with that error is not repeated. */
