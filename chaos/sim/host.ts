@@ -66,7 +66,7 @@ export class Host {
 
   readonly clock: Clock = {
     nowMs: () => this.scheduler.nowMs * this.clockRate,
-    wallMs: () => this.scheduler.nowMs * this.clockRate,
+    wallMs: () => this.scheduler.nowMs * this.clockRate + this.scheduler.wallOffsetMs,
     setTimer: (delayMs, callback) => this.in(delayMs / this.clockRate, callback),
   };
 }

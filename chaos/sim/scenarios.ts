@@ -3,7 +3,7 @@
 import { FILE, FILE_AGED } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
 import { MODEL_AGED } from './model/aged.ts';
-import { MODEL_BACKUPS } from './model/backups/scenario.ts';
+import { MODEL_BACKUPS, MODEL_RETENTION } from './model/backups/scenario.ts';
 import { MODEL_IDLE } from './model/idle.ts';
 import { MODEL_LIMITS } from './model/limits.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
@@ -31,6 +31,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL,
   MODEL_PROTECTION,
   MODEL_BACKUPS,
+  MODEL_RETENTION,
   MODEL_STALLS,
   MODEL_IDLE,
   LOST_MAJORITY,

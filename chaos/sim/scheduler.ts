@@ -23,6 +23,8 @@ class Call extends Task {
 }
 
 export class Scheduler {
+  /** Sets the wall clocks of all hosts, and affects no timer. */
+  wallOffsetMs = 0;
   private now = 0;
   private made = 0;
   /** A binary heap. */

@@ -1,4 +1,4 @@
-/** The model scenario for backups and restores, at the latest feature level. */
+/** The model scenarios for backups, restores and retention. */
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { DISASTERS } from '../operations/disasters.ts';
 import { MAINTENANCE } from '../operations/maintenance.ts';
@@ -11,6 +11,7 @@ import type { Operation } from '../run.ts';
 import { modelScenario } from '../scenario.ts';
 import { BACKUP_BUGS } from './bugs.ts';
 import { makeDeterministic } from './determinism.ts';
+import { RETENTION_BUGS, RETENTION_OPERATIONS } from './retention.ts';
 import { SITE_BACKUPS } from './site-operations.ts';
 import { checkLeftovers, VOLUME_BACKUPS } from './volume-operations.ts';
 
@@ -35,3 +36,14 @@ function backupPlanOf(seed: number): Plan {
 }
 
 export const MODEL_BACKUPS = modelScenario('model-backups', backupPlanOf, BACKUP_BUGS);
+
+const BETWEEN_RUNS = ['create', 'remove', 'rename', 'snapshot', 'elect'];
+const RETENTION_STEPS = 50;
+
+function retentionPlanOf(seed: number): Plan {
+  const others = OPERATIONS.filter(({ name }) => BETWEEN_RUNS.includes(name)).map((each) => ({ ...each, weight: 1 }));
+  const plan = planOf(seed, [...RETENTION_OPERATIONS, ...others]);
+  return { ...plan, steps: plan.steps.slice(0, RETENTION_STEPS), setUp: makeDeterministic };
+}
+
+export const MODEL_RETENTION = modelScenario('model-retention', retentionPlanOf, RETENTION_BUGS);

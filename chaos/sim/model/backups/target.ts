@@ -1,4 +1,5 @@
 /** The backup target of a run, and what its backups must contain. */
+import type { Header } from '../../../../src/backup/manifest.ts';
 import type { Transport } from '../../../../src/backup/target/transport.ts';
 import type { Clock } from '../../../../src/base/index.ts';
 import type { Cells } from '../cells.ts';
@@ -26,10 +27,14 @@ export class TargetModel {
   readonly backups = new Set<string>();
   /** The same for the runs of site backups. */
   readonly runs = new Map<string, SiteRun>();
+  /** The header of every manifest, in the order of their arrival. */
+  readonly received: Header[] = [];
+  /** For each scheduled run that has finished, the backup from which each volume must return. */
+  readonly scheduled = new Map<string, ReadonlyMap<string, string>>();
 
   /** `gate` precedes each request. */
   connect(clock: Clock, listsByPrefix: boolean, gate: (request: string) => Promise<void>): Transport {
-    const { files } = this;
+    const { files, received } = this;
     const statusOf = (key: string) => {
       const file = files.get(key);
       return file === undefined ? null : { sizeBytes: file.content.length, modifiedAtMs: file.modifiedAtMs };
@@ -51,6 +56,7 @@ export class TargetModel {
       async write(key, content) {
         await gate(`write ${key}`);
         files.set(key, { content: Buffer.from(content), modifiedAtMs: clock.wallMs() });
+        if (key.startsWith('manifests/')) received.push(JSON.parse(Buffer.from(content).toString().split('\n', 1)[0]!));
       },
       async *list(directory, namePrefix = '') {
         await gate(`list ${directory}`);

@@ -1,0 +1,20 @@
+/** The model scenario for scheduled retention at fixed seeds, and each planted bug at its recorded seed. */
+import { expect, it } from 'vitest';
+import { MODEL_RETENTION } from '../../../chaos/sim/model/backups/scenario.ts';
+import { itCatchesBugsAtRecordedSeeds, sumCleanRuns } from '../seeds.ts';
+
+const RUNS = [
+  'with interruption',
+  'with failing volume',
+  'with election',
+  'with clock jump',
+  'repeated',
+  'that pruned',
+];
+
+it('fixed seeds agree with the model, and every kind of run occurs', async () => {
+  const counts = await sumCleanRuns(MODEL_RETENTION, [2, 3]);
+  expect(RUNS.filter((kind) => !counts.has(`backup run ${kind}`))).toEqual([]);
+});
+
+itCatchesBugsAtRecordedSeeds(MODEL_RETENTION);
