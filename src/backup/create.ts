@@ -53,7 +53,9 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
         await context.job.report(true);
       },
     };
-    const { header, ...counts } = await new BackupWriter(source, context).run();
+    const writer = new BackupWriter(source, context);
+    const { header, ...counts } = await writer.run();
+    warnings.push(...writer.warnings);
     warnings.push(...damageWarnings(header).map((text) => `${text}; see \`archipelago scrub status\``));
     // The node removes the snapshot at once if a concurrent backup has a newer one.
     await context.disk.close();

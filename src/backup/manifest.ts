@@ -2,8 +2,10 @@
 import { z } from 'zod';
 import { BACKUP_ID, type BackupView, backupId, backupView } from '../api/backup-views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
+import type { LostRange } from '../api/restore-views.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
 import { looksEncrypted } from './crypto/cipher.ts';
+import { isUnreadable } from './target/errors.ts';
 import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
@@ -11,7 +13,7 @@ export const MAX_CHUNKS = 2 ** 21;
 /** The first two lines. */
 const MAX_HEADER_BYTES = 64 * 1024;
 const USUAL_HEADER_BYTES = 4096;
-const MAX_MANIFEST_BYTES = MAX_HEADER_BYTES + MAX_CHUNKS * 80;
+export const MAX_MANIFEST_BYTES = MAX_HEADER_BYTES + MAX_CHUNKS * 80;
 
 const viewSchema = backupView(z);
 const headerSchema = viewSchema.extend({
@@ -48,7 +50,12 @@ export type ChunkHashes = Map<number, string>;
 export interface Manifest {
   readonly header: Header;
   readonly table: ChunkHashes;
+  /** Only for a damaged manifest. The table lacks the lines for the gaps. */
+  readonly salvaged?: { readonly gaps: readonly LostRange[]; readonly warning: string };
 }
+
+/** Only the target of a restore that accepts loss has `salvage`, which returns null if nothing is usable. */
+export type ManifestSource = Target & { salvage?(id: string): Promise<Manifest | null> };
 
 export const viewOf = (header: Header): BackupView => viewSchema.parse(header);
 
@@ -74,7 +81,22 @@ export function encodeManifest({ header, table }: Manifest): Buffer {
 }
 
 /** Reads only the start of a manifest. Returns null if there is no such backup. */
-export async function readHeader(target: Target, id: string): Promise<Header | null> {
+export function readHeader(target: ManifestSource, id: string): Promise<Header | null> {
+  return readIntactHeader(target, id).catch(async (error: unknown) => (await salvage(target, id, error)).header);
+}
+
+/** Returns null if there is no such backup. */
+export function readManifest(target: ManifestSource, id: string, directory = MANIFESTS): Promise<Manifest | null> {
+  return readIntact(target, id, directory).catch((error: unknown) => salvage(target, id, error));
+}
+
+async function salvage(target: ManifestSource, id: string, error: unknown): Promise<Manifest> {
+  const manifest = isUnreadable(error) && (await target.salvage?.(id));
+  if (!manifest) throw error;
+  return manifest;
+}
+
+async function readIntactHeader(target: Target, id: string): Promise<Header | null> {
   const key = `${MANIFESTS}/${id}`;
   let content = BACKUP_ID.test(id) ? await target.read(key, USUAL_HEADER_BYTES) : null;
   if (content !== null && content.indexOf('\n') === content.lastIndexOf('\n'))
@@ -82,8 +104,7 @@ export async function readHeader(target: Target, id: string): Promise<Header | n
   return content && decodeHeader(content, id, `${target.name}/${key}`).header;
 }
 
-/** Returns null if there is no such backup. */
-export async function readManifest(target: Target, id: string, directory = MANIFESTS): Promise<Manifest | null> {
+async function readIntact(target: Target, id: string, directory: string): Promise<Manifest | null> {
   const key = `${directory}/${id}`;
   const content = BACKUP_ID.test(id) ? await target.read(key, MAX_MANIFEST_BYTES) : null;
   if (content === null) return null;
@@ -101,7 +122,7 @@ export async function expectRemoved(target: Target, id: string, directory = MANI
   });
 }
 
-function decodeHeader(content: Buffer, id: string, what: string) {
+export function decodeHeader(content: Buffer, id: string, what: string) {
   // Not `corrupt`, which would advise and allow the removal of an intact backup.
   if (looksEncrypted(content))
     throw new ArchipelagoError('unsupported-version', `the manifest ${what} is encrypted, but its target is not`, {
@@ -133,6 +154,6 @@ function decodeTable(content: Buffer, geometry: Geometry, what: string): ChunkHa
 
 function damaged(what: string, problem: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the manifest ${what} is damaged: ${problem}`, {
-    hint: 'replace it with an intact copy, or remove the backup with `archipelago backup rm`',
+    hint: 'replace it with an intact copy, try a restore with --i-accept-loss, or remove it with `archipelago backup rm`',
   });
 }

@@ -8,6 +8,7 @@ import { ArchipelagoError } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
+import { salvaging } from './salvage/salvage.ts';
 import { damageWarnings } from './source-damage.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
 import { ACCOUNT_LABEL } from './volumes/labels.ts';
@@ -16,7 +17,7 @@ import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/sel
 import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsRequest } from './volumes/settings.ts';
 
 interface RestoreOptions extends SettingsRequest {
-  /** Restores damaged and missing chunks as zeros. */
+  /** Restores damaged and missing chunks as zeros, and salvages a damaged manifest. */
   readonly acceptLoss?: boolean | undefined;
   /** Takes names that are reserved for the clients of renamed volumes. */
   readonly force?: boolean | undefined;
@@ -41,13 +42,15 @@ interface Member extends ChosenSettings {
 
 type OpenMember = Member & { readonly hidden: HiddenVolume };
 
-export async function restoreBackup(request: RestoreRequest, context: ClusterContext): Promise<RestoredVolume> {
+export async function restoreBackup(request: RestoreRequest, outer: ClusterContext): Promise<RestoredVolume> {
+  const context = salvaging(request, outer);
   await context.target.identity.read();
   const selection = await selectBackup(request.id, request, context);
   return (await restoreSelection(request.id, selection, () => request.name, request, context))[0]!;
 }
 
-export async function restoreGroup(request: GroupRestoreRequest, context: ClusterContext): Promise<RestoredVolume[]> {
+export async function restoreGroup(request: GroupRestoreRequest, outer: ClusterContext): Promise<RestoredVolume[]> {
+  const context = salvaging(request, outer);
   const { group, suffix = '' } = request;
   const selection = await selectGroup(group, request, context);
   return restoreSelection(group, selection, ({ volume }) => volume + suffix, request, context);
@@ -112,6 +115,7 @@ async function fillAndPublish(members: readonly OpenMember[], options: RestoreOp
     });
   for (const member of members) {
     const manifest = await requireManifest(context.target, member.header.id);
+    if (manifest.salvaged) member.warnings.push(manifest.salvaged.warning);
     member.lostRanges = (await member.hidden.fill(manifest, options.acceptLoss === true)).lostRanges;
   }
   for (const { hidden } of members) await hidden.complete();

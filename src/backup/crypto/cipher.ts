@@ -73,6 +73,19 @@ export function decrypt(key: KeyObject, name: string, file: Buffer, maxBytes: nu
   return content;
 }
 
+/** Ignores the tags and the file's length. A wrong byte in a segment gives one wrong byte in the result. */
+export function decryptUnauthenticated(key: KeyObject, name: string, file: Buffer): Buffer {
+  if (file.length < HEADER_BYTES) return Buffer.alloc(0);
+  const fileKey = deriveFileKey(key, Buffer.concat([MAGIC, file.subarray(MAGIC.length, HEADER_BYTES)]), name);
+  const segments: Buffer[] = [];
+  for (let index = 0, offset = HEADER_BYTES; offset < file.length; index++) {
+    const end = encryptedSize(segmentStart(index + 1));
+    segments.push(createDecipheriv(CIPHER, fileKey, nonceOf(index)).update(file.subarray(offset, end - TAG_BYTES)));
+    offset = end;
+  }
+  return Buffer.concat(segments).subarray(0, file.readUInt32BE(MAGIC.length));
+}
+
 /** Returns the number of bytes. */
 function move(output: Buffer, destination: Buffer, offset: number): number {
   const bytes = output.copy(destination, offset);

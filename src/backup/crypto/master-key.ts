@@ -1,6 +1,6 @@
 /** The random key of an encrypted target. It never changes; the user's key only wraps it. */
 import { createHmac, createSecretKey, type KeyObject, randomBytes, scrypt } from 'node:crypto';
-import { decrypt, encrypt } from './cipher.ts';
+import { decrypt, decryptUnauthenticated, encrypt } from './cipher.ts';
 
 const KEY_BYTES = 32;
 const SALT_BYTES = 32;
@@ -64,6 +64,10 @@ export class MasterKey {
 
   decrypt(name: string, file: Buffer, maxBytes: number, output?: Buffer): Buffer | null {
     return decrypt(this.#fileKey, name, file, maxBytes, output);
+  }
+
+  decryptUnauthenticated(name: string, file: Buffer): Buffer {
+    return decryptUnauthenticated(this.#fileKey, name, file);
   }
 
   private derive(purpose: string) {

@@ -11,6 +11,7 @@ import type { DiskObject, RestoredAccount } from '../objects/requests.ts';
 import { restoreObjects } from '../objects/restore.ts';
 import { isFuture } from '../order-doubts.ts';
 import { withRestoreLease } from '../restore-leases.ts';
+import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
 import { runIdOf } from '../timeline.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
@@ -29,7 +30,8 @@ import { chooseSource, type RestoreSource } from './source.ts';
 
 type Tenant = Output<'restoreAccounts'>[number];
 
-export async function restoreSite(request: SiteRestoreRequest, context: ClusterContext): Promise<SiteRestore> {
+export async function restoreSite(request: SiteRestoreRequest, outer: ClusterContext): Promise<SiteRestore> {
+  const context = salvaging(request, outer);
   const { client, signal } = context;
   const scope = parseScope(request);
   const { level } = await client.request('clusterStatus', {}, { signal });

@@ -17,6 +17,8 @@ export interface Target extends Transport {
   hash(data: Uint8Array): Promise<string>;
   /** Returns the size of the file that stores content of this length. */
   storedSize(contentBytes: number): number;
+  /** Only for the salvage of a file whose content has checksums of its own. */
+  readUnauthenticated(key: string, maxBytes: number): Promise<Buffer | null>;
 }
 
 export const plainTarget = (transport: Transport) => targetOver(transport, new TargetIdentity(transport, {}));
@@ -68,6 +70,10 @@ function targetOver(transport: Transport, identity: TargetIdentity): Target {
       throw new ArchipelagoError('corrupt', `${transport.name}/${key} is damaged: it fails its authentication`, {
         hint: 'the file was altered, truncated or swapped; replace it with an intact copy',
       });
+    },
+    async readUnauthenticated(key, maxBytes) {
+      const file = await transport.read(key, prefixSize(maxBytes));
+      return file && (identity.master?.decryptUnauthenticated(key, file) ?? file);
     },
     async write(key, content, substitute) {
       const { master } = identity;

@@ -167,6 +167,7 @@ export class BranchRestorer {
       if (manifest === null) return false;
       const { lostRanges, problem } = await hidden.fill(manifest, true);
       result.lostRanges = lostRanges;
+      if (manifest.salvaged) result.warnings.push(manifest.salvaged.warning);
       if (problem === null || this.options.acceptLoss) return true;
       markFailed(result, `${problem}; --i-accept-loss restores the rest`);
       return false;

@@ -72,7 +72,7 @@ export class HiddenVolume {
   }
 
   /** Makes the volume equal to a backup. With `toleratesLoss`, lost chunks become zeros. */
-  async fill({ header, table }: StoredDisk, toleratesLoss: boolean): Promise<Loss> {
+  async fill({ header, table, salvaged }: StoredDisk, toleratesLoss: boolean): Promise<Loss> {
     const { disk, hashes } = await this.prepare(header);
     const changed = new Map([...table].filter(([index, hash]) => hashes.get(index) !== hash));
     const dataBytes = totalLength(header, table.keys());
@@ -99,7 +99,10 @@ export class HiddenVolume {
     for (const { offset, length } of rangesOf(header, holes)) await disk.zero(offset, length);
     for (const index of holes) hashes.delete(index);
     await disk.flush();
-    return { lostRanges: rangesOf(header, lost.keys()), problem: lost.values().next().value ?? null };
+    const lostRanges = [...rangesOf(header, lost.keys()), ...(salvaged?.gaps ?? [])].sort(
+      (a, b) => a.offset - b.offset,
+    );
+    return { lostRanges, problem: lost.values().next().value ?? null };
   }
 
   /** Writes the pages that several of these backups have in common, in the place of their origin. */

@@ -8,7 +8,7 @@ import { noSuchBackup } from '../target/errors.ts';
 import type { Target } from '../target/target.ts';
 
 /** A manifest, or the equivalent of an object, which has no id and whose last chunk is padded. */
-export interface StoredDisk {
+export interface StoredDisk extends Pick<Manifest, 'salvaged'> {
   readonly header: Geometry & { readonly id?: string };
   readonly table: ChunkHashes;
 }
