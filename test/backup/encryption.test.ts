@@ -204,3 +204,67 @@ describe('a key change', () => {
     }
   });
 });
+
+describe('a node, which has only the master key', () => {
+  async function startWithNode() {
+    const { memory, files, target } = await start();
+    const key = target.identity.master!.export();
+    const openAtNode = (known: readonly string[] = []) =>
+      openTarget(memory.connect(), { key, knownSlots: async () => [...known] });
+    const remove = (pattern: RegExp) => keysOf(memory, pattern).map((each) => files.delete(each));
+    const replaceSlot = (slot: Buffer) => {
+      remove(/keys/);
+      for (const directory of ['keys', 'spare-keys'])
+        files.set(`${directory}/${target.identity.id}.${hash('sha256', slot).slice(0, 16)}`, slot);
+    };
+    return { memory, master: target.identity.master!, openAtNode, remove, replaceSlot };
+  }
+  const replaced = [expect.stringContaining('was replaced')];
+
+  it('reports a replaced slot, never authenticates it, and can write a new one', async () => {
+    const { memory, openAtNode, replaceSlot } = await startWithNode();
+    replaceSlot(Buffer.alloc(112));
+    expect(await initTarget(contextOf(await openAtNode()))).toMatchObject({ repaired: [], warnings: replaced });
+    expect(await verifyBackups([], contextOf(await openAtNode()))).toMatchObject({ ok: false, warnings: replaced });
+    await (await openAtNode()).identity.changeKey(Buffer.from('new'));
+    expect([(await openAtNode()).identity.defects, await workingKeys(memory, ['new'])]).toEqual([[], ['new']]);
+  });
+
+  it('accepts a target without MACs only with the slot that it has found first', async () => {
+    const { openAtNode, remove, replaceSlot } = await startWithNode();
+    remove(/macs/);
+    const { acceptedSlots, defects } = (await openAtNode()).identity;
+    expect([defects, (await openAtNode(acceptedSlots)).identity.defects]).toEqual([[], []]);
+    replaceSlot(Buffer.alloc(112));
+    expect((await openAtNode(acceptedSlots)).identity.defects).toEqual(replaced);
+  });
+
+  it('accepts the slot of a key change by 0.5.0 once the key has opened it', async () => {
+    const { memory, master, openAtNode, replaceSlot } = await startWithNode();
+    const { acceptedSlots } = (await openAtNode()).identity;
+    replaceSlot(await master.wrap(Buffer.from('new')));
+    expect((await open(memory, 'new')).identity.defects).toEqual([]);
+    await backUp(await open(memory, 'new'), IMAGE);
+    expect((await openAtNode(acceptedSlots)).identity.defects).toEqual([]);
+  });
+
+  it('takes no step of a key change for a replacement', async () => {
+    const { memory, openAtNode } = await startWithNode();
+    const process = new SteppedProcess(memory, async (each) =>
+      (await unlock(each, 'old')).identity.changeKey(Buffer.from('new')),
+    );
+    while (!process.isDone) {
+      await process.advance(1);
+      expect((await openAtNode()).identity.acceptedSlots).not.toEqual([]);
+    }
+  });
+});
+
+it.each([
+  ...['a', 'null', '[object Object]', 'Password123!', 'ab'.repeat(40), 'abcdefghijklmnopqrstuvwxyz'].map(
+    (key) => [key, 1] as const,
+  ),
+  ...[hash('md5', ''), hash('sha256', '', 'base64'), 'plum vivid anchor torch mango'].map((key) => [key, 0] as const),
+])('gives the key "%s" %i warnings', async (key, count) => {
+  expect((await init(new MemoryFiles(), key)).warnings).toHaveLength(count);
+});

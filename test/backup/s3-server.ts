@@ -14,7 +14,7 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-const serve = async (listener: RequestListener) => `http://127.0.0.1:${await listen(createServer(listener))}`;
+export const serve = async (listener: RequestListener) => `http://127.0.0.1:${await listen(createServer(listener))}`;
 
 /** Replaces the AWS and proxy settings of the test's user. */
 export function useEnvironment(variables: Record<string, string> = {}): void {

@@ -225,3 +225,21 @@ it.each([
   await against(strict, readChunks);
   expect(refusals).toBe(expected);
 });
+
+it.each([
+  ['GLACIER', true],
+  ['DEEP_ARCHIVE', true],
+  ['GLACIER_IR', undefined],
+] as const)('reports whether the storage class %s is an archive', async (name, isArchived) => {
+  const server: RequestListener = ({ method, url }, response) => {
+    if (method === 'HEAD') response.writeHead(200, { 'x-amz-storage-class': name }).end();
+    else if (!url!.includes('list-type')) refuse(403, 'InvalidObjectState')(response);
+    else response.end(page('a', false).replace('</Key>', `</Key><StorageClass>${name}</StorageClass>`));
+  };
+  await against(server, async (target) => {
+    const statuses = [await target.stat('d/a')];
+    for await (const { stat } of target.list('d')) statuses.push(await stat());
+    expect(statuses.map((status) => status!.isArchived)).toEqual([isArchived, isArchived]);
+    await expect(read(target)).rejects.toThrow('archive storage class');
+  });
+});

@@ -61,6 +61,13 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
     jobs,
     processes,
     createIndex: () => harness.do({ type: 'createTable', createdAt: now() }),
+    finishIn: (ms: number) =>
+      harness.do({
+        type: 'finishScrub',
+        run: registry.scrub().run,
+        finishedAt: new Date(clock.wallMs() + ms).toISOString(),
+        findings: SCRUB_START.findings,
+      }),
     request: () => harness.do<'beginScrub'>({ type: 'beginScrub', startedAt: now(), isPeriodic: false }),
     recover: () => harness.do({ type: 'recover', incarnation: 1 }),
     cancel: () => harness.do({ type: 'cancelScrub', run: registry.scrub().run, canceledAt: now() }),
@@ -169,4 +176,14 @@ it('is a job on each leader, and the cancellation of that job ends the run', asy
   node.processes[3]!.resolve(HALFWAY.findings);
   await node.pass(0);
   expect(node.jobs.list(2)).toMatchObject([{ state: 'done', ok: false }, { state: 'cancelled' }]);
+});
+
+it('starts one run if the last one has a time in the future', async () => {
+  const node = leader();
+  node.request();
+  expect(await node.pass(0)).toBe(1);
+  node.finishIn(1000 * HOUR_MS);
+  expect(await node.pass(0)).toBe(2);
+  node.processes[1]!.resolve(HALFWAY.findings);
+  expect(await node.pass(HOUR_MS - 1)).toBe(2);
 });
