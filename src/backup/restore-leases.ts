@@ -19,14 +19,23 @@ export async function withRestoreLease<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   const key = `${RESTORING}/${id}-${await identifyHost()}-${process.pid}-${randomId()}`;
-  await context.target.write(key, EMPTY).catch((error: unknown) => {
-    context.signal.throwIfAborted();
-    // No removal affects an earlier state of a bucket.
-    if (hasCode(error, 'read-only')) return;
-    const { message } = ArchipelagoError.from(error, key);
-    context.onWarning?.(`backup ${id} is not protected from removal during this restore: ${message}`);
-  });
-  return withHeartbeat(key, context, work);
+  let isHeld = true;
+  const write = async () => {
+    try {
+      await context.target.write(key, EMPTY);
+      isHeld = true;
+    } catch (error) {
+      context.signal.throwIfAborted();
+      // No removal affects an earlier state of a bucket.
+      if (!isHeld || hasCode(error, 'read-only')) return;
+      isHeld = false;
+      const { message } = ArchipelagoError.from(error, key);
+      context.onWarning?.(`backup ${id} has no lease, and is not protected from removal while it is read: ${message}`);
+    }
+  };
+  await write();
+  // A backup may be served for days, so a renewal that fails gets the warning too.
+  return withHeartbeat(key, { ...context, target: { ...context.target, write } }, work);
 }
 
 /** Deletes the leases of dead restores. Returns the key of a remaining lease by the id of its backup. */

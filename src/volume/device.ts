@@ -143,6 +143,8 @@ export interface Device extends DeviceDescription {
 
 /** Provides devices to front ends by name, regardless of the node that owns the volume. */
 export interface DeviceDirectory {
+  /** True if the empty name selects a device. */
+  readonly hasDefault?: boolean;
   /**
    * Attaches a client. Fails with `not-found`, or with `unavailable` if no node can serve the volume in time. With an
    * `opening`, also fails with `not-found` unless this node has had the volume open ever since. A host device is

@@ -79,6 +79,10 @@ export class ClientExports {
     return supports(this.registry.level(), 'nbdHints');
   }
 
+  get hasDefault(): boolean {
+    return this.directory.hasDefault === true;
+  }
+
   async names(): Promise<string[]> {
     const { client, registry } = this;
     return client === null ? this.directory.names() : registry.current(() => registry.catalog.namesFor(client));

@@ -208,7 +208,7 @@ export class Handshake {
   }
 
   private async attach(name: string): Promise<Device> {
-    checkExportName(name);
+    checkExportName(name, this.exports);
     this.attaching = name;
     try {
       return await this.exports.attach(name);
@@ -229,7 +229,7 @@ export class Handshake {
     try {
       // NBD_OPT_INFO only describes the export: it neither acquires ownership nor waits for an owner.
       if (option === nbd.OPT_GO) device = await this.attach(request.name);
-      else checkExportName(request.name);
+      else checkExportName(request.name, this.exports);
       description = device ?? (await this.exports.describe(request.name));
     } catch (error) {
       this.refuse(option, request.name, ArchipelagoError.from(error, 'attaching'));
@@ -290,7 +290,7 @@ export class Handshake {
       );
       return;
     }
-    if (request.name === '') {
+    if (request.name === '' && !this.exports.hasDefault) {
       this.reply(option, nbd.REP_ERR_UNKNOWN, 'unknown export: name the volume');
       return;
     }
@@ -345,8 +345,8 @@ function replyTypeOf(error: ArchipelagoError): number {
   }
 }
 
-function checkExportName(name: string): void {
-  if (name === '')
+function checkExportName(name: string, { hasDefault }: ClientExports): void {
+  if (name === '' && !hasDefault)
     throw new ArchipelagoError('not-found', 'unknown export: name the volume', {
       hint: 'use the URI that `volume uri` prints',
     });

@@ -12,7 +12,7 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import type { MutualTlsFiles } from '../../sockets/certificates.ts';
-import { bindUnixSocket } from '../../sockets/unix-socket.ts';
+import { bindUnixSocket, type SocketAccess } from '../../sockets/unix-socket.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { NbdBufferPool } from './buffers.ts';
@@ -44,6 +44,8 @@ export interface NbdServerOptions {
   readonly registry?: ExportRegistry;
   /** If set, every client must start TLS, and can access only what is granted to its certificate. TCP only. */
   readonly tls?: MutualTlsFiles | null;
+  /** That of a Unix socket that the server creates. By default, its owner and group can connect. */
+  readonly access?: SocketAccess;
   readonly log: Log;
   /** Returns the process at the other end of a Unix socket, or null. */
   readonly peerPid?: (fd: number) => number | null;
@@ -93,7 +95,7 @@ export class NbdServer {
   /** Starts listening. A stale socket file without a listener is replaced. */
   static async listen(address: NbdAddress, options: NbdServerOptions): Promise<NbdServer> {
     const server = new NbdServer(options);
-    if ('path' in address) await bindUnixSocket(address.path, () => server.bind(address));
+    if ('path' in address) await bindUnixSocket(address.path, () => server.bind(address), options.access);
     else await server.bind(address).catch((error: unknown) => Promise.reject(listenError(error, address)));
     server.server.on('error', (error) =>
       options.log.error({ reason: error.message }, 'accepting an NBD client failed'),

@@ -1,0 +1,81 @@
+/** Random access to the data of one backup, with read-ahead. */
+import { ArchipelagoError, BoundedMap, settleAll } from '../../base/index.ts';
+import { chunkLength, type Header, type Manifest } from '../manifest.ts';
+import type { ChunkCache } from './chunk-cache.ts';
+
+/** At most half of the requests and bytes in flight, so that a client's read does not queue behind read-ahead. */
+const READ_AHEAD = { chunks: 32, bytes: 32 * 1024 ** 2 };
+const TRACKED_CHUNKS = 128;
+
+export class BackupDisk {
+  readonly header: Header;
+  readonly sizeBytes: number;
+  private readonly table: Manifest['table'];
+  private readonly cache: ChunkCache;
+  private readonly maxAheadChunks: number;
+  /** For each recently read chunk, the number of consecutive chunks before it that were read too. */
+  private readonly streaks = new BoundedMap<number, number>(TRACKED_CHUNKS);
+
+  constructor({ header, table }: Manifest, cache: ChunkCache) {
+    this.header = header;
+    this.sizeBytes = header.size;
+    this.table = table;
+    this.cache = cache;
+    this.maxAheadChunks = Math.min(READ_AHEAD.chunks, Math.ceil(READ_AHEAD.bytes / header.chunkSize));
+  }
+
+  /** Throws `corrupt` if the range has a damaged or missing chunk. Never changes `into` after it has settled. */
+  async read(offsetBytes: number, into: Uint8Array): Promise<void> {
+    const pieces = [...this.split(offsetBytes, into.length)];
+    const reads = pieces.map(async ({ index, start, end }) => {
+      const part = into.subarray(start - offsetBytes, end - offsetBytes);
+      if (this.table.has(index)) (await this.readChunk(index)).copy(part, 0, start % this.header.chunkSize);
+      else part.fill(0);
+    });
+    for (const { index } of pieces) this.readAhead(index);
+    await settleAll(reads);
+  }
+
+  /** Makes no request: the manifest lists every chunk that has data. */
+  extents(offsetBytes: number, lengthBytes: number, maxExtents: number) {
+    const extents: { lengthBytes: number; allocated: boolean }[] = [];
+    for (const { index, start, end } of this.split(offsetBytes, lengthBytes)) {
+      const [last, allocated] = [extents.at(-1), this.table.has(index)];
+      if (last?.allocated === allocated) last.lengthBytes += end - start;
+      else if (extents.length < maxExtents) extents.push({ lengthBytes: end - start, allocated });
+      else break;
+    }
+    return extents;
+  }
+
+  private *split(offsetBytes: number, lengthBytes: number) {
+    const { chunkSize } = this.header;
+    for (let start = offsetBytes; start < offsetBytes + lengthBytes; ) {
+      const index = Math.floor(start / chunkSize);
+      const end = Math.min((index + 1) * chunkSize, offsetBytes + lengthBytes);
+      yield { index, start, end };
+      start = end;
+    }
+  }
+
+  private async readChunk(index: number): Promise<Buffer> {
+    const { header } = this;
+    const chunk = await this.cache.read(this.table.get(index)!, chunkLength(header, index));
+    if (typeof chunk !== 'string') return chunk;
+    const message = `cannot read backup ${header.id} at offset ${index * header.chunkSize}: ${chunk}`;
+    throw new ArchipelagoError('corrupt', message, {
+      hint: '`archipelago backup verify` shows which backups are intact',
+    });
+  }
+
+  /** The window grows with the streak, so that a small file costs only its own chunks. */
+  private readAhead(index: number): void {
+    if (!this.table.has(index) || this.streaks.has(index)) return;
+    const streak = this.streaks.set(index, (this.streaks.get(index - 1) ?? -1) + 1);
+    const last = index + Math.min(2 * (streak - 1), this.maxAheadChunks);
+    for (let next = index + 1; next <= last && this.cache.pendingChunks <= this.maxAheadChunks; next++) {
+      // A client that needs the chunk gets the error from its own read.
+      if (this.table.has(next)) void Promise.allSettled([this.readChunk(next)]);
+    }
+  }
+}

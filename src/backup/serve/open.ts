@@ -1,0 +1,27 @@
+/** Opens a backup as a disk, without a cluster. */
+import type { TargetContext } from '../context.ts';
+import { withRestoreLease } from '../restore-leases.ts';
+import { damageWarnings } from '../source-damage.ts';
+import { requireManifest } from '../volumes/reading.ts';
+import { selectBackup } from '../volumes/selection.ts';
+import { BackupDisk } from './backup-disk.ts';
+import { ChunkCache } from './chunk-cache.ts';
+
+/** `selector` is a backup id, or `latest:VOLUME`. A restore lease protects the backup until `use` has ended. */
+export async function withBackupDisk(
+  selector: string,
+  context: TargetContext,
+  use: (disk: BackupDisk) => Promise<void>,
+): Promise<{ fetchedChunks: number; totalChunks: number }> {
+  const { target, onWarning } = context;
+  await target.identity.read();
+  const { headers, warnings } = await selectBackup(selector, {}, context);
+  for (const warning of [...warnings, ...damageWarnings(headers[0]!)]) onWarning?.(warning);
+  const { id } = headers[0]!;
+  return withRestoreLease(id, context, async () => {
+    const manifest = await requireManifest(target, id);
+    const cache = new ChunkCache(target, manifest.table.size);
+    await use(new BackupDisk(manifest, cache));
+    return { fetchedChunks: cache.fetchedChunks, totalChunks: manifest.table.size };
+  });
+}
