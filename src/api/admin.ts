@@ -5,6 +5,7 @@
 
 import { accessOperations } from './access.ts';
 import { accountOperations } from './accounts.ts';
+import { backedUpObjectOperations } from './backed-up-objects.ts';
 import { backupSessionOperations } from './backup-sessions.ts';
 import { backupTargetOperations } from './backup-targets.ts';
 import { backupOperations } from './backups.ts';
@@ -63,6 +64,7 @@ export const OPERATIONS = {
   ...backupOperations,
   ...backupTargetOperations,
   ...siteBackupOperations,
+  ...backedUpObjectOperations,
   ...siteStateOperations,
   ...scheduleOperations,
   ...scrubOperations,

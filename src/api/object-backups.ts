@@ -8,7 +8,7 @@ export const MAX_LISTED_PROBLEMS = 100;
 const count = (z: Zod) => z.int().min(0);
 
 export type ObjectProblems = Infer<typeof objectProblems>;
-const objectProblems = (z: Zod) =>
+export const objectProblems = (z: Zod) =>
   z.object({
     count: count(z),
     first: z

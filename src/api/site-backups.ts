@@ -58,13 +58,14 @@ const objectPath = (z: Zod) => z.string().max(2048).optional();
 const option = (z: Zod, description: string) => z.boolean().optional().describe(description);
 
 export type SiteRestoreRequest = Infer<typeof siteRestoreRequest>;
-const siteRestoreRequest = (z: Zod) =>
+export const siteRestoreRequest = (z: Zod) =>
   z.object({
     all: option(z, 'the whole site; exactly one of `all`, `account` and `path` is required'),
     labels: labelMap(z, labelValue(z)).optional().describe('with `all`: only the volumes that have all of them'),
     account: accountName(z).optional().describe('the objects and volumes of this account'),
     path: objectPath(z).describe('the objects of /ACCOUNT, /ACCOUNT/BUCKET or /ACCOUNT/BUCKET/NAME'),
-    newPath: objectPath(z).describe('another name for that bucket or object, in the same account'),
+    newPath: objectPath(z).describe('another name for that bucket, folder or object, in the same account'),
+    recursive: option(z, 'both paths name folders'),
     versionId: z.string().max(255).optional().describe('only this version of that object'),
     at: z.iso.datetime({ offset: true }).optional().describe('use nothing that was backed up after this time'),
     run: backupId(z).optional().describe('default: the newest one'),
@@ -113,7 +114,8 @@ export const siteBackupOperations = {
   },
   restoreSite: {
     route: 'POST /v1/backups/restore-site',
-    summary: 'Restore a site, an account, a bucket or an object; overwrites nothing, and resumes when repeated',
+    summary:
+      'Restore a site, an account, a bucket, a folder or an object; overwrites nothing, and resumes when repeated',
     kind: 'job',
     body: (z) =>
       z.strictObject({

@@ -3,6 +3,7 @@
  * its engine on use. The names are fixed, because a control process may start the job process of the next version.
  */
 import type { OperationId, Output } from '../api/admin.ts';
+import type { ObjectListingRequest } from '../api/backed-up-objects.ts';
 import type { AdminClient } from '../api/client.ts';
 import type { SiteBackupRequest, SiteRestoreRequest } from '../api/site-backups.ts';
 import type { ClusterContext, TargetContext } from './context.ts';
@@ -57,6 +58,12 @@ const TARGET_OPERATIONS = {
     route: 'listBackupRuns',
     noun: 'the listing',
     run: async (_: object, context) => (await import('./site/runs.ts')).listRuns(context),
+  }),
+  listObjects: operation({
+    route: 'listBackedUpObjects',
+    noun: 'the listing',
+    run: async (request: ObjectListingRequest, context, host) =>
+      (await import('./site/list-objects.ts')).listObjects(request, (await findCluster(context, host)) ?? context),
   }),
   create: operation({
     route: 'createBackup',

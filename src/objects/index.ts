@@ -8,7 +8,7 @@ export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
 export { AccessFilter, type AccessOptions } from './backup/access.ts';
 export type { PieceSource } from './backup/contents.ts';
-export type { RestoreScope } from './backup/restore-context.ts';
+export type { RestoreScope } from './backup/restore-scope.ts';
 export { ObjectRestorer, type PendingDisk } from './backup/restorer.ts';
 export { resumeDeletion } from './backup/resume-deletion.ts';
 export type { BackupRow } from './backup/rows.ts';

@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { ArchipelagoError, assert, crc32, forEachBounded } from '../../base/index.ts';
+import type { ObjectKey } from '../../objects/index.ts';
 import { freeBuffer } from '../buffers.ts';
 import type { ChunkReader } from '../chunk-reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
@@ -21,6 +22,7 @@ export const END_OF_KEYS = '\xff';
 const SECTION_BYTES = { least: 48 << 10, mean: 96 << 10, most: CHUNK_BYTES - 64 };
 /** A directory has only the start of a longer key, so that it fits into its chunk. */
 const DIRECTORY_KEY_BYTES = 360;
+const PARALLEL_MANIFESTS = 8;
 const PART_NAME = /^([0-9a-f]{16})\.(\d{1,9})(\.last|\.split)?$/;
 
 const directorySchema = z.array(z.tuple([z.base64(), z.base64(), z.boolean()]));
@@ -51,6 +53,12 @@ export interface Part extends PartPosition {
   readonly sections: readonly Section[];
 }
 
+export const rangeOf = (key: ObjectKey): KeyRange => ({ from: sortKeyOf(key), to: sortKeyOf(key) });
+export const rangeBelow = (prefix: string): KeyRange => ({ from: prefix, to: prefix + END_OF_KEYS });
+export const parentsOf = (key: ObjectKey) => [
+  rangeOf({ ...key, container: '', name: '' }),
+  rangeOf({ ...key, name: '' }),
+];
 export const overlaps = (a: KeyRange, b: KeyRange): boolean => a.from <= b.to && b.from <= a.to;
 export const includesKey = ({ from, to }: KeyRange, key: string): boolean => from <= key && key <= to;
 export const partName = ({ series, number, isLast, isSplit }: PartPosition) =>
@@ -106,12 +114,12 @@ export async function readParts(
   reader: ChunkReader,
   { target, signal }: TargetContext,
 ): Promise<Part[]> {
-  const parts: Part[] = [];
-  for (const id of new Set(ids)) {
+  const parts = new Map<string, Part | null>(ids.map((id) => [id, null]));
+  await forEachBounded(parts.keys(), PARALLEL_MANIFESTS, async (id) => {
     signal.throwIfAborted();
     const manifest = await readIntactManifest(target, id);
     const [, series, number, ending] = PART_NAME.exec(manifest?.header.snapshotId ?? '') ?? [];
-    if (manifest?.header.part !== 'objects' || series === undefined) continue;
+    if (manifest?.header.part !== 'objects' || series === undefined) return;
     const { table } = manifest;
     const directory = directorySchema.safeParse(table.has(0) && (await readItems(reader, table.get(0)!))).data;
     const sections: Section[] = [];
@@ -120,7 +128,7 @@ export async function readParts(
       const [from, to, hasLargePieces] = directory?.[index - 1] ?? ['', btoa(END_OF_KEYS), true];
       sections.push({ from: atob(from), to: atob(to), hasLargePieces, hash: table.get(index)! });
     }
-    parts.push({
+    parts.set(id, {
       id,
       series,
       number: Number(number),
@@ -129,8 +137,8 @@ export async function readParts(
       chunkCount: table.size,
       sections,
     });
-  }
-  return parts;
+  });
+  return [...parts.values()].filter((part) => part !== null);
 }
 
 export function readIntactManifest(target: TargetContext['target'], id: string) {

@@ -40,7 +40,8 @@ export const BACKUP_METHODS = {
 
 /** See `ObjectRestorer`. */
 export const RESTORE_METHODS = {
-  beginRestore: call<RestoreOptions>(),
+  /** Version 0.5.0 returns nothing, and would take a folder for a whole bucket. */
+  beginRestore: call<RestoreOptions, { restoresFolders: true } | undefined>(),
   plan: call<{ rows: BackupRow[]; scope: RestoreScope }, number[]>(),
   write: call<Uint8Array>(),
   endBatches: call<None, PendingDisk[]>(),

@@ -26,7 +26,13 @@ export interface ObjectRestoreRequest {
   readonly bucket?: { readonly name: string; readonly newName?: string | undefined } | undefined;
   /** Restores only this object of `bucket`: all its versions, or one of them as the current object. */
   readonly object?:
-    | { readonly name: string; readonly newName?: string | undefined; readonly versionId?: string | undefined }
+    | {
+        readonly name: string;
+        readonly newName?: string | undefined;
+        readonly versionId?: string | undefined;
+        /** The names are those of folders. An empty one is the top of its bucket. */
+        readonly isRecursive?: boolean | undefined;
+      }
     | undefined;
   /** Also restores temporary URL keys, public links, ACLs, shares, groups and the Allow statements of policies. */
   readonly withAccess: boolean;

@@ -3,10 +3,11 @@ import type { ObjectRestore } from '../../api/object-backups.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
 import type { ChunkHashes } from '../manifest.ts';
+import { rangeOf } from './parts.ts';
 import { encodePieces, type RestoreOptions } from './protocol.ts';
 import type { DiskObject, ObjectRestoreRequest } from './requests.ts';
 import { CHUNK_BYTES, checkNewNames, isPacked, type RowOf, type StoredRow } from './rows.ts';
-import { onlyVersion, rangeOf, type Selection, select } from './selection.ts';
+import { onlyVersion, type Selection, select } from './selection.ts';
 import { StoredObjects } from './stored-objects.ts';
 import { inTransfer, type ObjectContext, type TransferContext } from './transfer.ts';
 
@@ -16,13 +17,17 @@ const BATCH = { rows: 2048, otherRows: 64, dataBytes: 16 << 20 };
 /** Conflicts and damage do not end the restore: the result lists them. */
 export async function restoreObjects(request: ObjectRestoreRequest, outer: ObjectContext): Promise<ObjectRestore> {
   const options = optionsOf(request);
-  checkNewNames(request.bucket?.newName, request.object?.newName);
+  checkNewNames(request.bucket?.newName, request.object?.newName || undefined);
   const result = await inTransfer('restore', outer, async (context) => {
     const { call } = context;
     const stored = await StoredObjects.open(request.parts, context);
     if (request.bucket === undefined) context.chunks?.expect(stored.chunkCount);
     const selections = await select(request, stored);
-    await call('beginRestore', options);
+    const node = await call('beginRestore', options);
+    if (request.object?.isRecursive && !node?.restoresFolders)
+      throw new ArchipelagoError('unsupported-version', 'the node is too old to restore a folder', {
+        hint: 'update the node, or restore the whole bucket',
+      });
     await restoreRows(selections, stored, context);
     const pending = await call('endBatches', {});
     const problems = pending.map(() => 'its snapshot was not restored');

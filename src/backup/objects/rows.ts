@@ -21,6 +21,7 @@ export interface PackedLocation {
 /** Any other piece has one chunk for each `CHUNK_BYTES`, or null for zeros. */
 export type Location = PackedLocation | readonly (string | null)[];
 export type StoredRow = BackupRow<{ readonly at?: Location }>;
+export type Rows = AsyncIterable<StoredRow>;
 export type RowOf<Kind extends StoredRow['kind']> = Extract<StoredRow, { kind: Kind }>;
 
 export const isPacked = (location: Location): location is PackedLocation => 'pack' in location;

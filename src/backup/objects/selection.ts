@@ -1,29 +1,21 @@
 /** Selects the rows of a restore. */
-import { z } from 'zod';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectKey, RestoreScope } from '../../objects/index.ts';
-import { END_OF_KEYS, type KeyRange } from './parts.ts';
+import { includesKey, type KeyRange, parentsOf, rangeBelow, rangeOf } from './parts.ts';
 import { pathOf } from './problems.ts';
 import type { ObjectRestoreRequest } from './requests.ts';
-import { type RowOf, type StoredRow, sortKeyOf } from './rows.ts';
+import { type RowOf, type Rows, type StoredRow, sortKeyOf } from './rows.ts';
+import { findSegments } from './segments.ts';
 import type { StoredObjects } from './stored-objects.ts';
 
-/** The limits of static large objects. */
-const MANIFEST = { depth: 10, bytes: 16 << 20, segments: 100_000 };
-const manifestSchema = z.array(z.object({ name: z.string().optional() }));
-
-type Rows = AsyncIterable<StoredRow>;
+const FOLDER_TYPE = /^application\/(directory|folder|x-directory)\s*(;|$)/i;
 
 export interface Selection {
   readonly scope: RestoreScope;
   readonly rows: Rows;
 }
 
-export const rangeOf = (key: ObjectKey): KeyRange => ({ from: sortKeyOf(key), to: sortKeyOf(key) });
-const rangeBelow = (prefix: string): KeyRange => ({ from: prefix, to: prefix + END_OF_KEYS });
-const parentsOf = (key: ObjectKey) => [rangeOf({ ...key, container: '', name: '' }), rangeOf({ ...key, name: '' })];
-
-/** Fails before any change if the backup lacks the bucket or the object. */
+/** Fails before any change if the backup lacks the bucket, the folder or the object. */
 export async function select(request: ObjectRestoreRequest, stored: StoredObjects): Promise<Selection[]> {
   const { bucket, object } = request;
   const accounts = [...request.accounts.keys()];
@@ -38,6 +30,11 @@ export async function select(request: ObjectRestoreRequest, stored: StoredObject
     ];
   }
   const { name: from, newName: to = from, versionId } = object;
+  if (object.isRecursive) return selectFolder(key, to, newBucket, stored);
+  if (versionId === undefined && (await isFolder(key, stored)))
+    throw new ArchipelagoError('invalid-argument', `${pathOf(key)} is a folder`, {
+      hint: 'add --recursive to restore the folder with its objects',
+    });
   const read = (ranges: KeyRange[]) =>
     versionId === undefined ? stored.rows(ranges) : onlyVersion(stored.rows(ranges), (row) => hasId(row, versionId));
   await expectAny(
@@ -50,6 +47,38 @@ export async function select(request: ObjectRestoreRequest, stored: StoredObject
     { scope: { level: 'object' }, rows: stored.rows(segments) },
     { scope: { level: 'object', newBucket, renamedObject }, rows: read([...parentsOf(key), rangeOf(key)]) },
   ];
+}
+
+const asFolder = (name: string) => (name === '' || name.endsWith('/') ? name : `${name}/`);
+const isFolderMarker = (row: StoredRow) => row.kind === 'version' && FOLDER_TYPE.test(row.settings.contentType);
+
+async function selectFolder(
+  key: ObjectKey,
+  newName: string,
+  newBucket: string | undefined,
+  stored: StoredObjects,
+): Promise<Selection[]> {
+  const folder = { from: asFolder(key.name), to: asFolder(newName) };
+  const content = rangeBelow(sortKeyOf({ ...key, name: folder.from }));
+  const marker = rangeOf({ ...key, name: folder.from.slice(0, -1) });
+  const ranges = (await hasRow(stored.rows([marker]), isFolderMarker)) ? [marker, content] : [content];
+  await expectAny(stored.rows(ranges), `folder ${pathOf({ ...key, name: folder.from })}`);
+  const isInPlace = folder.from === folder.to && newBucket === undefined;
+  const segments = await findSegments(stored.rows(ranges), stored);
+  const outside = segments.filter(({ from }) => !(isInPlace && includesKey(content, from)));
+  return [
+    { scope: { level: 'object' }, rows: stored.rows(outside) },
+    { scope: { level: 'folder', newBucket, folder }, rows: stored.rows([...parentsOf(key), ...ranges]) },
+  ];
+}
+
+/** Whether the name has objects below it, and is itself at most their marker. */
+async function isFolder(key: ObjectKey, stored: StoredObjects): Promise<boolean> {
+  const isFile = (row: StoredRow) => row.kind === 'version' && !row.settings.isMarker && !isFolderMarker(row);
+  if (!key.name.endsWith('/') && (await hasRow(stored.rows([rangeOf(key)]), isFile))) return false;
+  const below = stored.rows([rangeBelow(sortKeyOf({ ...key, name: asFolder(key.name) }))]);
+  // Lost records after a marker may be those of its objects.
+  return hasRow(below, (row) => (row.kind === 'gap' ? key.name.endsWith('/') : row.name !== key.name));
 }
 
 /** Omits all other versions with their pieces, and makes this one the latest. */
@@ -71,66 +100,14 @@ function hasId({ settings: { version, isVersioned } }: RowOf<'version'>, id: str
   return id === String(version) || (id === 'null' && !isVersioned);
 }
 
-async function expectAny(rows: Rows, what: string): Promise<void> {
-  for await (const _ of rows) return;
+async function hasRow(rows: Rows, matches: (row: StoredRow) => boolean): Promise<boolean> {
+  for await (const row of rows) if (matches(row)) return true;
+  return false;
+}
+
+export async function expectAny(rows: Rows, what: string): Promise<void> {
+  if (await hasRow(rows, () => true)) return;
   throw new ArchipelagoError('not-found', `the backup has no ${what}`, {
-    hint: 'check the name, or choose another run with --at',
+    hint: 'check the name with `archipelago backup ls object:PATH`, or choose another run with --at',
   });
-}
-
-/** A large object is unreadable without its segments, which keep their names. */
-async function findSegments(manifests: Rows, stored: StoredObjects): Promise<KeyRange[]> {
-  const found = new Map<string, KeyRange>();
-  let rows = manifests;
-  for (let depth = 0; depth < MANIFEST.depth; depth++) {
-    const added: KeyRange[] = [];
-    for await (const range of segmentRanges(rows, stored)) {
-      if (!found.has(range.to)) added.push(range);
-      if (found.set(range.to, range).size > MANIFEST.segments)
-        throw new ArchipelagoError('invalid-argument', `the object has more than ${MANIFEST.segments} segments`, {
-          hint: 'restore its bucket, and those of its segments',
-        });
-    }
-    rows = stored.rows(added);
-  }
-  return [...found.values()];
-}
-
-async function* segmentRanges(rows: Rows, stored: StoredObjects): AsyncGenerator<KeyRange> {
-  let [missingBytes, pieces]: [number, RowOf<'piece'>[]] = [0, []];
-  for await (const row of rows) {
-    if (row.kind === 'version') {
-      const { slo, size, headers } = row.settings;
-      [missingBytes, pieces] = [slo && size <= MANIFEST.bytes ? size : 0, []];
-      const prefix = segmentKey(row.account, unescapePath(headers['x-object-manifest'] ?? ''));
-      if (prefix) yield* [...parentsOf(prefix), rangeBelow(sortKeyOf(prefix))];
-    } else if (row.kind === 'piece' && missingBytes > 0) {
-      pieces.push(row);
-      missingBytes -= row.length;
-      const paths = missingBytes === 0 ? await readSegmentPaths(pieces, stored) : [];
-      for (const key of paths.flatMap((path) => segmentKey(row.account, path) ?? []))
-        yield* [...parentsOf(key), rangeOf(key)];
-    }
-  }
-}
-
-async function readSegmentPaths(pieces: readonly RowOf<'piece'>[], stored: StoredObjects): Promise<string[]> {
-  const content = Buffer.concat((await stored.read(pieces)).filter((data) => typeof data !== 'string'));
-  try {
-    return manifestSchema.parse(JSON.parse(content.toString())).flatMap(({ name }) => name ?? []);
-  } catch {
-    // The restore of the manifest itself reports its damage.
-    return [];
-  }
-}
-
-function segmentKey(account: string, path: string): ObjectKey | null {
-  const [, container, name] = /^\/*([^/]+)\/(.+)$/s.exec(path) ?? [];
-  return container === undefined || name === undefined ? null : { account, container, name };
-}
-
-/** Each character of a header is one byte. */
-function unescapePath(value: string): string {
-  const bytes = value.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
-  return Buffer.from(bytes, 'latin1').toString();
 }

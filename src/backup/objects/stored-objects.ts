@@ -1,5 +1,5 @@
 /** Reads the rows and the data of a backup. Damage becomes gaps among the rows, and never looks like absence. */
-import { ArchipelagoError, BoundedMap, batchesOf, collect, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, collect, forEachBounded } from '../../base/index.ts';
 import { ChunkReader } from '../chunk-reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import {
@@ -43,14 +43,19 @@ export class StoredObjects {
     return stored;
   }
 
-  /** Yields the rows in any of the ranges, and the gaps that extend into one, in key order. */
+  /**
+   * Yields the rows in any of the ranges, and the gaps that extend into one, in key order. The caller may advance the
+   * start of a range meanwhile, which skips the sections that have not been read yet.
+   */
   async *rows(ranges: readonly KeyRange[], extents: readonly Extent[] = this.extents): AsyncGenerator<StoredRow> {
     const needed = extents
+      .values()
       .map((extent, place) => ({ extent, next: extents[place + 1]?.from }))
       .filter(({ extent, next }) =>
         ranges.some((range) => overlaps(extent, range) || startsBetween(range, extent.to, next)),
       );
-    for (const batch of batchesOf(needed, SECTIONS_AT_ONCE)) {
+    const nextBatch = () => Array.from({ length: SECTIONS_AT_ONCE }).flatMap(() => needed.next().value ?? []);
+    for (let batch = nextBatch(); batch.length > 0; batch = nextBatch()) {
       this.context.signal.throwIfAborted();
       const reads = batch.map(({ extent, next }) => this.readExtent(extent, ranges, next));
       for (const rows of await Promise.all(reads)) yield* rows;

@@ -66,8 +66,8 @@ function denialsOf(text: string | undefined) {
 }
 
 /** Whether a Deny covers an object under its name `from`, but not under `to`. */
-export function escapesDenial(text: string, container: string, from: string, to: string): boolean {
-  return parsePolicy(text).statements.some(({ effect, resources }) => {
+export function escapesDenial({ statements }: Policy, container: string, from: string, to: string): boolean {
+  return statements.some(({ effect, resources }) => {
     const covers = (name: string) => resources.some((matches) => matches(`${container}/${name}`));
     return effect === 'Deny' && covers(from) && !covers(to);
   });

@@ -3,13 +3,6 @@ import type { IndexCaller } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { AccessFilter } from './access.ts';
 
-/** What the following rows are a part of, and the names that they get. */
-export interface RestoreScope {
-  readonly level: 'account' | 'bucket' | 'object';
-  readonly newBucket?: string | undefined;
-  readonly renamedObject?: { readonly from: string; readonly to: string } | undefined;
-}
-
 interface Counts {
   buckets: number;
   objects: number;

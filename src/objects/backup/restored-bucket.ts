@@ -8,11 +8,15 @@ import { isManifest } from '../core/manifests.ts';
 import type { ContainerRecord, Headers } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
+import { MAX_NAME_BYTES } from '../operations/objects.ts';
+import { parsePolicy } from '../policy/parse.ts';
+import type { Policy } from '../policy/policy.ts';
 import type { Matcher } from '../policy/wildcards.ts';
 import { missingAccess, REVOKED_ACCESS } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
 import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
-import type { RestoreContext, RestoreScope } from './restore-context.ts';
+import type { RestoreContext } from './restore-context.ts';
+import { isRenamed, type RestoreScope, restoredName } from './restore-scope.ts';
 import { RestoredShares } from './restored-shares.ts';
 import type { BucketRow, VersionRow } from './rows.ts';
 
@@ -38,6 +42,10 @@ export class RestoredBucket {
   private isPaused = false;
   /** The resources that a Deny of the backup covered, and that the present policy leaves open. */
   private unprotected: readonly Matcher[] = [];
+  /** The Deny statements of the backup, if the objects get new names. */
+  private denials: Policy | null = null;
+  /** The last name in a renamed folder that another object has. */
+  private takenName: string | null = null;
   private readonly notes = new Set<string>();
 
   constructor(row: BucketRow, scope: RestoreScope, context: RestoreContext) {
@@ -55,8 +63,9 @@ export class RestoredBucket {
     const policy = adaptPolicy(original, row.container, key.container, context.access.admits);
     const denials = adaptPolicy(original, row.container, key.container, () => false);
     const { renamedObject: names } = scope;
-    if (denials && names && escapesDenial(denials, key.container, names.from, names.to))
-      return this.refuse(`a Deny of its policy covers '${names.from}', but not '${names.to}'; choose another name`);
+    if (denials && isRenamed(scope)) this.denials = parsePolicy(denials);
+    const problem = names && this.findRenamingProblem(names.from, names.to);
+    if (problem) return this.refuse(problem);
     const settings = { ...row.settings, headers: context.access.headers(row.settings.headers) };
     const before = await this.lookUp();
     if (!context.dryRun) {
@@ -83,10 +92,19 @@ export class RestoredBucket {
   /** Returns the version as this bucket can hold it, or null. */
   adapt(row: VersionRow): NamedVersion | null {
     const { scope, record } = this;
-    const name = scope.renamedObject?.to ?? row.name;
+    const name = restoredName(scope, row.name);
+    // The top of a bucket has no marker object.
+    if (name === '') return null;
+    const problem = name === row.name ? null : this.findRenamingProblem(row.name, name);
+    if (problem !== null) {
+      this.context.report('conflicts', row, problem);
+      return null;
+    }
     let settings = this.context.access.version(row.settings);
     if (scope.level === 'object' && row.isLatest && settings.isMarker)
       this.context.report('changed', row, 'it was deleted before this backup; use --version-id, or an earlier --at');
+    if (scope.level === 'folder' && row.isLatest && settings.isMarker)
+      this.note('objects of the folder that were deleted before this backup stay deleted; use an earlier --at');
     if (record.versioning === undefined && (!row.isLatest || settings.isMarker)) {
       this.note('it has no versioning, so old versions and delete markers were not restored', 'conflicts');
       return null;
@@ -102,7 +120,7 @@ export class RestoredBucket {
     }
     if (scope.level === 'bucket' && isManifest(settings))
       this.note('its large objects still name their original segments; restore the buckets of those too');
-    const undelete = this.context.undelete && row.isLatest && !settings.isMarker && !scope.renamedObject;
+    const undelete = this.context.undelete && row.isLatest && !settings.isMarker && !isRenamed(scope);
     return { name, settings, isLatest: row.isLatest, undelete };
   }
 
@@ -110,8 +128,11 @@ export class RestoredBucket {
   async review({ isLatest, name }: NamedVersion, placement: Placement): Promise<Placement> {
     const { index, dryRun } = this.context;
     // A renamed object must not become a part of another object's history.
-    if (this.scope.renamedObject && isLatest && (placement.state === 'conflict' || !placement.isLatest))
-      this.refuse(`it has an object '${name}' already; choose another name`);
+    if (isRenamed(this.scope) && isLatest && (placement.state === 'conflict' || !placement.isLatest)) {
+      if (this.scope.folder) this.takenName = name;
+      else this.refuse(`it has an object '${name}' already; choose another name`);
+    }
+    if (name === this.takenName) return { state: 'conflict', problem: 'the name is in use; choose another folder' };
     const version = placement.state === 'present' && !this.isRefused ? placement.privateVersion : undefined;
     if (version !== undefined && this.mayAddAccess()) {
       if (!dryRun) await index('changeAttributes', { ...this.key, name, version, change: { isPublic: true } });
@@ -160,6 +181,13 @@ export class RestoredBucket {
     }
   }
 
+  private findRenamingProblem(from: string, to: string): string | null {
+    if (Buffer.byteLength(to) > MAX_NAME_BYTES)
+      return `its new name has more than ${MAX_NAME_BYTES} bytes; choose a shorter folder name`;
+    if (this.denials === null || !escapesDenial(this.denials, this.key.container, from, to)) return null;
+    return `a Deny of its policy covers '${from}', but not '${to}'; choose another name`;
+  }
+
   /** Returns the problem if an object of this name would have less protection than it had. */
   private findExposure(name: string): string | null {
     const { container } = this.key;
@@ -184,7 +212,7 @@ export class RestoredBucket {
   private async openExisting(present: ContainerRecord, headers: Headers, policy: PolicyText, denials: PolicyText) {
     const { dryRun, totals } = this.context;
     // Only the restore of a whole bucket may change what its other objects are subject to.
-    const isWhole = this.scope.level !== 'object';
+    const isWhole = this.scope.level === 'account' || this.scope.level === 'bucket';
     const getsDenials = isWhole && denials && present.configurations?.policy === undefined;
     if (!getsDenials) await this.comparePolicy(denials);
     if (isWhole) await this.complete(present, headers, policy, denials);

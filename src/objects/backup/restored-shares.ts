@@ -5,7 +5,7 @@ import { nearestShare, pathsAbove, type SharedPath } from '../sharing/paths.ts';
 import { type ContainerName, sharedPathOf, tallyKey } from '../sharing/records.ts';
 import type { AccessFilter } from './access.ts';
 import { entriesBelow } from './entries.ts';
-import type { RestoreScope } from './restore-context.ts';
+import { isRenamed, originalName, type RestoreScope, restoredName } from './restore-scope.ts';
 
 /** Whether the current object of a path is that of the backup. */
 type Occupant = 'restored' | 'other';
@@ -37,14 +37,14 @@ export class RestoredShares {
   }
 
   setOccupant(name: string, object: Occupant): void {
-    const share = this.shares.get(this.scope.renamedObject?.from ?? name);
+    const share = this.shares.get(originalName(this.scope, name));
     if (share) share.object = object;
   }
 
   /** A share also excludes the grantees of those above it. Returns the problem if the object would escape that. */
   findExposure(name: string): string | null {
     if (this.present.size === 0) return null;
-    const inner = nearestShare(this.scope.renamedObject?.from ?? name, (path) => this.shares.get(path)?.path);
+    const inner = nearestShare(originalName(this.scope, name), (path) => this.shares.get(path)?.path);
     const outer = nearestShare(name, (path) => this.present.get(path));
     if (inner === null || outer === null || !pathsAbove(inner.name).slice(1).includes(outer.name)) return null;
     const gainsAccess = (audience: string) =>
@@ -66,8 +66,7 @@ export class RestoredShares {
 
   /** The nearest share decides, so each path precedes those above it. */
   select(access: AccessFilter): SharedPath[] {
-    const { level, renamedObject } = this.scope;
-    const selected = [...this.shares.values()].filter(({ object }) => level !== 'object' || object === 'restored');
+    const selected = [...this.shares.values()].filter(({ path, object }) => this.isInScope(path, object));
     const paths = selected.map(({ path, object }) => {
       const admitted = access.grants(path.grants);
       const grants = object === 'other' && !path.isFolder ? [] : admitted;
@@ -75,8 +74,16 @@ export class RestoredShares {
       if (access.withAccess && grants.length === 0 && path.grants.length > 0 && hasShareAbove) grants.push(NO_GRANT);
       const link = access.withAccess && object === 'restored' ? path.link : '';
       if (link !== path.link) access.omitted.publicLinks++;
-      return { ...path, name: renamedObject?.to ?? path.name, grants, link };
+      return { ...path, name: restoredName(this.scope, path.name), grants, link };
     });
     return paths.filter(({ grants, link }) => grants.length > 0 || link).sort((a, b) => b.name.length - a.name.length);
+  }
+
+  private isInScope({ name, isFolder }: SharedPath, object: Occupant | undefined): boolean {
+    const { level, folder } = this.scope;
+    if (folder === undefined) return level !== 'object' || object === 'restored';
+    // Under a new name, the share of a folder would also open the objects that are there already.
+    if (isRenamed(this.scope)) return object === 'restored' && !isFolder && !name.endsWith('/');
+    return name.startsWith(folder.from) || (isFolder && `${name}/` === folder.from);
   }
 }

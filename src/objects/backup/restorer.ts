@@ -10,7 +10,7 @@ import type { GenerationSource } from '../data/block-ids.ts';
 import { DraftRefused, PieceDraft } from '../data/piece-draft.ts';
 import { newUploadId } from '../data/upload-ids.ts';
 import type { RestoredVersion } from './calls.ts';
-import type { RestoreContext, RestoreScope } from './restore-context.ts';
+import type { RestoreContext } from './restore-context.ts';
 import {
   inSteps,
   isWanted,
@@ -19,6 +19,7 @@ import {
   type RestorePlan,
   RestorePlanner,
 } from './restore-plan.ts';
+import type { RestoreScope } from './restore-scope.ts';
 import { RestoredBlocks } from './restored-blocks.ts';
 import type { RestoredBucket } from './restored-bucket.ts';
 import type { BackupRow, VersionRow } from './rows.ts';

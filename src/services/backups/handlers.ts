@@ -26,6 +26,7 @@ export function backupHandlers(backups: BackupProcesses) {
       return { ...list, backups: list.backups.filter((backup) => volume === undefined || backup.volume === volume) };
     },
     listBackupRuns: ({ query }, context) => run('listRuns', query, context),
+    listBackedUpObjects: ({ query }, context) => run('listObjects', query, context),
     createBackup: ({ body }) => start('create', body),
     createSiteBackup: ({ body }) => start('createSite', body),
     verifyBackups: ({ body }) => start('verify', body),

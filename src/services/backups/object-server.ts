@@ -96,6 +96,7 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
           report: (list, ...problem) => lists[list].add(...problem),
         },
       );
+      return { restoresFolders: true };
     },
     plan: ({ rows, scope }) => restorer.plan(rows, scope),
     write: (message) => restorer.write(decodePieces(message)).then(() => host.onData(message.byteLength)),

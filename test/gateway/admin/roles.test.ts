@@ -119,6 +119,7 @@ const EXPECTED = {
     'POST /v1/backups/restore-group',
     'POST /v1/backups/restore-site',
     'GET /v1/backups/runs',
+    'GET /v1/backups/objects',
     'POST /v1/backups/runs',
     'POST /v1/backups/verify',
     'GET /v1/cluster/backup',
