@@ -4,7 +4,7 @@ import type { Block } from '../support/manual.ts';
 /** The path of a test file below test/, or the reason why no test can run the block. */
 type Claim = { readonly test: string } | { readonly notRun: string };
 
-export const GUIDES: Claim = { test: 'e2e/manual/guides.system.test.ts' };
+const GUIDES: Claim = { test: 'e2e/manual/guides.system.test.ts' };
 const RECIPES: Claim = { test: 'e2e/manual/recipes.long.test.ts' };
 const KUBERNETES: Claim = { test: 'e2e/platforms/kubernetes-pods.long.test.ts' };
 const NPM_INSTALL: Claim = { notRun: 'the test hosts cannot reach a registry' };
@@ -63,6 +63,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },
   'docs/guides/virtual-machines.md': { '*': GUIDES },
   'docs/guides/data-protection.md': { '*': GUIDES },
+  'docs/guides/instant-recovery.md': { '*': { test: 'e2e/manual/instant-recovery.system.test.ts' } },
   'docs/guides/objects.md': { '*': GUIDES },
   'docs/guides/sync-and-sharing.md': { '*': GUIDES },
   'docs/guides/security.md': {

@@ -105,7 +105,7 @@ export async function withProgress<View>(
 }
 
 /** Also prints to a pipe, where a command would otherwise be silent for minutes. */
-function outageNotices(clock: Clock): (waiting: string | undefined) => void {
+export function outageNotices(clock: Clock): (waiting: string | undefined) => void {
   let printedMs = Number.NEGATIVE_INFINITY;
   return (waiting) => {
     if (waiting === undefined || clock.nowMs() - printedMs < NOTICE_MS) return;

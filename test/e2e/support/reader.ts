@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect } from 'vitest';
-import { claimOf, GUIDES } from '../../docs/claims.ts';
+import { CLAIMS, claimOf } from '../../docs/claims.ts';
 import { parseBlocks, readPage } from '../../support/manual.ts';
 import type { Cluster } from './cluster.ts';
 import { atTestEnd, LAUNCHER } from './processes.ts';
@@ -61,13 +61,13 @@ export function startReader(cluster: Cluster): Reader {
   };
 }
 
-/** Runs the blocks that test/docs/claims.ts assigns to `GUIDES`. */
+/** Runs the blocks that test/docs/claims.ts assigns to the test of the whole page. */
 export async function follow(reader: Reader, page: string, adaptations: Adaptations = {}): Promise<void> {
   const replacements = Object.entries(adaptations.replace ?? {});
   const steps = new Map(Object.entries(adaptations.before ?? {}));
   const blocks = parseBlocks(readPage(page));
   for (const [index, block] of blocks.entries()) {
-    if (block.language !== 'sh' || claimOf(page, block)?.claim !== GUIDES) continue;
+    if (block.language !== 'sh' || claimOf(page, block)?.claim !== CLAIMS[page]!['*']) continue;
     for (const [part, step] of steps) if (block.text.includes(part) && steps.delete(part)) await step();
     const raw = await reader.type(replacements.reduce((text, [shown, own]) => text.replaceAll(shown, own), block.text));
     const printed = replacements.reduce((text, [shown, own]) => text.replaceAll(own, shown), raw);

@@ -9,6 +9,7 @@ import { listCommand } from './list.ts';
 import { pruneCommand, removeCommand } from './remove.ts';
 import { restoreCommand } from './restore.ts';
 import { runsCommand } from './runs.ts';
+import { serveCommand } from './serve.ts';
 import { verifyCommand } from './verify.ts';
 
 export function addBackupCommands(program: Command, session: CliSession): void {
@@ -22,6 +23,7 @@ export function addBackupCommands(program: Command, session: CliSession): void {
   addLeaf(backup, session, listCommand());
   addLeaf(backup, session, runsCommand());
   addLeaf(backup, session, restoreCommand());
+  addLeaf(backup, session, serveCommand());
   addLeaf(backup, session, confirmCommand());
   addLeaf(backup, session, verifyCommand());
   addLeaf(backup, session, removeCommand());

@@ -1,22 +1,35 @@
 /** `archipelago backup ls`. */
 
 import type { BackupView } from '../../../api/backup-views.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import type { LeafCommand } from '../leaf.ts';
-import { asOfOption, type FromOptions, targetOptions } from './options.ts';
+import { type ObjectListOptions, objectListOptions, runObjectListing } from './list-objects.ts';
+import { asOfOption, OBJECT, targetOptions } from './options.ts';
 import { runOnTarget } from './runner.ts';
 
-export const listCommand = (): LeafCommand<FromOptions> => ({
+export const listCommand = (): LeafCommand<ObjectListOptions> => ({
   usage: 'ls [volume]',
-  summary: 'List the backups in a target, oldest first',
-  details: 'A warning names each manifest that is damaged or has a newer format. Needs no cluster.',
-  options: [...targetOptions('--from'), asOfOption()],
-  examples: ['backup ls --from /mnt/backups', 'backup ls disk1 --from s3://backups/cluster1 --json'],
+  summary: 'List the backups in a target, oldest first, or the backed-up objects',
+  details:
+    'In place of a volume, object:/ lists the accounts of the newest site backup, object:/ACCOUNT its buckets, and ' +
+    'object:/ACCOUNT/BUCKET[/PREFIX] its objects. ' +
+    'A warning names each manifest that is damaged or has a newer format. Needs no cluster.',
+  options: [...targetOptions('--from'), asOfOption(), ...objectListOptions()],
+  examples: [
+    'backup ls --from /mnt/backups',
+    'backup ls disk1 --from s3://backups/cluster1 --json',
+    'backup ls object:/anna/photos/2026/ --at 2026-01-31 --from /mnt/backups',
+  ],
   async run(call) {
     const [name] = call.args;
+    // The name of a volume has no slash.
+    if (name?.startsWith(OBJECT) && name.includes('/')) return runObjectListing(call, name.slice(OBJECT.length));
+    const stray = objectListOptions().find((option) => option.attributeName() in call.options);
+    if (stray) throw new ArchipelagoError('invalid-argument', `${stray.long} needs a path, such as object:/ACCOUNT`);
     const list = await runOnTarget(call, call.options.from, 'list', {}, 'Listing');
     if (list.noTarget) {
       const text = `There is no backup target at ${visible(call.options.from)}.`;

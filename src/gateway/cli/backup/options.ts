@@ -8,6 +8,8 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import { parseTime } from '../durations.ts';
 
 export const EXAMPLE_ID = '5f3a9c2e81d04b67';
+/** Precedes the path of an account, a bucket, a folder or an object. */
+export const OBJECT = 'object:';
 
 export interface TargetFlags {
   keyFile?: string;

@@ -1,4 +1,4 @@
-/** `archipelago backup restore` for a whole site, an account, a bucket or an object. */
+/** `archipelago backup restore` for a whole site, an account, a bucket, a folder or an object. */
 import { Option } from 'commander';
 import { parseScope } from '../../../backup/site/scope.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
@@ -8,11 +8,9 @@ import { parseTime } from '../durations.ts';
 import { parseLabels } from '../labels.ts';
 import type { CommandContext } from '../leaf.ts';
 import { repeatable } from '../repeated-options.ts';
-import type { FromOptions } from './options.ts';
+import { type FromOptions, OBJECT } from './options.ts';
 import { runOnTarget } from './runner.ts';
 import { siteRestoreReport } from './site-report.ts';
-
-const OBJECT = 'object:';
 
 export interface SiteRestoreOptions extends FromOptions {
   all?: true;
@@ -21,6 +19,7 @@ export interface SiteRestoreOptions extends FromOptions {
   at?: string;
   run?: string;
   cluster?: string;
+  recursive?: true;
   versionId?: string;
   reuse?: string[];
   dryRun?: true;
@@ -35,6 +34,7 @@ export const siteRestoreOptions = () =>
     new Option('--at <time>', 'use nothing that was backed up after this time, such as 2026-01-31T12:00:00Z'),
     new Option('--run <id>', 'restore from this run (default: the newest backups)'),
     new Option('--cluster <id>', 'the backed-up cluster, if the target has several'),
+    new Option('--recursive', 'restore a folder with all its objects'),
     new Option('--version-id <id>', 'only this version of an object'),
     repeatable('--reuse <account>', "give the account's data to the present tenant of its name"),
     new Option('--dry-run', 'print the plan, and change nothing'),
@@ -54,8 +54,9 @@ export function isSiteRestore(
 
 export async function runSiteRestore(call: CommandContext<SiteRestoreOptions>): Promise<Result> {
   const { all, account, label, at, run, cluster, versionId, reuse, dryRun, withAccess, iAcceptLoss } = call.options;
+  const { recursive } = call.options;
   const [path, newPath] = call.args.map(pathOf);
-  const selection = { all, account, path, newPath, versionId, labels: label && parseLabels({ label }) };
+  const selection = { all, account, path, newPath, recursive, versionId, labels: label && parseLabels({ label }) };
   const source = { at: at === undefined ? undefined : parseTime(at, '--at'), run, cluster };
   const request = { ...selection, ...source, reuse, dryRun, withAccess, acceptLoss: iAcceptLoss };
   parseScope(request);

@@ -49,6 +49,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     'backup restore latest:disk1 disk1 --with-settings --from /mnt/backups',
     'backup restore --group before-upgrade --suffix .old --from /mnt/backups',
     'backup restore object:/anna/photos/cat.jpg --at 2026-01-31 --from /mnt/backups',
+    'backup restore object:/anna/photos/2026/ --recursive --from /mnt/backups',
     'backup restore --all --from /mnt/backups --key-file backup.key --dry-run',
   ],
   async run(call) {
