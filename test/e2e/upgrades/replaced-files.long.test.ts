@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { cpSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { type FileService, requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
@@ -95,7 +96,8 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
     await expectRoundTrip(service, 'old-processes');
     expect(await cluster.admin('n1').call('GET', '/v1/openapi.json')).toMatchObject({ info: { version } });
 
-    const restart = `node n1 runs version ${version}, but version ${VERSION} is installed; restart the node`;
+    const place = level === 4 ? 'node n1' : `host ${hostname()}`;
+    const restart = `${place} runs version ${version}, but version ${VERSION} is installed; restart the node`;
     const jobs = ['scrub run', 'volume hash monday', 'volume du', 'schedule run nightly'];
     for (const command of jobs) await expectFailure(cluster, command, restart);
     // Within a node, only the backup process loads the S3 client.
