@@ -47,7 +47,7 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
           (error: unknown) => void errors.push(error),
         );
   // The target would fill up, or new backups would inherit damage, unnoticed.
-  for (const warning of [...(verified?.warnings ?? []), ...(removal?.warnings ?? [])])
+  for (const warning of [...(verified?.warnings ?? context.target.identity.defects), ...(removal?.warnings ?? [])])
     errors.push(new ArchipelagoError('corrupt', warning));
   const removed = new Set(removal?.removed);
   const remaining = verified?.backups.filter(({ id }) => !removed.has(id)) ?? [];
