@@ -37,6 +37,9 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
   return inSession(session, outer, async (context) => {
     const { id, snapshot } = session.value;
     const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];
+    // The job of a node has only its result for the warnings of the target.
+    const { defects, keyWarnings } = outer.target.identity;
+    if (outer.onWarning === undefined) warnings.push(...defects, ...keyWarnings);
     const currentDamage = () => readDamage(client, snapshot.id, context.signal);
     const damage = await currentDamage();
     const plan = await planBackup({ ...session.value, full, chunkSize, damage }, context, warnings);

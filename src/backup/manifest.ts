@@ -154,6 +154,6 @@ function decodeTable(content: Buffer, geometry: Geometry, what: string): ChunkHa
 
 function damaged(what: string, problem: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the manifest ${what} is damaged: ${problem}`, {
-    hint: 'replace it with an intact copy, try a restore with --i-accept-loss, or remove it with `archipelago backup rm`',
+    hint: 'replace it with an intact copy, restore with --i-accept-loss, or remove it with `archipelago backup rm`',
   });
 }

@@ -1,5 +1,5 @@
 /** Corrects one wrong byte in a header. A header decides about names, tenants and grants, so it is never guessed. */
-import { setImmediate } from 'node:timers/promises';
+import { Turns } from '../../base/index.ts';
 import { sha256 } from '../target/format.ts';
 
 const CHECKSUM_DIGITS = 64;
@@ -25,6 +25,7 @@ export async function correctHeader(content: Buffer, report: () => void): Promis
 
 async function correctByte(json: Buffer, checksum: string, report: () => void): Promise<boolean> {
   if (json.length > MAX_SEARCHED_BYTES || !/^[0-9a-f]{64}$/.test(checksum)) return false;
+  const turns = new Turns();
   for (const [place, stored] of json.entries()) {
     for (let byte = 0; byte < 256; byte++) {
       json[place] = byte;
@@ -32,7 +33,7 @@ async function correctByte(json: Buffer, checksum: string, report: () => void): 
     }
     json[place] = stored;
     report();
-    await setImmediate();
+    await turns.next();
   }
   return false;
 }

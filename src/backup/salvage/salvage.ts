@@ -27,10 +27,11 @@ async function salvageManifest(id: string, { target, signal }: TargetContext): P
   if (!content || !start || !header || (header.part ?? 'snapshot') !== 'snapshot') return null;
   const lines = content.subarray(start.length);
   const { table, gaps } = salvageTable(lines, header);
+  const caveat = target.isEncrypted ? ', but their authenticity is unverified' : '';
   const state =
     sha256(lines) === header.tableSha256
-      ? `its header and its chunk table match their checksums${target.isEncrypted ? ', but their authenticity is unverified' : ''}`
-      : "the content of each restored chunk is verified, but its position is unverified; check the volume's file system";
+      ? `its header and its chunk table match their checksums${caveat}`
+      : "each restored chunk is intact, but its position is unverified; check the volume's file system";
   const warning = `the manifest of backup ${id} is damaged, and was salvaged: ${state}`;
   return { header, table, salvaged: { gaps, warning } };
 }

@@ -17,15 +17,16 @@ interface Line {
 export function salvageTable(content: Buffer, header: Header): { table: ChunkHashes; gaps: LostRange[] } {
   const { size, chunkSize, dataBytes } = header;
   const count = Math.ceil(size / chunkSize);
-  const found = content.toString('latin1').matchAll(LINE).take(MAX_CHUNKS);
-  const lines = found
-    .map((match) => ({ index: Number(match[1]), start: match.index, end: match.index + match[0].length }))
-    .filter(({ index }) => index < count);
+  const lines: Line[] = [];
+  for (const match of content.toString('latin1').matchAll(LINE)) {
+    const line = { index: Number(match[1]), start: match.index, end: match.index + match[0].length };
+    if (line.index < count && lines.push(line) === MAX_CHUNKS) break;
+  }
   const table: ChunkHashes = new Map();
   const gaps: LostRange[] = [];
   const holes: LostRange[] = [];
   let previous: Line = { index: -1, start: -1, end: -1 };
-  for (const line of [...inOrder([...lines], count), { index: count, start: content.length, end: content.length }]) {
+  for (const line of [...inOrder(lines, count), { index: count, start: content.length, end: content.length }]) {
     const offset = (previous.index + 1) * chunkSize;
     const length = Math.min(line.index * chunkSize, size) - offset;
     if (length > 0) (line.start === previous.end + 1 ? holes : gaps).push({ offset, length });

@@ -150,6 +150,17 @@ async function checkpointForGc(data: DataServices, { timeoutMs, ids }: Parameter
   return { garbageEvents: data.countGarbageEvents() };
 }
 
+/** Returns the RPC handlers that read stored logs and maps, without taking ownership. */
+function inspectionMethods(data: () => DataServices) {
+  return {
+    listLogs: () => listLogs(data().store),
+    epochOf: ({ id }) => epochOf(data().store, id),
+    blocksOf: (source) => blocksOf(data().store, source),
+    searchMap: ({ root, blocks }) => searchFor(data().store, blocks)(root, null),
+    locateBlocks: ({ root, blocks }) => locateBlocks(data().store, root, blocks),
+  } satisfies Partial<Handlers<DataMethods>>;
+}
+
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
 export function serviceMethods(
   data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
@@ -173,9 +184,7 @@ export function serviceMethods(
     invalidateCopies: ({ sets }) => invalidateSets(data().store.backups, sets),
     readCopies: () => readCopies(data().store.backups),
     listCopies: async () => (await data().store.backups.listParts()).map(({ set }) => set),
-    listLogs: () => listLogs(data().store),
-    epochOf: ({ id }) => epochOf(data().store, id),
-    blocksOf: (source) => blocksOf(data().store, source),
+    ...inspectionMethods(data),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {
       // The changes that the table replaces may have healed any block.
@@ -191,8 +200,6 @@ export function serviceMethods(
       if (entry.isHealed) evictHealed(data(), entry);
       data().notices.damageChanged(entry, isDropped);
     },
-    searchMap: ({ root, blocks }) => searchFor(data().store, blocks)(root, null),
-    locateBlocks: ({ root, blocks }) => locateBlocks(data().store, root, blocks),
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),
     ping: () => undefined,

@@ -2,6 +2,7 @@
 
 import type { BackupView } from '../../../api/backup-views.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
+import { damageWarnings } from '../../../backup/source-damage.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -38,6 +39,7 @@ export const listCommand = (): LeafCommand<ObjectListOptions> => ({
     }
     warn(list.unreadable.map(({ problem }) => problem));
     const backups = list.backups.filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name));
+    warn(backups.flatMap(damageWarnings));
     return { json: backups, text: backups.length === 0 ? 'No backups.' : backupTable(backups) };
   },
 });

@@ -37,7 +37,10 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     new Option('--suffix <suffix>', 'with --group: append this to the name of each volume'),
     new Option('--with-settings', 'also restore labels, I/O limits and protection'),
     new Option('--with-access', 'also restore grants, and the users, keys and links of an account'),
-    new Option('--i-accept-loss', 'restore damaged and missing chunks as zeros, and list them'),
+    new Option(
+      '--i-accept-loss',
+      'restore damaged and missing chunks as zeros and list them; salvage a damaged manifest',
+    ),
     forceNameOption(),
     asOfOption(),
     bandwidthOption(),
