@@ -67,7 +67,7 @@ export const siteRestoreRequest = (z: Zod) =>
     newPath: objectPath(z).describe('another name for that bucket, folder or object, in the same account'),
     recursive: option(z, 'both paths name folders'),
     versionId: z.string().max(255).optional().describe('only this version of that object'),
-    at: z.iso.datetime({ offset: true }).optional().describe('use nothing that was backed up after this time'),
+    at: z.iso.datetime({ offset: true }).optional().describe('restore the state or listed run of this time'),
     run: backupId(z).optional().describe('default: the newest one'),
     cluster: z.string().min(1).max(255).optional().describe('the id of the backed-up cluster, or its start'),
     reuse: z

@@ -39,13 +39,14 @@ export async function beginInOrder(
   return client.open('beginBackup', { body: { ...body, lastKnownId } });
 }
 
-/** Skips unreadable manifests, which must not prevent a backup. */
 async function readRecentHeaders(target: Target): Promise<Header[]> {
   const files: { id: string; writtenMs: number }[] = [];
   await forEachBounded(await listManifestFiles(target), PARALLEL_LOOKUPS, async ({ id, stat }) =>
+    // A file without a status counts as old.
     files.push({ id, writtenMs: (await stat().catch(() => null))?.modifiedAtMs ?? 0 }),
   );
   const recent = files.sort((a, b) => a.writtenMs - b.writtenMs).slice(-RECENT_MANIFESTS);
+  // An unreadable manifest must not prevent a backup.
   const headers = await Promise.all(recent.map(({ id }) => readHeader(target, id).catch(() => null)));
   return headers.filter((header) => header !== null);
 }

@@ -12,7 +12,7 @@ export interface Cutoff {
   readonly warnings: string[];
 }
 
-/** Keeps the run, and what its cluster has started before it. Its volumes may have been restored from other clusters. */
+/** Keeps the run and what precedes it, and all of other clusters, from which its volumes may have been restored. */
 export function upToRun(headers: readonly Header[], { view, manifests }: Run): Cutoff {
   const requested = new Set(manifests);
   const start = headers.findIndex((header) => requested.has(header) && !isSharedPart(header));

@@ -63,7 +63,7 @@ export async function driveRun<Volume>(executor: RunExecutor<Volume>): Promise<F
 }
 
 export function failedWith<Volume>(groups: readonly GroupOutcome<Volume>[], test: (error: ErrorBody) => boolean) {
-  return groups.filter(({ errors }) => errors.values().some(test));
+  return groups.filter(({ errors }) => [...errors.values()].some(test));
 }
 
 async function backUpGroups<Volume>(executor: RunExecutor<Volume>): Promise<void> {

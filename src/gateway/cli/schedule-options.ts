@@ -32,7 +32,7 @@ const SETTINGS: readonly Setting[] = [
   {
     field: 'keepRemovedDays',
     value: 'duration',
-    help: 'prune all backups of a removed volume when the newest has this age, such as 90d (default: never)',
+    help: 'prune the backups of a removed volume when the newest has this age, such as 90d (default: never)',
     parse: parseDays,
   },
   {

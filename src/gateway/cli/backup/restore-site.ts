@@ -31,7 +31,7 @@ export const siteRestoreOptions = () =>
   [
     new Option('--all', 'restore the whole site'),
     repeatable('--label <key=value>', 'with --all: only the volumes with this label, and their snapshots'),
-    new Option('--at <time>', 'use nothing that was backed up after this time, such as 2026-01-31T12:00:00Z'),
+    new Option('--at <time>', 'restore the state or listed run of this time, such as 2026-01-31T12:00:00Z'),
     new Option('--run <id>', 'restore from this run (default: the newest backups)'),
     new Option('--cluster <id>', 'the backed-up cluster, if the target has several'),
     new Option('--recursive', 'restore a folder with all its objects'),
