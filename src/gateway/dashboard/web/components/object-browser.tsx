@@ -116,7 +116,7 @@ function Trail({ location: { account, bucket, folder }, onOpen }: BrowserProps) 
   );
 }
 
-function Opener({ text, icon, onClick }: { text: string; icon?: ComponentChildren; onClick(): void }) {
+export function Opener({ text, icon, onClick }: { text: string; icon?: ComponentChildren; onClick(): void }) {
   return (
     <button type="button" class="opener" onClick={onClick}>
       {icon}

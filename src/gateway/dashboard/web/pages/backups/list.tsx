@@ -26,11 +26,13 @@ import { UnconfirmedNotice } from '../jobs/restore-outcomes.tsx';
 import { useSchedules } from '../schedules/list.tsx';
 import { confirmRemoval, type Source, showCreate, titleOf, unreadableNotice, verify } from './dialogs.tsx';
 import { backupJobs, MAX_ROWS, useListing } from './listing.ts';
+import { Objects } from './objects.tsx';
 import { showGroupRestore, showRestore, showRestoreByName } from './restore-dialogs.tsx';
 import { Runs } from './runs.tsx';
 
 const VIEWS = [
   [null, 'Volumes'],
+  ['objects', 'Objects'],
   ['runs', 'Runs'],
 ] as const;
 
@@ -39,8 +41,8 @@ export function BackupsPage() {
   const target = query.value.get('target') ?? targets[0] ?? '';
   const source = { target, keyFile: query.value.get('keyFile') ?? undefined };
   const key = JSON.stringify(source);
-  const view = query.value.get('view') === 'runs' ? 'runs' : null;
-  const Listing = view === 'runs' ? Runs : Backups;
+  const view = VIEWS.find(([name]) => name === query.value.get('view'))?.[0] ?? null;
+  const Listing = view === null ? Backups : { objects: Objects, runs: Runs }[view];
   const running = backupJobs().filter(({ state }) => state === 'running');
   const actions = (
     <>
@@ -72,7 +74,7 @@ export function BackupsPage() {
       ))}
       {target !== '' && (
         <div class="row">
-          <Segments label="View" options={VIEWS} value={view} onChange={(view) => setQuery({ view })} />
+          <Segments label="View" options={VIEWS} value={view} onChange={(view) => setQuery({ view, run: null })} />
         </div>
       )}
       <Card flush>{target === '' ? choose : <Listing key={key} source={source} />}</Card>
@@ -92,7 +94,7 @@ function SourceForm({ source, targets }: { source: Source; targets: readonly str
     const keyFile = String(values.get('keyFile')).trim();
     // A key that was pasted in place of its path must not get into the browser's history.
     if (keyFile !== '' && !keyFile.startsWith('/')) toast('The key file is an absolute path on the node.', 'warning');
-    else setQuery({ target: String(values.get('target')).trim(), keyFile });
+    else setQuery({ target: String(values.get('target')).trim(), keyFile, run: null, path: null });
   };
   return (
     <form class="row nowrap" onSubmit={open}>

@@ -1,10 +1,11 @@
-/** The dialogs for small restores: a volume, a group, an account, a bucket or an object. */
+/** The dialogs for small restores: a volume, a group, an account, a bucket, a folder or an object. */
 import { useSignal } from '@preact/signals';
+import type { BackedUpEntry, ObjectListing } from '../../../../../api/backed-up-objects.ts';
 import type { BackupView } from '../../../../../api/backup-views.ts';
-import type { RunView } from '../../../../../api/site-backups.ts';
+import type { RunView, SiteRestoreRequest } from '../../../../../api/site-backups.ts';
 import { startJob } from '../../api.ts';
 import { formatDateTime, plural } from '../../format.ts';
-import { Checkbox, Field, type FieldOption, FormDialog, type FormValues, showDialog } from '../../ui.ts';
+import { Checkbox, Field, type FieldOption, FormDialog, type FormValues, Name, showDialog } from '../../ui.ts';
 import { AccountField } from '../volumes/fields.tsx';
 import { type Source, showJob, titleOf } from './dialogs.tsx';
 
@@ -15,6 +16,7 @@ const VOLUME_SCOPES: FieldOption[] = [
 const ACCOUNT_SCOPES: FieldOption[] = [
   ['account', 'An account, with its objects and volumes'],
   ['bucket', 'A bucket'],
+  ['folder', 'A folder'],
   ['object', 'An object'],
 ];
 
@@ -82,6 +84,32 @@ function RestoreByName({ source, run }: { source: Source; run: RunView | undefin
   );
 }
 
+/** Restores one row of a listing. */
+export function showEntryRestore(source: Source, run: ObjectListing['run'], entry: BackedUpEntry): void {
+  const { kind, path, name } = entry;
+  const versionId = entry.kind === 'object' && !entry.isLatest ? entry.versionId : undefined;
+  const submit = (values: FormValues) => {
+    if (kind === 'bucket' && values['name']?.includes('/')) throw new Error('the name of a bucket has no slash');
+    const newPath = values['name'] ? path.slice(0, -name.length) + values['name'] : undefined;
+    const selection = { path, newPath, versionId, recursive: kind === 'folder' || undefined };
+    return startSiteRestore({ ...source, ...selection }, run, path.split('/')[1]!, values);
+  };
+  const subject = { account: 'the objects of an account', bucket: 'a bucket', folder: 'a folder', object: 'an object' };
+  showDialog(
+    <FormDialog title={`Restore ${versionId ? 'an old version' : subject[kind]}`} action="Restore" onSubmit={submit}>
+      <Name wrap text={path} />
+      <p>The data comes from the run of {formatDateTime(run.startedAt)}. Nothing is overwritten.</p>
+      {kind !== 'account' && <NewNameField scope={kind} />}
+      <SiteOptions />
+    </FormDialog>,
+  );
+}
+
+function NewNameField({ scope }: { scope: string }) {
+  const hint = `${scope === 'bucket' ? '' : 'The whole path within the bucket. '}Default: the same name.`;
+  return <Field label="New name" name="name" hint={hint} />;
+}
+
 function SuffixField() {
   return <Field label="Suffix" name="suffix" initial="-restored" hint="It is appended to the name of each volume." />;
 }
@@ -111,7 +139,16 @@ function AccountFields({ scope }: { scope: string }) {
       <Field label="Account" name="account" required />
       {scope !== 'account' && <Field label="Bucket" name="bucket" required />}
       {scope === 'object' && <Field label="Object" name="object" required />}
-      {scope !== 'account' && <Field key={scope} label="New name" name="name" hint="Default: the same name." />}
+      {scope === 'folder' && <Field label="Folder" name="folder" required />}
+      {scope !== 'account' && <NewNameField key={scope} scope={scope} />}
+      <SiteOptions hasVersion={scope === 'object'} />
+    </>
+  );
+}
+
+function SiteOptions({ hasVersion = false }: { hasVersion?: boolean }) {
+  return (
+    <>
       <Checkbox
         name="withAccess"
         label="Restore keys, links and grants"
@@ -121,7 +158,7 @@ function AccountFields({ scope }: { scope: string }) {
       <details class="more-fields">
         <summary>More options</summary>
         <div class="stack">
-          {scope === 'object' && <Field label="Version id" name="versionId" hint="Restores only this version." />}
+          {hasVersion && <Field label="Version id" name="versionId" hint="Restores only this version." />}
           <Checkbox name="acceptLoss" label="Accept the loss of damaged data" />
           <Checkbox
             name="reuse"
@@ -152,15 +189,28 @@ async function restoreGroup(source: Source, group: string, { suffix, ...values }
 }
 
 async function restoreOfAccount(source: Source, run: RunView | undefined, values: FormValues): Promise<void> {
-  const { bucket, object, name, versionId, reuse, withAccess, acceptLoss, dryRun } = values;
+  const { bucket, folder, object = folder, name, versionId } = values;
   const account = values['account']!.trim();
   if (`${account}${bucket}`.includes('/')) throw new Error('the name of an account or a bucket has no slash');
   const parent = object === undefined ? `/${account}/` : `/${account}/${bucket}/`;
-  const body = {
+  const selection = {
     ...source,
     ...(bucket === undefined ? { account } : { path: parent + (object ?? bucket) }),
     newPath: name ? parent + name : undefined,
     versionId: versionId?.trim() || undefined,
+    recursive: flagOf(folder),
+  };
+  await startSiteRestore(selection, run, account, values);
+}
+
+async function startSiteRestore(
+  selection: Source & SiteRestoreRequest,
+  run: ObjectListing['run'] | undefined,
+  account: string,
+  { reuse, withAccess, acceptLoss, dryRun }: FormValues,
+): Promise<void> {
+  const body = {
+    ...selection,
     run: run?.id,
     cluster: run?.clusterId,
     reuse: reuse ? [account] : undefined,

@@ -6,6 +6,7 @@ import { formatCount } from '../../format.ts';
 import { Button, type Column, Empty, Loaded, Name, Status, Table, Time } from '../../ui.ts';
 import { type Source, unreadableNotice } from './dialogs.tsx';
 import { MAX_ROWS, useListing } from './listing.ts';
+import { browseObjects } from './objects.tsx';
 import { showRestoreByName } from './restore-dialogs.tsx';
 
 export function Runs({ source }: { source: Source }) {
@@ -38,10 +39,15 @@ function state({ isComplete, finishedAt }: RunView) {
 }
 
 function columnsOf(source: Source): Column<RunView>[] {
-  const restore = (run: RunView) => (
-    <Button small label={`Restore from run ${run.id}`} onClick={() => showRestoreByName(source, run)}>
-      Restore
-    </Button>
+  const actions = (run: RunView) => (
+    <div class="row nowrap">
+      <Button small label={`Browse run ${run.id}`} disabled={!run.isWholeSite} onClick={() => browseObjects(run.id)}>
+        Browse
+      </Button>
+      <Button small label={`Restore from run ${run.id}`} onClick={() => showRestoreByName(source, run)}>
+        Restore
+      </Button>
+    </div>
   );
   return [
     { header: 'Started', kind: 'main', cell: ({ startedAt }) => <Time exact value={startedAt} /> },
@@ -51,6 +57,6 @@ function columnsOf(source: Source): Column<RunView>[] {
     { header: 'Objects', kind: 'number', cell: ({ objects }) => formatCount(objects) },
     { header: 'Schedule', cell: ({ schedule }) => <Name text={schedule?.name ?? '–'} /> },
     { header: 'Id', hide: 'medium', cell: ({ id }) => <span class="mono">{id}</span> },
-    { header: 'Actions', kind: 'actions', cell: restore },
+    { header: 'Actions', kind: 'actions', cell: actions },
   ];
 }
