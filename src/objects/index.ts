@@ -157,7 +157,7 @@ export {
   targetOf,
 } from './operations/objects.ts';
 export { getOwnContent, objectWith } from './operations/own-content.ts';
-export { type ChargedRequest, pacedChunks, runBulkChange, takeTurn } from './operations/pacing.ts';
+export { type ChargedRequest, pacedChunks, payerOf, runBulkChange, takeTurn } from './operations/pacing.ts';
 export { abortHashmaps, abortOwnHashmap, listHashmaps } from './operations/pending-uploads.ts';
 export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';

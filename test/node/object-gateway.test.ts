@@ -8,6 +8,7 @@ import { systemClock } from '../../src/daemon/clock.ts';
 import { PageCache } from '../../src/mapper/index.ts';
 import { startGateway } from '../../src/node/objects/services.ts';
 import { WINDOWS } from '../../src/objects/account-scheduler.ts';
+import { ManifestMemory } from '../../src/objects/data/manifest-memory.ts';
 import { Steps } from '../../src/objects/index/step.ts';
 import { AccountScheduler, DamageRecord } from '../../src/objects/index.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
@@ -135,6 +136,31 @@ test('a user pays for S3 requests, copy sources and CORS rules, and an account f
   calls.length = 0;
   await request('/', 'GET', 'demo/box');
   expect(payers()).toEqual(['/', 'demo']);
+});
+
+test("a reader from another account uses none of the owner's hashmap computations", async () => {
+  const { world, calls, request } = await start();
+  await request('demo', 'POST', 'demo/box', { headers: { 'x-container-read': '.r:*' } });
+  const body = '[{"path":"/box/a","range":"1-"}]';
+  for (let at = 0; at <= 32; at++) await request('demo', 'PUT', `demo/box/${at}?multipart-manifest=put`, { body });
+  const gate = Promise.withResolvers<void>();
+  const isHeld = ({ name, request }: ChargedCall) =>
+    name === 'storeHashmapPage' && !JSON.stringify(request).includes('"name":"32"');
+  world.before = (call) => isHeld(call) && gate.promise;
+  const reads = Array.from({ length: 32 }, (_, at) => request('other', 'GET', `demo/box/${at}?hashmap`));
+  await until(() => calls.filter(({ name }) => name === 'hashmapPage').length === reads.length);
+  const own = await request('demo', 'GET', 'demo/box/32?hashmap');
+  gate.resolve();
+  for (const { status } of [...(await Promise.all(reads)), own]) expect(status).toBe(200);
+});
+
+test('the manifest of a download uses the document memory of its reader', async () => {
+  const { request } = await start();
+  await request('demo', 'POST', 'demo/box', { headers: { 'x-container-read': '.r:*' } });
+  await request('demo', 'PUT', 'demo/box/large?multipart-manifest=put', { body: '[{"path":"/box/a"}]' });
+  const reserve = vi.spyOn(ManifestMemory.prototype, 'reserve');
+  for (const sender of ['other', '/'] as const) await request(sender, 'GET', 'demo/box/large');
+  expect(reserve.mock.calls.map(([account]) => account)).toEqual(['other', 'demo']);
 });
 
 test('a gateway is ready although the first page of the index is lost, but not without an owner', async () => {

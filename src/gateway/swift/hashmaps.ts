@@ -51,9 +51,10 @@ export async function hashmapResponse(request: SwiftRequest, context: core.Objec
 
 async function* hashmapText(context: core.ObjectContext, object: core.StoredObject): AsyncGenerator<Uint8Array> {
   const takeTurn = () => core.takeTurn(context);
+  const payer = { account: core.payerOf(context), takeTurn };
   let chunk = `{"block_size":${core.BLOCK_BYTES},"block_hash":"${BLOCK_HASH}","bytes":${object.bytes},"hashes":[`;
   let separator = '';
-  for await (const hash of context.core.data.hashmaps.of(context.resource, object, takeTurn)) {
+  for await (const hash of context.core.data.hashmaps.of(context.resource, object, payer)) {
     chunk += `${separator}"${hash}"`;
     separator = ',';
     if (chunk.length < CHUNK_BYTES) continue;

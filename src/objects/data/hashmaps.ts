@@ -51,7 +51,7 @@ class Computations<Result> {
     const shared = this.admitted.get(name);
     if (shared !== undefined) return shared.result;
     if ([...this.admitted.values()].filter((each) => each.account === account).length >= MAX_PER_ACCOUNT)
-      throw new AccountOverload(`this gateway is computing ${MAX_PER_ACCOUNT} hashmaps of account ${account} already`);
+      throw new AccountOverload(`this gateway is computing ${MAX_PER_ACCOUNT} hashmaps for account ${account} already`);
     const result = this.accountWindows
       .run(account, () => this.gatewayWindow.run(null, compute))
       .finally(() => this.admitted.delete(name));
@@ -142,21 +142,23 @@ export class Hashmaps {
   async *of(
     { account, container, name }: ObjectKey,
     object: StoredObject,
-    takeTurn?: Payer['takeTurn'],
+    payer: Payer = { account },
   ): AsyncGenerator<string> {
     const { data } = this;
     const { record, large } = object;
     const key = { account, container, name };
     const map = object.snapshotMap ?? (record && snapshotMapOf(record));
-    if (map) yield* this.pages.ofSnapshot(map, undefined, { account, takeTurn });
+    if (map) yield* this.pages.ofSnapshot(map, undefined, payer);
     else if (record?.merkle !== undefined) for await (const { sha256 } of data.reader.pieces(record, '')) yield sha256!;
     else if (record !== undefined && (await this.isEven(record)))
       yield* splitHashes(
-        await this.conversions.share(account, record.upload, () => this.convert(key, record, object, takeTurn)),
+        await this.conversions.share(payer.account, record.upload, () =>
+          this.convert(key, record, object, payer.takeTurn),
+        ),
       );
     else if (large !== undefined && (await hasEvenSegments(large)))
-      for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object, takeTurn);
-    else yield* this.pages.ofContent(contentIdOf(key, object), object, { account, takeTurn });
+      for await (const segment of large.segments()) yield* this.of(segment.key!, segment.object, payer);
+    else yield* this.pages.ofContent(contentIdOf(key, object), object, payer);
   }
 
   private async convert(key: ObjectKey, record: ObjectRecord, object: StoredObject, takeTurn: Payer['takeTurn']) {

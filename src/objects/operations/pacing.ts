@@ -7,7 +7,7 @@ export interface ChargedRequest {
   readonly resource: Pick<Resource, 'account'>;
 }
 
-const payerOf = ({ core, resource }: ChargedRequest): string => core.origin?.payer ?? resource.account;
+export const payerOf = ({ core, resource }: ChargedRequest): string => core.origin?.payer ?? resource.account;
 
 /** Must precede expensive work that follows other I/O than an index call, such as the parsing of a body. */
 export const takeTurn = (request: ChargedRequest) => request.core.scheduler?.turns.next(payerOf(request));

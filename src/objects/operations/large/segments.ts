@@ -13,7 +13,7 @@ import type { ObjectRecord } from '../../core/records.ts';
 import type { Segment, StoredObject } from '../../data/stored-object.ts';
 import { inspectOther, openOther, type RequestContext } from '../context.ts';
 import { getOwnContent, objectWith } from '../own-content.ts';
-import { type ChargedRequest, takeTurn } from '../pacing.ts';
+import { type ChargedRequest, payerOf, takeTurn } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
 import { mayReadSegment, writerToAuthorize } from './writer.ts';
 
@@ -60,7 +60,7 @@ export async function readEntries(
 
 /** Yields the entries of a static manifest, which stays in memory until the iteration ends. */
 export async function* entriesOf({ core, resource }: RequestContext, manifest: StoredObject) {
-  const release = core.data.manifests.reserve(resource.account, manifest.bytes);
+  const release = core.data.manifests.reserve(payerOf({ core, resource }), manifest.bytes);
   try {
     for (const [place, entry] of (await readEntries(manifest, { core, resource })).entries()) {
       if (place > 0 && place % ENTRIES_PER_TURN === 0) await takeTurn({ core, resource });
