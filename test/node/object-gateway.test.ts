@@ -1,10 +1,11 @@
 /** The gateway as its process assembles it, over the real index owner. Calls and errors pass as on the wire. */
-import { GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { DeleteObjectsCommand, GetObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ArchipelagoError, FairTurns, silentLog } from '../../src/base/index.ts';
 import { retrying } from '../../src/cluster/index-client.ts';
 import type { ChargedCall } from '../../src/cluster/index-methods.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
+import { TrafficMeter } from '../../src/gateway/object-http/traffic.ts';
 import { PageCache } from '../../src/mapper/index.ts';
 import { startGateway } from '../../src/node/objects/services.ts';
 import { WINDOWS } from '../../src/objects/account-scheduler.ts';
@@ -161,6 +162,21 @@ test('the manifest of a download uses the document memory of its reader', async 
   const reserve = vi.spyOn(ManifestMemory.prototype, 'reserve');
   for (const sender of ['other', '/'] as const) await request(sender, 'GET', 'demo/box/large');
   expect(reserve.mock.calls.map(([account]) => account)).toEqual(['other', 'demo']);
+});
+
+test('a refused bulk delete is no traffic of the account that it names', async () => {
+  const { world, users, endpoint, inFlight } = await start();
+  await world.node.owner.handle('changeContainer', { ...CONTAINER, headers: {}, mayCreate: true, isBucket: true });
+  const count = vi.spyOn(TrafficMeter.prototype, 'count');
+  const body = '<Delete><Object><Key>a</Key></Object></Delete>';
+  const { status } = await fetch(`${endpoint}/box?delete`, { method: 'POST', body });
+  await until(() => inFlight() === 0);
+  expect([status, count.mock.lastCall![0]]).toMatchObject([403, { account: null, resource: null }]);
+  const credentials = users.s3Keys('demo:anna');
+  const s3 = new S3Client({ endpoint, region: 'us-east-1', defaultsMode: 'standard', credentials });
+  await s3.send(new DeleteObjectsCommand({ Bucket: 'box', Delete: { Objects: [{ Key: 'a' }] } }));
+  await until(() => inFlight() === 0);
+  expect(count.mock.lastCall![0]).toMatchObject({ account: 'demo', resource: { container: 'box' } });
 });
 
 test('a gateway is ready although the first page of the index is lost, but not without an owner', async () => {

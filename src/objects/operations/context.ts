@@ -232,8 +232,10 @@ async function admit<Target extends Resource>(request: Request<Target>): Promise
     const isAnonymous = principal.identity === null || principal.temporaryUrl !== null;
     throw new ObjectError(isAnonymous ? 'unauthenticated' : 'forbidden', resource.account);
   }
-  if (verdict !== null) chargeTo(core, resource.account);
-  if (request.trace?.account === null) traceAdmission(request.trace, request);
+  if (verdict !== null) {
+    chargeTo(core, resource.account);
+    if (request.trace?.account === null) traceAdmission(request.trace, request);
+  }
   return { ...request, wallMs: core.clock.wallMs(), openedMs: core.clock.nowMs() };
 }
 
