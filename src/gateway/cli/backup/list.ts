@@ -1,8 +1,8 @@
 /** `archipelago backup ls`. */
 
 import type { BackupView } from '../../../api/backup-views.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
 import { damageWarnings } from '../../../backup/source-damage.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
