@@ -7,6 +7,9 @@ import { ArchipelagoError, type Clock, FairTurns, Windows } from '../base/index.
 import { AccountOverload } from './account-overload.ts';
 import type { CallOrigin, IndexCaller, IndexCalls, OnceRequest } from './calls.ts';
 
+/** The payer of all requests that have neither a user nor a grant yet. No account has this name. */
+export const ANONYMOUS = '/';
+
 /** Each kind has its own window, so that an account's downloads wait neither for its listings nor for the journal. */
 export const WINDOWS = {
   lookup: { alone: 256, contended: 16 },
@@ -20,6 +23,8 @@ export const WINDOWS = {
   document: { alone: 2, contended: 1 },
   /** The chunks that copies and verifications read from the store. */
   chunk: { alone: 32, contended: 4 },
+  /** The lookups without a user that name one account or bucket. Only these queue for the window of `ANONYMOUS`. */
+  anonymous: { alone: 256, contended: 16 },
 } as const;
 
 type Kind = keyof typeof WINDOWS;
@@ -89,12 +94,18 @@ export class AccountScheduler {
 
   /** `ask` must make its own retries. */
   schedule(ask: IndexCaller): IndexCaller {
-    return ((name, request, origin) => this.call(ask, name, request as never, origin)) as IndexCaller;
+    return ((name, request, origin) => {
+      if (origin?.payer !== ANONYMOUS || KINDS[name] !== 'lookup')
+        return this.call(ask, name, request as never, origin);
+      // The visitors of one account must not queue before those of all others.
+      const target = chargedAccount(name, request) ?? `/${(request as { bucket?: string }).bucket ?? ''}`;
+      return this.runLong('anonymous', target, () => this.call(ask, name, request as never, origin));
+    }) as IndexCaller;
   }
 
   /** `work` must not wait for its client, or for other work of its kind. */
   runLong<Result>(
-    kind: 'longListing' | 'longChange' | 'document',
+    kind: 'longListing' | 'longChange' | 'document' | 'anonymous',
     account: string,
     work: () => Promise<Result>,
   ): Promise<Result> {

@@ -122,6 +122,23 @@ test.each(['other', '/'] as const)('refused requests of %s use no window of the 
   for (const { status } of await Promise.all(refused)) expect(status).toBe(sender === '/' ? 401 : 403);
 });
 
+test.each([
+  ['v1/AUTH_demo/box/a', 'v1/AUTH_other/own/a'],
+  ['box/a', 'own/a'],
+])('anonymous requests for %s do not all precede one for %s', async (busy, quiet) => {
+  const { world, calls, endpoint } = await start();
+  const gate = Promise.withResolvers<void>();
+  world.before = () => gate.promise;
+  const queued = vi.spyOn(AccountScheduler.prototype, 'runLong');
+  const reads = Array.from({ length: 30 }, () => fetch(`${endpoint}/${busy}`));
+  await until(() => queued.mock.calls.length === reads.length);
+  reads.push(fetch(`${endpoint}/${quiet}`));
+  await until(() => queued.mock.calls.length === reads.length);
+  gate.resolve();
+  await Promise.all(reads);
+  expect(calls.findIndex(({ request }) => JSON.stringify(request).includes('"own"'))).toBe(WINDOWS.lookup.contended);
+});
+
 test('a user pays for S3 requests, copy sources and CORS rules, and an account for public listings', async () => {
   const { world, calls, users, endpoint, request } = await start();
   await world.node.owner.handle('changeContainer', { ...CONTAINER, headers: {}, mayCreate: true, isBucket: true });

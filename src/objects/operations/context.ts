@@ -4,7 +4,7 @@
  */
 
 import type { Clock, Feature } from '../../base/index.ts';
-import type { AccountScheduler } from '../account-scheduler.ts';
+import { type AccountScheduler, ANONYMOUS } from '../account-scheduler.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
@@ -51,9 +51,6 @@ export interface ObjectCore {
   readonly virtual: VirtualContainers;
   readonly clock: Clock;
 }
-
-/** The payer of all requests that have neither a user nor a grant yet. No account has this name. */
-const ANONYMOUS = '/';
 
 /** Returns the core for one request. Its client must not use the share of an account merely by naming it. */
 export function coreForRequest(core: ObjectCore, keepAlive: ((nowMs: number) => void) | undefined): ObjectCore {
