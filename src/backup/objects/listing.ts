@@ -35,7 +35,7 @@ export async function listRows(
   const bucket = { ...parent, name: '' };
   if (parent.container) await expectAny(stored.rows([rangeOf(bucket)]), `bucket ${pathOf(bucket)}`);
   const [prefix, after] = [prefixOf(parent), Buffer.from(request.after ?? '', 'base64url').toString('latin1')];
-  const range = { from: after > prefix ? after : prefix, to: prefix + END_OF_KEYS };
+  const range = { from: after.startsWith(prefix) ? after : prefix, to: prefix + END_OF_KEYS };
   const [entries, damaged] = [[] as BackedUpEntry[], new ProblemList()];
   let lastKey = '';
   for await (const row of stored.rows([range])) {

@@ -48,16 +48,14 @@ export class StoredObjects {
    * start of a range meanwhile, which skips the sections that have not been read yet.
    */
   async *rows(ranges: readonly KeyRange[], extents: readonly Extent[] = this.extents): AsyncGenerator<StoredRow> {
-    const needed = extents
-      .values()
-      .map((extent, place) => ({ extent, next: extents[place + 1]?.from }))
-      .filter(({ extent, next }) =>
-        ranges.some((range) => overlaps(extent, range) || startsBetween(range, extent.to, next)),
-      );
-    const nextBatch = () => Array.from({ length: SECTIONS_AT_ONCE }).flatMap(() => needed.next().value ?? []);
-    for (let batch = nextBatch(); batch.length > 0; batch = nextBatch()) {
+    for (let place = 0; place < extents.length; ) {
       this.context.signal.throwIfAborted();
-      const reads = batch.map(({ extent, next }) => this.readExtent(extent, ranges, next));
+      const reads: Promise<StoredRow[]>[] = [];
+      for (; place < extents.length && reads.length < SECTIONS_AT_ONCE; place++) {
+        const [extent, next] = [extents[place]!, extents[place + 1]?.from];
+        if (ranges.some((range) => overlaps(extent, range) || startsBetween(range, extent.to, next)))
+          reads.push(this.readExtent(extent, ranges, next));
+      }
       for (const rows of await Promise.all(reads)) yield* rows;
     }
   }
