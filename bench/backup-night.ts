@@ -13,12 +13,13 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { HttpLink } from '../chaos/process/http-link.ts';
-import { awsEnvironment, startMinio } from '../chaos/process/minio.ts';
+import { startMinio } from '../chaos/process/minio.ts';
 import { AdminClient } from '../src/api/client.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import { groupMembers } from '../src/daemon/processes.ts';
 import type { BenchResult } from './main.ts';
+import { useServer } from './support/backup/setup.ts';
 import { measureChunks, measureIndex, measureMetadata } from './support/backup/unit-costs.ts';
 import { figure, note } from './support/figures.ts';
 import { peakRssMib } from './support/memory.ts';
@@ -51,8 +52,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       const minio = await startMinio(join(directory, 'minio'), atEnd, ['small', 'large']);
       const link = await HttpLink.start(minio.endpoint, atEnd);
       link.latencyMs = 50;
-      for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
-      Object.assign(process.env, awsEnvironment({ ...minio, endpoint: link.endpoint }));
+      useServer({ ...minio, endpoint: link.endpoint });
       const runs = await withCluster(directory, async (cluster) => {
         const site = {
           cluster,

@@ -19,7 +19,7 @@ import { mkdirSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { awsEnvironment, type Minio, startMinio } from '../chaos/process/minio.ts';
+import { type Minio, startMinio } from '../chaos/process/minio.ts';
 import type { CreatedBackup } from '../src/api/backup-views.ts';
 import { listCopies } from '../src/backup/chunk-listing.ts';
 import { chunkKey } from '../src/backup/chunks.ts';
@@ -27,6 +27,7 @@ import { readManifest } from '../src/backup/manifest.ts';
 import { withTarget } from '../src/backup/target/target.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import type { BenchResult } from './main.ts';
+import { timed, useServer } from './support/backup/setup.ts';
 import { figure, note } from './support/figures.ts';
 import { BLOCK_BYTES, withNbd } from './support/nbd.ts';
 import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
@@ -82,10 +83,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   return results;
 }
 
-/** Also sets the AWS environment, which the CLI and restic inherit. */
 async function createBucket(minio: Minio) {
-  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
-  Object.assign(process.env, awsEnvironment(minio));
+  useServer(minio);
   await minio.s3.createBucket({ Bucket: 'backups' });
   return { target: 's3://backups/ours', repository: `s3:${minio.endpoint}/backups/restic` };
 }
@@ -171,8 +170,8 @@ async function encrypt(cluster: BenchCluster, setup: Setup, results: BenchResult
   const [peerRestored] = await timed(() => restic(setup, 'restore', 'latest', '--target', join(directory, 'copy')));
   const [peerSync] = await timed(() => execute('sync', [join(directory, 'copy', image)]));
   await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(0, 'copy')]);
-  results.push(figure(`${title}: restore, identical`, restored, peerRestored, 's', AS_FAST));
-  note(`${title}: our restore is durable; a sync after that of restic took ${peerSync.toFixed(2)} s more`);
+  results.push(figure(`${title}: restore, identical`, restored, peerRestored + peerSync, 's', AS_FAST));
+  note(`${title}: our restore is durable, so that of restic includes a sync of ${peerSync.toFixed(2)} s`);
 
   const smallChunks = ['--to', `${target}-64k`, '--chunk-size', '64K'];
   const [smallFirst] = await backup('create', 'disk', ...smallChunks);
@@ -209,11 +208,4 @@ async function writeBoth(cluster: BenchCluster, image: string, offsets: readonly
     }
     await Promise.all([disk.flush(), file.sync()]);
   }).finally(() => file.close());
-}
-
-/** Returns the seconds and the result. */
-async function timed<Result>(work: () => Promise<Result>): Promise<[number, Result]> {
-  const startedMs = performance.now();
-  const result = await work();
-  return [(performance.now() - startedMs) / 1000, result];
 }

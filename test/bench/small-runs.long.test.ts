@@ -11,6 +11,7 @@ const TIMEOUT_MS = 300_000;
 const RUNS = [
   'backup --target directory --data 16 --size 32',
   'backup-night --volumes 6 --data 8',
+  'backup-serve --data 16',
   'cloud 12 12 1',
   'copy-on-write',
   'dashboard --only rows --volumes 100 --runs 1',
