@@ -3,10 +3,10 @@ import type { AdminClient } from '../../../src/api/client.ts';
 import { listHeaders } from '../../../src/backup/list.ts';
 import type { Header } from '../../../src/backup/manifest.ts';
 import { writeCatalog } from '../../../src/backup/site/catalog.ts';
-import { removeWithParts } from '../../../src/backup/site/retention.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';
 import { selectBackup, selectGroup } from '../../../src/backup/volumes/selection.ts';
-import { findExpired } from '../../../src/services/schedules/backups/maintenance.ts';
+import { maintain } from '../../../src/services/schedules/backups/maintenance.ts';
+import type { WorkerContext } from '../../../src/services/schedules/backups/methods.ts';
 import { at, catalogOf, fieldsOf, idOf, siteTarget, volume } from './support.ts';
 
 interface RunPlan {
@@ -25,6 +25,7 @@ export function history({ isGrouped = false } = {}) {
   const hours = new Map<string | null, number>();
   const labelsOf = (id: number): Record<string, string> => (isGrouped && id <= 2 ? { vm: 'db' } : {});
   const schedules = [{ scheduleId: idOf(1), name: 'nightly', labels: {}, target: {}, groupBy: 'vm' }];
+  const errors: string[] = [];
   let nextId = 10;
   let last = { hour: 0, covered: [0] };
 
@@ -55,7 +56,7 @@ export function history({ isGrouped = false } = {}) {
 
   const hoursOf = ({ headers }: { headers: Header[] }) => headers.map(({ id }) => hours.get(id));
   return {
-    ...{ site, context, backUp, run },
+    ...{ site, context, errors, backUp, run },
     runs: async () => (await listRuns(context)).runs.map(({ id }) => Number(id)),
     /** These three return the hour of each chosen backup. */
     restored: async (request = {}) => Object.values((await site.contents(request)).backups).map((id) => hours.get(id)),
@@ -68,8 +69,11 @@ export function history({ isGrouped = false } = {}) {
         ...{ startedAt, wallMs: Date.parse(startedAt), clusterId: 'c', adoptedClusterIds: [], sourceIds: [] },
         ...{ volumeIds, coveredIds: volumeIds, schedule: { scheduleId: 'all', createdAt: at(0), ...retention } },
       };
-      const { timeline } = await listHeaders(context);
-      await removeWithParts(await findExpired(timeline, { damagedIds: new Set(), isFull }, facts, context), context);
+      const schedule = { ...facts.schedule, runningSince: startedAt };
+      const call = { clusterId: 'c', schedule, node: { name: 'n1' }, target: { location: '/t' } };
+      const worker = { ...context, call, retentionFacts: async () => facts } as unknown as WorkerContext;
+      const result = await maintain({ share: null, isFull, keepsInterrupted: true }, worker);
+      errors.push(...result.errors.map(({ message }) => message));
       return hoursOf(await listHeaders(context)).filter(Boolean);
     },
   };

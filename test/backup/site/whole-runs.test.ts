@@ -83,12 +83,13 @@ it('does not split group snapshots that were backed up without a schedule', asyn
 });
 
 it('keeps and prefers the last good data, unless the damaged data is requested', async () => {
-  const { run, prune, runs, restored, latest, latestGroup } = history({ isGrouped: true });
+  const { run, prune, runs, restored, latest, latestGroup, errors } = history({ isGrouped: true });
   await run(1);
   await run(2, { damaged: 1 });
   expect([await latest(), await latest({ acceptLoss: true })]).toEqual([[1], [2]]);
   await run(3, { damaged: 2 });
   await prune({ keep: 1 });
+  expect(errors).toEqual([expect.stringContaining("1 backup of damaged data; in 'v2'")]);
   expect(await runs()).toEqual([1, 3]);
   expect([...(await restored()), ...(await latestGroup())]).toEqual([1, 1, 1, 1]);
   for (const request of [{ run: idOf(3) }, { acceptLoss: true }]) expect(await restored(request)).toEqual([3, 3]);

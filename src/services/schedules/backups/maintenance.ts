@@ -62,7 +62,7 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
 }
 
 /** Returns the ids of the expired catalogs, and of the expired backups that no remaining run needs. */
-export async function findExpired(
+async function findExpired(
   timeline: Timeline,
   { damagedIds, isFull }: Omit<TargetState, 'backups'>,
   facts: RetentionFacts,
