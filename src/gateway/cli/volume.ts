@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import { parseArgument } from '../../api/arguments.ts';
 import type { AdminClient } from '../../api/client.ts';
 import { parseNewSize } from '../../api/quantities.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import { printDiagnostic, warn } from '../../terminal/output.ts';
 import { appearance, visible } from '../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../nbd/attaching.ts';
@@ -363,6 +363,8 @@ function addServeCommands(volume: Command, session: CliSession): void {
     async run({ args, options, client, clock }) {
       const input = { name: checkedName(args[0]!), query: { node: options.node, pinned: options.pinned } };
       const node = await client();
+      // An older node would only report an unknown parameter.
+      if (options.pinned) requireFeature((await node.request('clusterStatus', {})).level, 'clusterDevices', '--pinned');
       const response = await node.request('volumeUri', input);
       const view = { ...response, uri: localUriFor(options.format, response.uri, response.commonUri) };
       const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
