@@ -144,7 +144,11 @@ async function readFile(directory: string, uri: string, path: string): Promise<s
   writeFileSync(disk, '');
   rmSync(pidFile, { force: true });
   await startServer('nbdfuse', ['--readonly', '--pidfile', pidFile, disk, uri], pidFile);
-  return execute('debugfs', ['-c', '-R', `cat ${path}`, disk]).finally(() => execute('umount', [disk]));
+  try {
+    return await execute('debugfs', ['-c', '-R', `cat ${path}`, disk]);
+  } finally {
+    await execute('umount', [disk]);
+  }
 }
 
 async function boot({ directory, linux, atEnd }: Setup, name: string, backing: string): Promise<GuestShell> {
@@ -175,7 +179,7 @@ async function mirror({ directory, cluster }: Setup): Promise<void> {
   const qmp = async (command: string, parameters = {}) => {
     socket.write(JSON.stringify({ execute: command, arguments: parameters }));
     for (;;) {
-      const message = JSON.parse((await lines.next()).value);
+      const message = JSON.parse((await lines.next()).value!);
       assert.equal(message.error, undefined);
       if ('return' in message) return message.return;
     }
