@@ -10,12 +10,18 @@ import { CLOCK_TOLERANCE_MS, runIdOf, type Timeline } from './timeline.ts';
 const MAX_SKEW_MS = 3_600_000;
 /** S3 truncates times to seconds. */
 const FILE_TIME_MS = 1000;
+/** One nightly run, which an interruption can cost too. */
+const MAX_FALLBACK_MS = 36 * 3_600_000;
 
 const nameOf = (header: Header) => (header.part === 'catalog' ? `run ${runIdOf(header)}` : `backup ${header.id}`);
 
 export const describeDated = (header: Header) => `${nameOf(header)} of ${header.snapshotAt}`;
 
 export const isFuture = (time: string, nowMs: number) => Date.parse(time) > nowMs + MAX_SKEW_MS;
+
+/** Returns true if only the operator may prefer `chosen`. Dates in the wrong order leave the distance unknown. */
+export const isFarBehind = (chosen: Header, newer: Header) =>
+  Math.abs(Date.parse(newer.snapshotAt) - Date.parse(chosen.snapshotAt)) > MAX_FALLBACK_MS;
 
 /** Returns a warning unless the last of these ordered manifests of one cluster also has the latest date. */
 export function warnOfDates(ordered: readonly Header[]): string[] {

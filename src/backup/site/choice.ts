@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { VolumeDescription } from '../../api/volume-descriptions.ts';
 import { completeGroups, groupKeyOf, hasGoodData } from '../groups.ts';
 import type { Header } from '../manifest.ts';
-import { describeDated } from '../order-doubts.ts';
+import { describeDated, isFarBehind } from '../order-doubts.ts';
 import { ACCOUNT_LABEL } from '../volumes/labels.ts';
 import type { RestoreSource } from './source.ts';
 
@@ -21,6 +21,8 @@ export interface Choice {
   readonly warnings: readonly string[];
   /** True if the volume's group has no backup from one instant. */
   readonly isSplit: boolean;
+  /** Says why a much newer backup was passed over. */
+  readonly staleness: string | undefined;
 }
 
 interface Group {
@@ -56,15 +58,20 @@ export function chooseBackups(volumes: readonly Candidates[], source: RestoreSou
       for (const [member, header] of bestInstantOf(members, isUsable, source)) chosen.set(member, header);
   const [apart, split] = [new Set(groups.filter(isApart).flat()), new Set(enforced.filter(isApart).flat())];
   const whole = new Set(completeGroups([...chosen.values()]).flat());
+  // The backup of a partial group is a failed one, and no alternative.
+  const finished = new Set(completeGroups(source.headers).flat());
+  const reasonOf = (newer: Header) => (isUsable(newer) ? 'would split its group' : 'has damaged data');
   return new Map(
     Array.from(chosen, ([volume, header]) => {
       const newest = volume.backups.at(-1)!;
-      const reason = isUsable(newest) ? 'would split its group' : 'has damaged data';
+      const explain = (newer: Header) => `as of ${header.snapshotAt}: ${describeDated(newer)} ${reasonOf(newer)}`;
+      const skipped = volume.backups.slice(volume.backups.indexOf(header) + 1).findLast((each) => finished.has(each));
+      const staleness = skipped && isFarBehind(header, skipped) ? explain(skipped) : undefined;
       const warnings = [
-        ...(header === newest ? [] : [`it returns as of ${header.snapshotAt}: ${describeDated(newest)} ${reason}`]),
+        ...(header === newest ? [] : [`it returns ${explain(newest)}`]),
         ...(apart.has(volume) || !whole.has(header) ? [SPLIT] : []),
       ];
-      return [volume.description.id, { header, warnings, isSplit: split.has(volume) }];
+      return [volume.description.id, { header, warnings, isSplit: split.has(volume), staleness }];
     }),
   );
 }

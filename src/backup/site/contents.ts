@@ -18,6 +18,8 @@ export interface SiteVolume {
   readonly warnings: readonly string[];
   /** Set if its group has no backup from one instant. */
   readonly isSplit?: boolean;
+  /** Says why a much newer backup was passed over. */
+  readonly staleness?: string | undefined;
 }
 
 export interface SiteObjects {

@@ -14,6 +14,7 @@ import { withRestoreLease } from '../restore-leases.ts';
 import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
 import { runIdOf } from '../timeline.ts';
+import { planRestore } from '../volumes/plan.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {
   accountOf,
@@ -91,6 +92,7 @@ class SiteRestorer {
   async run(isSameCluster: boolean): Promise<SiteRestore> {
     const { scope, source, contents, selection, result, dryRun } = this;
     const isSite = scope.kind === 'site';
+    if (!this.request.acceptLoss) await this.refuseStaleVolumes();
     const startedAt = isSite ? await this.restoreSettings() : null;
     await this.restoreAccounts();
     const objects = selection.hasObjects ? this.checkObjects() : null;
@@ -114,6 +116,24 @@ class SiteRestorer {
       warnings: [...source.warnings, ...unfinished],
       needsConfirmation: isSite || (result.objects?.pausedBuckets ?? 0) > 0,
     };
+  }
+
+  /** Precedes every change, because a repeated restore would not replace the old data. */
+  private async refuseStaleVolumes(): Promise<void> {
+    const stale = this.selection.volumes.filter(({ staleness }) => staleness !== undefined);
+    if (stale.length === 0) return;
+    const items = stale.map(({ header, description }) => ({ backup: header!.id, description }));
+    const { results } = await planRestore(this.source.clusterId, items, this.context);
+    const [first, ...others] = stale.filter((_, place) => results[place]!.state !== 'present');
+    if (first === undefined) return;
+    const more = others.length === 0 ? '' : `; ${others.length} more would also lack days of backups`;
+    throw new ArchipelagoError(
+      'conflict',
+      `volume '${first.description.name}' would return ${first.staleness}${more}`,
+      {
+        hint: 'choose a complete run from `archipelago backup runs` with --run, or add --i-accept-loss',
+      },
+    );
   }
 
   /** Returns the start of the restore, which identifies it. */
@@ -216,11 +236,6 @@ class SiteRestorer {
     const selected = new Map(selection.volumes.map((volume) => [volume.description.id, this.withTenant(volume)]));
     for (const { header, description } of selected.values())
       if (header === null) result.failures.push(`${description.kind} '${description.name}' has no finished backup`);
-    const split = selection.volumes.flatMap(({ isSplit, description }) => (isSplit ? `'${description.name}'` : []));
-    if (split.length > 0 && !this.request.acceptLoss)
-      result.failures.push(
-        `the groups of ${split.join(', ')} have no backup from one instant; check their data, and add --i-accept-loss`,
-      );
     if (selected.size + disks.length === 0) return;
     const items = this.contents.volumes.flatMap(({ header, description }) => {
       const volume = selected.get(description.id);
@@ -240,6 +255,13 @@ class SiteRestorer {
       const { header, warnings } = selected.get(item.oldId)!;
       return { ...item, snapshotAt: header!.snapshotAt, warnings: [...warnings, ...item.warnings] };
     });
+    // A volume that was never lost has no data from a backup.
+    const restored = result.volumes.filter(({ oldHandle, newHandle }) => oldHandle !== newHandle);
+    const split = restored.flatMap(({ oldId, name }) => (selected.get(oldId)!.isSplit ? `'${name}'` : []));
+    if (split.length > 0 && !this.request.acceptLoss)
+      result.failures.push(
+        `the groups of ${split.join(', ')} have no backup from one instant; check their data, and add --i-accept-loss`,
+      );
   }
 
   /** The registry checks the id again when the volume appears. */

@@ -5,7 +5,7 @@ import type { ClusterContext, TargetContext } from '../context.ts';
 import { groupKeyOf, hasGoodData } from '../groups.ts';
 import { listHeaders } from '../list.ts';
 import { type Header, readHeader } from '../manifest.ts';
-import { describeDated, predates, warnOfDates } from '../order-doubts.ts';
+import { describeDated, isFarBehind, predates, warnOfDates } from '../order-doubts.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { ACCOUNT_LABEL, handleOf } from './labels.ts';
 
@@ -121,6 +121,13 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
   );
   const isAlternative = (each: Header) => identityOf(each) === identityOf(latest) && ownerOf(each) === ownerOf(latest);
   const chosen = criteria.acceptLoss ? latest : (named.filter(isAlternative).findLast(hasGoodData) ?? latest);
+  if (isFarBehind(chosen, latest))
+    throw new ArchipelagoError(
+      'conflict',
+      `the last good data of '${name}' is in ${describeDated(chosen)}, and the much newer ${describeDated(latest)} ` +
+        `has damaged data: ${latest.sourceDamage}`,
+      { hint: 'choose one of them by its id' },
+    );
   if (chosen.snapshotId !== latest.snapshotId)
     warnings.push(
       `${describeDated(chosen)} is the last good one of '${name}'; the newer ${describeDated(latest)} has damaged ` +
