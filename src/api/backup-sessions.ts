@@ -54,6 +54,7 @@ export const backupSessionOperations = {
         blocks: z.number().describe('the number of mapped blocks'),
         uri: z.string().describe("the snapshot's NBD URI on the responding node"),
         snapshot: snapshotIdentity(z),
+        isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data; since 0.6.0'),
         bases: baseList(z).describe(
           'candidates, the best first; the client must match each snapshot to the manifest of its backup',
         ),

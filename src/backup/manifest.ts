@@ -32,6 +32,8 @@ const headerSchema = viewSchema.extend({
   healings: z.string().optional(),
   /** The cluster's next free id at the start, which orders its manifests. Absent before 0.6.0. */
   nextVolumeId: z.int().min(1).optional(),
+  /** A restore has given the snapshot an id that is newer than its data. */
+  isRestoredSnapshot: z.literal(true).optional(),
   /** Absent in an ordinary backup. The `labels` and `settings` of a snapshot part are those of the snapshot. */
   part: z.enum(['snapshot', 'objects', 'catalog']).optional(),
   /** The site backup that wrote the manifest. */

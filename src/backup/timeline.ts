@@ -97,7 +97,7 @@ export class Timeline {
 
   private instantOf(header: Header): number {
     if (header.part === 'catalog') return Math.max(0, this.positions.get(header.id)!.nextId - 0.75);
-    return this.ifReliable(header, snapshotIdOf(header));
+    return header.isRestoredSnapshot ? 0 : this.ifReliable(header, snapshotIdOf(header));
   }
 
   private ifReliable({ clusterId }: Header, id = 0): number {

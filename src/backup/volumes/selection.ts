@@ -90,7 +90,8 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
   const isReplaced = (header: Header) => {
     const { id, clusterId, volumeId } = header;
     const successor = named.find(
-      ({ settings }) => settings?.restoredFrom?.clusterId === clusterId && settings.restoredFrom.id === volumeId,
+      ({ settings, isRestoredSnapshot }) =>
+        !isRestoredSnapshot && settings?.restoredFrom?.clusterId === clusterId && settings.restoredFrom.id === volumeId,
     );
     if (successor === undefined) return false;
     return successor.settings?.restoredFrom?.backup === id || listing.timeline.compareData(successor, header) > 0;

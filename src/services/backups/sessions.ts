@@ -177,6 +177,7 @@ class BackupSessions {
       blocks: snapshot.root?.blocks ?? 0,
       uri: unixNbdUri(config.nbd.socket, `id:${snapshot.id}`),
       snapshot: identityOf(snapshot),
+      ...(snapshot.restoredFrom !== undefined && { isRestoredSnapshot: true as const }),
       bases: bases.map(describeBase),
       relatives: relatives.map(describeBase),
     };

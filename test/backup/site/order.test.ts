@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { listBackups } from '../../../src/backup/list.ts';
 import { history } from './history.ts';
-import { at, idOf } from './support.ts';
+import { at, idOf, volume } from './support.ts';
 
 const FUTURE = 1_000_000;
 
@@ -42,6 +42,17 @@ it('lists the backup of an old snapshot last, but does not take it for the lates
   await backUp(3, 1, { snapshotId: '5', snapshotName: 'v1@old', snapshotAt: at(1) });
   expect((await listBackups(context)).backups.at(-1)!.snapshotName).toBe('v1@old');
   expect([await latest(), await restored(), await restored({ at: at(1) })]).toEqual([[2], [2], [3]]);
+});
+
+it('does not take a restored snapshot for the latest, although its id is', async () => {
+  const { context, backUp, latest } = history();
+  await backUp(2, 1);
+  const backup = (await listBackups(context)).backups[0]!.id;
+  const copy = { volume: 'v1', settings: volume(2, { restoredFrom: { clusterId: 'c', id: '1', backup } }) };
+  await backUp(3, 2, { ...copy, snapshotName: 'v1@old', snapshotAt: at(1), isRestoredSnapshot: true });
+  expect(await latest()).toEqual([2]);
+  await backUp(4, 2, copy);
+  expect(await latest()).toEqual([4]);
 });
 
 it('selects a backup by its time without the fraction of a second', async () => {
