@@ -149,7 +149,10 @@ describe('a fence', () => {
   it("directory of a drained owner stays until the next owner's log is durable", async () => {
     // With a stopped clock, the log settles only when the test syncs it.
     const stopped = await daemon({ clock: new ManualClock() });
-    const [first, second] = [await owner(await daemon(), 1, 1), await owner(stopped, 1, 2, true)];
+    const first = await owner(await daemon(), 1, 1);
+    // Otherwise its own settling could add a file to the log during the removal.
+    await first.sync();
+    const second = await owner(stopped, 1, 2, true);
     expect(existsSync(`${logOf(1)}/claims`)).toBe(true);
     await second.sync();
     expect(existsSync(logOf(1))).toBe(false);
