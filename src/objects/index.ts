@@ -59,6 +59,7 @@ export type {
   Quota,
   VersionFields,
 } from './core/records.ts';
+export { MAX_NAME_BYTES } from './core/records.ts';
 export { idOf, numberOf, type VersionId } from './core/versions.ts';
 export { hashRestoredBlock, type RestoredBlock } from './damage/acceptance.ts';
 export { Healer } from './damage/healer.ts';
@@ -150,7 +151,6 @@ export {
   DEDUPLICATION_POLICY,
   deleteObject,
   getObject,
-  MAX_NAME_BYTES,
   MAX_OBJECT_BYTES,
   type ObjectContext,
   putObject,

@@ -5,6 +5,9 @@ import type { ObjectAttributes } from './attributes.ts';
 import type { LockConfiguration } from './locks.ts';
 import type { PieceContent } from './pieces.ts';
 
+/** The limit on the name of an object. */
+export const MAX_NAME_BYTES = 1024;
+
 /** Metadata that clients have set, by lower-case HTTP header name. Each character of a value is one byte. */
 export type Headers = Readonly<Record<string, string>>;
 

@@ -6,7 +6,7 @@ import type { Metadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
-import type { Checksum, ObjectRecord } from '../core/records.ts';
+import { type Checksum, MAX_NAME_BYTES, type ObjectRecord } from '../core/records.ts';
 import type { UploadTarget } from '../data/object-data.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { reachesOldVersions } from '../policy/permissions.ts';
@@ -30,7 +30,6 @@ import { checkQuota, withinQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;
-export const MAX_NAME_BYTES = 1024;
 /** The container header whose value `none` switches the hashing of uploads off. */
 export const DEDUPLICATION_POLICY = 'x-container-policy-deduplication';
 

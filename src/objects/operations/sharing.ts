@@ -9,6 +9,7 @@ import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import { isManifest } from '../core/manifests.ts';
+import { MAX_NAME_BYTES } from '../core/records.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { objectsIn } from '../packed-list.ts';
 import type { ConditionValues } from '../policy/conditions.ts';
@@ -29,7 +30,7 @@ import {
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
 import { openLargeObjectAsWriter } from './large/open.ts';
-import { MAX_NAME_BYTES, type ObjectContext } from './objects.ts';
+import type { ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
 import { hasPolicy, parseStoredPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { LISTED_AT_ONCE } from '../../calls.ts';
 import type { ListQuery, Subdirectory } from '../../core/listing.ts';
-import type { ObjectRecord } from '../../core/records.ts';
+import { MAX_NAME_BYTES, type ObjectRecord } from '../../core/records.ts';
 import type { ListedPart, ListedUpload } from '../../multipart/calls.ts';
 import { readParts } from '../../multipart/completion.ts';
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../multipart/records.ts';
 import type { ContainerContext } from '../containers.ts';
 import { enforce, enforceListing, isVirtual, requireObjectFeature, whileAuthorized } from '../context.ts';
-import { checkTarget, MAX_NAME_BYTES, type ObjectContext, targetOf, writerOf } from '../objects.ts';
+import { checkTarget, type ObjectContext, targetOf, writerOf } from '../objects.ts';
 import { checkQuota, freeBytes, withinQuota } from '../quotas.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
 
