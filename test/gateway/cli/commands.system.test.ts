@@ -141,7 +141,7 @@ describe('a command', () => {
     [
       'volume uri d',
       'volumeUri',
-      { name: 'd' },
+      { name: 'd', query: { pinned: false } },
       { uri: 'nbd+unix:///d?socket=/nowhere/n1/nbd.sock' },
       'nbd+unix:///d?socket=/nowhere/n1/nbd.sock',
     ],
