@@ -28,6 +28,8 @@ export async function startBalancedCluster() {
   await run('ip', ['netns', 'add', NAMESPACE]);
   atTestEnd(() => run('ip', ['netns', 'delete', NAMESPACE]));
   await run('ip', ['-n', NAMESPACE, 'link', 'set', 'lo', 'up']);
+  // Connections are tracked only while a rule needs that. One whose handshake was missed would escape the next cut.
+  await iptables('-A FORWARD -m connmark --mark 0');
   const cluster = await startCluster({ store: 'file' });
   await cluster.killAll();
   for (const [place, node] of cluster.names.entries()) {
@@ -69,7 +71,7 @@ export async function startBalancedCluster() {
       await iptables(`-A OUTPUT -p tcp${spared} -m owner --gid-owner ${groupOf(node)} -j CONNMARK --set-mark ${mark}`);
       await iptables(`-A INPUT -m connmark --mark ${mark} -j DROP`);
     },
-    reconnect: () => iptables('-F'),
+    reconnect: () => iptables('-F INPUT').then(() => iptables('-F OUTPUT')),
   };
 }
 
