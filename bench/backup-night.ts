@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { HttpLink } from '../chaos/process/http-link.ts';
 import { startMinio } from '../chaos/process/minio.ts';
-import { AdminClient } from '../src/api/client.ts';
+import { AdminClient } from '../src/api/client/client.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import { groupMembers } from '../src/daemon/processes.ts';

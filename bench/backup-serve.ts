@@ -25,7 +25,7 @@ import { startMinio } from '../chaos/process/minio.ts';
 import { LAUNCHER } from '../chaos/process/programs.ts';
 import { GUEST_PACKAGES, type LinuxImage, prepareLinux } from '../chaos/process/qemu/linux.ts';
 import { GuestShell } from '../chaos/process/qemu/shell.ts';
-import type { CreatedBackup } from '../src/api/backup-views.ts';
+import type { CreatedBackup } from '../src/api/backups/views.ts';
 import { sha256 } from '../src/backup/target/format.ts';
 import { unixNbdUri } from '../src/nbd/uri.ts';
 import type { BenchResult } from './main.ts';

@@ -4,7 +4,7 @@
  * It runs in one process, with the statuses of 100 nodes and 256 schedules. The calls to other nodes are not included.
  * The results are the mean CPU time of the main thread. The very first run also parses the cron expressions.
  */
-import { findProblems } from '../src/api/health-assessment.ts';
+import { findProblems } from '../src/api/health/assessment.ts';
 import { decodeResult, encodeCommand } from '../src/registry/codec.ts';
 import { type Command, type CommandValues, DOUBT_LABEL, LATEST_LEVEL, Registry } from '../src/registry/index.ts';
 import { assessWithMutes, muteOf } from '../src/services/health/mutes.ts';

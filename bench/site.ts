@@ -15,7 +15,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startCeph, startManager, stopCeph } from '../chaos/ceph/cluster.ts';
-import type { SiteBackup } from '../src/api/site-backups.ts';
+import type { SiteBackup } from '../src/api/backups/site.ts';
 import { measureDirectory, measurePools } from './disks/counters.ts';
 import type { BenchResult } from './main.ts';
 import { collect } from './support/collection.ts';

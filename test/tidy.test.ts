@@ -134,7 +134,7 @@ const RULES: readonly Rule[] = [
   {
     name: 'forms a plural without `plural`',
     // Both Node and the browser load that file, so it can import the function of neither.
-    appliesTo: inSourceExcept('src/api/schedule-text.ts'),
+    appliesTo: inSourceExcept('src/api/text/schedules.ts'),
     pattern: /\? '' : 's'|\? 's' : ''/,
     breaks: ["count === 1 ? '' : 's'", "count > 1 ? 's' : ''"],
     keeps: ["count === 1 ? 'is' : 'are'"],

@@ -1,5 +1,5 @@
 /** The requests of the noisy guest. Its disk has a million blocks, as one of 4 TiB has with the default block size. */
-import type { AdminClient } from '../../src/api/client.ts';
+import type { AdminClient } from '../../src/api/client/client.ts';
 import { NbdClient } from '../../src/nbd/client.ts';
 import { withNbd, writeAll } from '../support/nbd.ts';
 import type { Operation } from './object-loads.ts';

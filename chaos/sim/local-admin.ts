@@ -1,7 +1,7 @@
 /** Runs the admin handlers without HTTP and without a network, for simulators and tests. */
-import type { AdminRequest } from '../../src/api/client.ts';
+import type { AdminRequest } from '../../src/api/client/client.ts';
 import type { AdminHandlers, RequestContext } from '../../src/api/handlers.ts';
-import type { Job } from '../../src/api/job.ts';
+import type { Job } from '../../src/api/jobs/job.ts';
 import { SOCKET_CLIENT } from '../../src/api/roles.ts';
 import type { Clock, LivenessEpoch } from '../../src/base/index.ts';
 import { ClusterAccess } from '../../src/cluster/cluster-access.ts';

@@ -3,50 +3,50 @@
  * validation, the OpenAPI document and the types of the client and the handlers derive from these declarations.
  */
 
-import { accessOperations } from './access.ts';
 import { accountOperations } from './accounts.ts';
-import { backedUpObjectOperations } from './backed-up-objects.ts';
-import { backupSessionOperations } from './backup-sessions.ts';
-import { backupTargetOperations } from './backup-targets.ts';
-import { backupOperations } from './backups.ts';
+import { backedUpObjectOperations } from './backups/backed-up-objects.ts';
+import { backupOperations } from './backups/backups.ts';
+import { objectBackupOperations } from './backups/objects.ts';
+import { restoreSessionOperations } from './backups/restore-sessions.ts';
+import { backupSessionOperations } from './backups/sessions.ts';
+import { siteBackupOperations } from './backups/site.ts';
+import { siteStateOperations } from './backups/site-state.ts';
+import { backupTargetOperations } from './backups/targets.ts';
 import { bucketOperations } from './buckets.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
 import { gcOperations } from './gc.ts';
-import { groupSnapshotOperations } from './group-snapshots.ts';
-import { healthOperations } from './health.ts';
-import { ioLimitOperations } from './io-limits.ts';
-import { jobOperations } from './jobs.ts';
+import { healthOperations } from './health/health.ts';
+import { jobOperations } from './jobs/jobs.ts';
 import { loadOperations } from './load.ts';
-import { objectBackupOperations } from './object-backups.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
-import { restoreSessionOperations } from './restore-sessions.ts';
 import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
-import { siteBackupOperations } from './site-backups.ts';
-import { siteStateOperations } from './site-state.ts';
 import { tokenOperations } from './tokens.ts';
-import { trashOperations } from './trash.ts';
-import { usageOperations } from './usage.ts';
-import { lockOperations, transferOperations, volumeOperations } from './volumes.ts';
+import { accessOperations } from './volumes/access.ts';
+import { groupSnapshotOperations } from './volumes/group-snapshots.ts';
+import { ioLimitOperations } from './volumes/io-limits.ts';
+import { trashOperations } from './volumes/trash.ts';
+import { usageOperations } from './volumes/usage.ts';
+import { lockOperations, transferOperations, volumeOperations } from './volumes/volumes.ts';
 
 export type * from './accounts.ts';
 export type * from './cluster.ts';
 export type * from './diagnostics.ts';
 export type * from './events.ts';
 export type * from './gc.ts';
-export type * from './health.ts';
-export type * from './jobs.ts';
+export type * from './health/health.ts';
+export type * from './jobs/jobs.ts';
 export type * from './load.ts';
 export type * from './object-index.ts';
 export type * from './schedules.ts';
 export type * from './scrub.ts';
 export type * from './tokens.ts';
-export type * from './trash.ts';
-export type * from './usage.ts';
-export type * from './volumes.ts';
+export type * from './volumes/trash.ts';
+export type * from './volumes/usage.ts';
+export type * from './volumes/volumes.ts';
 
 export const OPERATIONS = {
   ...volumeOperations,

@@ -1,9 +1,9 @@
 /** Operations on the cluster, its members and its invitations. */
 import { nodeName, queryFlag, timestamp } from './fields.ts';
-import { healthView } from './health.ts';
+import { healthView } from './health/health.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { indexProbe, nodeProbes } from './probes.ts';
-import { trashView } from './trash.ts';
+import { trashView } from './volumes/trash.ts';
 
 const MIN_INVITATION_MS = 1000;
 const MAX_INVITATION_MS = 7 * 24 * 3_600_000;

@@ -1,7 +1,7 @@
 /** The server side of the contract: the types of the functions that implement the operations. */
 import type { Contract, OperationId, Output } from './admin.ts';
 import type { MessageSource } from './events.ts';
-import type { Job } from './job.ts';
+import type { Job } from './jobs/job.ts';
 import type { HandlerInput } from './operation.ts';
 import type { Principal } from './roles.ts';
 

@@ -2,7 +2,7 @@
 import { publicFlag } from './buckets.ts';
 import { timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
-import { nameOnly } from './volumes.ts';
+import { nameOnly } from './volumes/volumes.ts';
 
 export const DEFAULT_LOAD_VOLUMES = 50;
 export const MAX_LOAD_VOLUMES = 1000;

@@ -1,5 +1,5 @@
 /** Operations on schedules, which take snapshots or backups of all volumes, or of those with given labels. */
-import { backupTarget, bandwidthFields } from './backups.ts';
+import { backupTarget, bandwidthFields } from './backups/backups.ts';
 import { chunkSize, errorBody, labelMap, labelValue, queryFlag, timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 

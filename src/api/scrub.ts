@@ -1,7 +1,7 @@
 /** Operations that verify stored data, and hash snapshots so that they can be verified. */
 import { errorBody, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
-import { nameOnly } from './volumes.ts';
+import { nameOnly } from './volumes/volumes.ts';
 
 const olderNodeHint = 'update the node';
 

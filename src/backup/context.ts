@@ -1,8 +1,8 @@
 /** What the backup operations work with. */
-import type { AdminClient } from '../api/client.ts';
-import type { TransferProgress } from '../api/transfer-job.ts';
+import type { AdminClient } from '../api/client/client.ts';
+import type { TransferProgress } from '../api/client/transfer-job.ts';
 import type { Clock } from '../base/index.ts';
-import type { ChunkIndex } from './chunk-index.ts';
+import type { ChunkIndex } from './chunks/chunk-index.ts';
 import type { Target } from './target/target.ts';
 
 /** The number of concurrent requests to a target. */

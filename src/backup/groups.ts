@@ -1,5 +1,5 @@
 /** The backups that come from one group snapshot. A backup without a group is a group of one. */
-import type { BackupView } from '../api/backup-views.ts';
+import type { BackupView } from '../api/backups/views.ts';
 
 type Member = Pick<BackupView, 'id' | 'clusterId' | 'volumeId' | 'snapshotAt' | 'group'>;
 

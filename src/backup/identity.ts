@@ -2,8 +2,8 @@
 import { isAbsolute } from 'node:path';
 import type { ScheduleView } from '../api/admin.ts';
 import { ArchipelagoError } from '../base/index.ts';
-import { baseLabelOf, partLabelOf } from './bases.ts';
 import type { ClusterContext } from './context.ts';
+import { baseLabelOf, partLabelOf } from './create/bases.ts';
 import { isSameLocation } from './target/location.ts';
 import type { Target } from './target/target.ts';
 

@@ -1,7 +1,7 @@
 /** Creates or repairs a target, and changes its key. */
 
-import type { InitializedTarget, KeyChange } from '../api/backup-targets.ts';
-import type { AdminClient } from '../api/client.ts';
+import type { InitializedTarget, KeyChange } from '../api/backups/targets.ts';
+import type { AdminClient } from '../api/client/client.ts';
 import { plural } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { readKeyFile, weakKeyWarnings } from './crypto/key-file.ts';

@@ -1,5 +1,5 @@
 /** Works through the manifests of a target in parallel, with bounded memory. */
-import { BACKUP_ID } from '../api/backup-views.ts';
+import { BACKUP_ID } from '../api/backups/views.ts';
 import { forEachBounded } from '../base/index.ts';
 import { ByteBudget } from './byte-budget.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from './context.ts';

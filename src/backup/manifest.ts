@@ -1,8 +1,8 @@
 /** Manifests: a JSON header, its checksum, and one line for each chunk. A manifest is untrusted input. */
 import { z } from 'zod';
-import { BACKUP_ID, type BackupView, backupId, backupView } from '../api/backup-views.ts';
+import type { LostRange } from '../api/backups/restore-views.ts';
+import { BACKUP_ID, type BackupView, backupId, backupView } from '../api/backups/views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
-import type { LostRange } from '../api/restore-views.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
 import { looksEncrypted } from './crypto/cipher.ts';
 import { isUnreadable } from './target/errors.ts';

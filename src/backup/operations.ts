@@ -3,11 +3,11 @@
  * its engine on use. The names are fixed, because a control process may start the job process of the next version.
  */
 import type { OperationId, Output } from '../api/admin.ts';
-import type { ObjectListingRequest } from '../api/backed-up-objects.ts';
-import type { AdminClient } from '../api/client.ts';
-import type { SiteBackupRequest, SiteRestoreRequest } from '../api/site-backups.ts';
+import type { ObjectListingRequest } from '../api/backups/backed-up-objects.ts';
+import type { SiteBackupRequest, SiteRestoreRequest } from '../api/backups/site.ts';
+import type { AdminClient } from '../api/client/client.ts';
 import type { ClusterContext, TargetContext } from './context.ts';
-import type { BackupRequest } from './create.ts';
+import type { BackupRequest } from './create/create.ts';
 import type { GroupRestoreRequest, RestoreRequest } from './restore.ts';
 
 /** The process that runs an operation. */
@@ -52,7 +52,7 @@ const TARGET_OPERATIONS = {
   list: operation({
     route: 'listBackups',
     noun: 'the listing',
-    run: async (_: object, context) => (await import('./list.ts')).listBackups(context),
+    run: async (_: object, context) => (await import('./history/list.ts')).listBackups(context),
   }),
   listRuns: operation({
     route: 'listBackupRuns',
@@ -71,7 +71,7 @@ const TARGET_OPERATIONS = {
     job: 'backup-create',
     subjectOf: ({ volume }: BackupRequest) => volume,
     run: async (request: BackupRequest, context, host) =>
-      (await import('./create.ts')).createBackup(request, await requireCluster(context, host)),
+      (await import('./create/create.ts')).createBackup(request, await requireCluster(context, host)),
   }),
   createSite: operation({
     route: 'createSiteBackup',
@@ -113,8 +113,8 @@ const TARGET_OPERATIONS = {
     job: 'backup-verify',
     subjectOf: ({ ids }: Ids) => ids.join(', '),
     async run({ ids }: Ids, context, host) {
-      const { verifyBackups } = await import('./verify.ts');
-      const { updateFindings } = await import('./findings.ts');
+      const { verifyBackups } = await import('./verify/verify.ts');
+      const { updateFindings } = await import('./verify/findings.ts');
       const verification = await verifyBackups(ids, context);
       const cluster = host.readsPast ? null : await findCluster(context, host);
       return cluster === null ? verification : updateFindings(verification, cluster);
@@ -126,9 +126,9 @@ const TARGET_OPERATIONS = {
     job: 'backup-remove',
     subjectOf: ({ ids }: Ids) => ids.join(', '),
     async run({ ids }: Ids, context, host) {
-      const { releaseBases } = await import('./bases.ts');
+      const { releaseBases } = await import('./create/bases.ts');
       const { removeWithParts } = await import('./site/retention.ts');
-      const { updateFindings } = await import('./findings.ts');
+      const { updateFindings } = await import('./verify/findings.ts');
       const cluster = await findCluster(context, host);
       if (cluster === null) return removeWithParts(ids, context);
       const onRemoved = (removed: readonly string[]) => releaseBases(removed, cluster);

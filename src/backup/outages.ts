@@ -2,7 +2,7 @@
  * Lets an operation end while its requests wait for the target. The abandoned work continues until the transport
  * closes. That is safe, because the protocol allows any process to pause or die.
  */
-import type { TransferJob } from '../api/transfer-job.ts';
+import type { TransferJob } from '../api/client/transfer-job.ts';
 import { pause } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 

@@ -1,5 +1,5 @@
 /** Combines the progress of an operation with the state of its target's transport. */
-import type { TransferProgress } from '../api/transfer-job.ts';
+import type { TransferProgress } from '../api/client/transfer-job.ts';
 
 /** Returns the callbacks for `withTarget`, and those for the operation's context. */
 export function trackProgress(report: (progress: TransferProgress) => void) {

@@ -3,7 +3,7 @@
  * removes them on any failure.
  */
 import type { VolumeView } from '../api/admin.ts';
-import type { LostRange, RestoredVolume } from '../api/restore-views.ts';
+import type { LostRange, RestoredVolume } from '../api/backups/restore-views.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';

@@ -1,6 +1,6 @@
 /** Connects a backup or a restore to its job on the node, and to its NBD export. */
-import { type AdminClient, type AdminStream, olderNode } from '../api/client.ts';
-import { TransferJob, type TransferProgress } from '../api/transfer-job.ts';
+import { type AdminClient, type AdminStream, olderNode } from '../api/client/client.ts';
+import { TransferJob, type TransferProgress } from '../api/client/transfer-job.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { ClusterContext } from './context.ts';
 import { reportOutages } from './outages.ts';

@@ -1,5 +1,5 @@
 /** What a manifest records about damage in the cluster, and what the next backup must read again because of it. */
-import type { SnapshotDamage } from '../api/snapshot-damage.ts';
+import type { SnapshotDamage } from '../api/client/snapshot-damage.ts';
 import type { Header } from './manifest.ts';
 
 /** They must fit into a header. */

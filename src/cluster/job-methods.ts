@@ -1,5 +1,5 @@
 /** The RPC methods by which a node serves its job table. */
-import type { JobView } from '../api/jobs.ts';
+import type { JobView } from '../api/jobs/jobs.ts';
 import { FEATURES } from '../base/index.ts';
 import { method } from '../rpc/index.ts';
 

@@ -2,7 +2,7 @@
  * Executes the registry's seal requests on the Raft leader, because the node of a command may die between its commit
  * and its seal. Sealing is idempotent, so a new leader repeats all requests.
  */
-import { onAbort } from '../api/job.ts';
+import { onAbort } from '../api/jobs/job.ts';
 import { type Clock, forEachBounded, type Log, type Timer, type VolumeId } from '../base/index.ts';
 import type { Registry, RegistryChange, VolumeRecord } from '../registry/index.ts';
 import { requestedSeal, type Seal } from '../volume/index.ts';

@@ -1,6 +1,6 @@
 /** Work that several jobs await. Each shows its progress, and it stops only when all of them are cancelled. */
-import { type JobControl, onAbort } from '../api/job.ts';
-import type { JobProgress } from '../api/jobs.ts';
+import { type JobControl, onAbort } from '../api/jobs/job.ts';
+import type { JobProgress } from '../api/jobs/jobs.ts';
 
 /** The side of shared work that it sees itself. */
 export interface WorkControl {

@@ -3,8 +3,8 @@
  * progress and stops it. Version 0.3.0 ignores the name and lacks that method, so it runs the work to its end.
  */
 import { randomUUID } from 'node:crypto';
-import { type Job, type JobControl, onAbort, startJob } from '../api/job.ts';
-import type { JobProgress } from '../api/jobs.ts';
+import { type Job, type JobControl, onAbort, startJob } from '../api/jobs/job.ts';
+import type { JobProgress } from '../api/jobs/jobs.ts';
 import { ArchipelagoError, type Clock, pause } from '../base/index.ts';
 
 const POLL_MS = 250;

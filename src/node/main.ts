@@ -5,7 +5,7 @@ import type { NodeConfig } from '../daemon/config.ts';
 import { CONTROL_NODE_FLAGS } from '../daemon/flags.ts';
 import { stopOnlyAtTerminalHangup } from '../daemon/hangup.ts';
 import { VERSION as version } from '../daemon/version.ts';
-import type { CliHandlers } from '../gateway/cli/cluster.ts';
+import type { CliHandlers } from '../gateway/cli/cluster/cluster.ts';
 import { runCli } from '../gateway/cli/run.ts';
 import type { Executable } from '../setup/local/commands.ts';
 

@@ -30,7 +30,7 @@ import {
 import { sealLogs } from '../volume/index.ts';
 import { listAllLogs, listLogs } from './log-inspection.ts';
 import type { StatusRecords } from './other-nodes.ts';
-import type { UnconfirmedGrant } from './recovered-grants.ts';
+import type { UnconfirmedGrant } from './recovered/grants.ts';
 
 /** The surviving node's identity. It need not have been a member. */
 export type SurvivorIdentity = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses' | 'dataAddresses' | 'version'>;

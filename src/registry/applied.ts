@@ -1,7 +1,7 @@
 /** What the registry reports about a command that has changed its state. */
 import type { Command, CommandValues } from './commands.ts';
+import type { ScrubRecord } from './health/scrub.ts';
 import type { NodeRecord } from './records.ts';
-import type { ScrubRecord } from './scrub.ts';
 import type { RegistryChange, State } from './state.ts';
 
 type CommandsByType = { readonly [Each in Command as Each['type']]: Each };

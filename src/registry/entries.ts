@@ -1,8 +1,10 @@
 /** Maps registry records to the keys and packed values in Raft's storage. */
 import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
-import { type DamageEntry, damageEntry, damageKey } from './damage.ts';
-import { type HealthMute, healthMute } from './health-mutes.ts';
+import { type Token, tokenRecord } from './accounts/tokens.ts';
+import { type DamageEntry, damageEntry, damageKey } from './health/damage.ts';
+import { type HealthMute, healthMute } from './health/mutes.ts';
+import { type ScrubRecord, scrubRecord } from './health/scrub.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
 import {
   type AccountIdentity,
@@ -26,12 +28,10 @@ import {
   type User,
   userRecord,
 } from './records.ts';
-import { type Schedule, scheduleRecord } from './schedule-records.ts';
-import { type ScrubRecord, scrubRecord } from './scrub.ts';
-import { type SiteRestore, siteRestoreRecord } from './site-restore.ts';
+import { type SiteRestore, siteRestoreRecord } from './recovery/site-restore.ts';
+import { type Schedule, scheduleRecord } from './schedules/records.ts';
 import type { StoredEntry } from './state.ts';
-import { type Token, tokenRecord } from './tokens.ts';
-import { type TrashRecord, trashRecord } from './trash-records.ts';
+import { type TrashRecord, trashRecord } from './volumes/trash-records.ts';
 
 interface EntryFormat<Value> {
   readonly schema: z.ZodType;

@@ -13,14 +13,16 @@ import {
   volumeIdIn,
 } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
+import type { Token } from './accounts/tokens.ts';
 import { type AppliedCommand, previousRecords } from './applied.ts';
 import { advanceRevision, checkBasis, hasBasis } from './basis.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
-import { type DamageEntry, isDamageInUse } from './damage.ts';
-import type { HealthMute } from './health-mutes.ts';
-import { checkRaise } from './membership.ts';
+import { type DamageEntry, isDamageInUse } from './health/damage.ts';
+import type { HealthMute } from './health/mutes.ts';
+import type { ScrubRecord } from './health/scrub.ts';
 import { isHidden } from './names.ts';
+import { checkRaise } from './nodes/membership.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import { InvalidRecord } from './packing.ts';
 import type {
@@ -34,14 +36,12 @@ import type {
   User,
   VolumeRecord,
 } from './records.ts';
-import { incarnationOf } from './recovery.ts';
-import type { Schedule } from './schedule-records.ts';
-import type { ScrubRecord } from './scrub.ts';
-import type { SiteRestore } from './site-restore.ts';
+import { incarnationOf } from './recovery/recovery.ts';
+import type { SiteRestore } from './recovery/site-restore.ts';
+import type { Schedule } from './schedules/records.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
-import type { Token } from './tokens.ts';
-import type { TrashIndex, TrashRecord } from './trash-records.ts';
-import type { VolumeLookups } from './volume-indexes.ts';
+import type { VolumeLookups } from './volumes/indexes.ts';
+import type { TrashIndex, TrashRecord } from './volumes/trash-records.ts';
 
 /** Commands for which client I/O waits until a node other than the proposer has applied them. */
 const URGENT: ReadonlySet<string> = new Set([

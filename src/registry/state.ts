@@ -5,10 +5,13 @@
 
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
-import type { DamageEntry } from './damage.ts';
+import type { Token } from './accounts/tokens.ts';
 import { decodeEntry, type Entries, encodeEntry, keyOf, type RegistryEntry } from './entries.ts';
+import { retireMap } from './gc/removals.ts';
 import { generationProblem } from './generations.ts';
-import type { HealthMute } from './health-mutes.ts';
+import type { DamageEntry } from './health/damage.ts';
+import type { HealthMute } from './health/mutes.ts';
+import { NO_SCRUB, type ScrubRecord } from './health/scrub.ts';
 import { IdGroups } from './id-groups.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import { InvalidRecord } from './packing.ts';
@@ -25,14 +28,11 @@ import type {
   User,
   VolumeRecord,
 } from './records.ts';
-import { retireMap } from './removals.ts';
-import type { Schedule } from './schedule-records.ts';
-import { NO_SCRUB, type ScrubRecord } from './scrub.ts';
-import type { SiteRestore } from './site-restore.ts';
-import type { Token } from './tokens.ts';
-import { NO_TRASH, TrashIndex, type TrashRecord, trashProblem } from './trash-records.ts';
+import type { SiteRestore } from './recovery/site-restore.ts';
+import type { Schedule } from './schedules/records.ts';
 import { UndoLog } from './undo-log.ts';
-import { VolumeIndexes } from './volume-indexes.ts';
+import { VolumeIndexes } from './volumes/indexes.ts';
+import { NO_TRASH, TrashIndex, type TrashRecord, trashProblem } from './volumes/trash-records.ts';
 
 /** A few milliseconds of decoding or indexing. */
 const ENTRIES_PER_SLICE = 256;

@@ -1,7 +1,7 @@
 /** The listeners of the HTTP server: a Unix socket that file permissions protect, and TCP. */
 import type { RequestListener, Server } from 'node:http';
 import type { AddressInfo, ListenOptions, Socket } from 'node:net';
-import { createServer } from '../api/node-http.ts';
+import { createServer } from '../api/client/node-http.ts';
 import { ArchipelagoError, isSystemError, type Log } from '../base/index.ts';
 import { type ReloadableServer, type TlsFiles, tlsServer } from './certificates.ts';
 import { limitConnections } from './connection-limit.ts';

@@ -1,8 +1,6 @@
 export { type Binding, lateRequestError, ownershipEpoch } from './binding.ts';
-export { ChangedBlocks, locateBlocks } from './block-uses.ts';
 export { type AccessMode, type CatalogEntry, VolumeCatalog } from './catalog.ts';
 export { ChangeSignal } from './change-signal.ts';
-export type { CheckResult } from './check.ts';
 export type { HandOverState, RegistryPort, VolumeContext } from './context.ts';
 export {
   type Attachment,
@@ -18,11 +16,10 @@ export {
   MAX_EXTENTS,
   VolumeIo,
 } from './device.ts';
-export { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 export { DATA_LINK_LIMITS } from './forwarding/credit.ts';
-export { coordinateGroup } from './group-coordinator.ts';
-export type { GroupRequest } from './group-members.ts';
-export type { HandOverResult } from './handover.ts';
+export { ChangedBlocks, locateBlocks } from './inspection/block-uses.ts';
+export type { CheckResult } from './inspection/check.ts';
+export { type DiffPage, type DiffRequest, diffPage } from './inspection/diff.ts';
 export { NodeLease, OwnershipLease } from './lease.ts';
 export { BYTES, ELAPSED_MS, FAILED, REQUESTS, THROTTLED_MS, THROTTLED_REQUESTS } from './load/counters.ts';
 export { HISTORY_STEP_MS, HISTORY_STEPS, type HistoryQuery, type HistoryReport } from './load/history.ts';
@@ -32,13 +29,16 @@ export { LOAD_WINDOW_MS, type LoadPending, type LoadQuery, type LoadReport } fro
 export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, IoMeter, type IoStatistics } from './meter.ts';
 export { refuseClients } from './operations.ts';
-export { openOwnedLog, openTaken } from './owned-log.ts';
+export type { HandOverResult } from './ownership/handover.ts';
+export { openOwnedLog, openTaken } from './ownership/owned-log.ts';
+export { requestedSeal, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './ownership/seals.ts';
 export { ReadAheadBudget, type ReadAheadStatistics } from './read-ahead/budget.ts';
 export type { RemovalOptions, RemovedVolume } from './removal.ts';
-export type { Resize } from './resize.ts';
-export { requestedSeal, type Seal, sealLogs, sealOfAllOwners, sealOfPreviousOwners } from './seals.ts';
+export type { Resize } from './resize/resize.ts';
 export { BlockBudget } from './serving/block-budget.ts';
 export { FencePacer } from './serving/fence-pacer.ts';
 export { ClockedMergeRateLimiter } from './serving/merge-rate-limiter.ts';
-export { readSnapshot } from './snapshot-reader.ts';
+export { coordinateGroup } from './snapshots/group-coordinator.ts';
+export type { GroupRequest } from './snapshots/group-members.ts';
+export { readSnapshot } from './snapshots/reader.ts';
 export { type OwnedVolume, type VolumeStats, Volumes } from './volumes.ts';

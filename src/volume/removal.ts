@@ -4,7 +4,7 @@ import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import { mapOf, ownFor, refuseClients, waitForDetach } from './operations.ts';
-import { sealLogs, sealOfPreviousOwners } from './seals.ts';
+import { sealLogs, sealOfPreviousOwners } from './ownership/seals.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
 

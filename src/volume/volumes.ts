@@ -6,7 +6,6 @@ import { logOf } from '../registry/generations.ts';
 import { isHidden, type NodeRecord, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../registry/index.ts';
 import { type Binding, bindContext } from './binding.ts';
 import { VolumeCatalog } from './catalog.ts';
-import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './check.ts';
 import { ClientFlushes } from './client-flushes.ts';
 import type { VolumeContext } from './context.ts';
 import {
@@ -21,21 +20,22 @@ import {
   MAX_EXTENTS,
   type VolumeIo,
 } from './device.ts';
-import { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 import { SessionServer } from './forwarding/session-server.ts';
-import { GcCheckpoints } from './gc-checkpoints.ts';
-import { takeOverForGc } from './gc-takeover.ts';
-import { GroupMembers } from './group-members.ts';
-import { type HandOverResult, handOverVolume } from './handover.ts';
+import { GcCheckpoints } from './gc/checkpoints.ts';
+import { takeOverForGc } from './gc/takeover.ts';
+import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGenerations } from './inspection/check.ts';
+import { type DiffPage, type DiffRequest, diffPage } from './inspection/diff.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
 import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
 import { releaseVolume } from './operations.ts';
+import { type HandOverResult, handOverVolume } from './ownership/handover.ts';
 import { type RemovalOptions, type RemovedVolume, removeVolume } from './removal.ts';
-import { type Resize, resizeVolume } from './resize.ts';
+import { type Resize, resizeVolume } from './resize/resize.ts';
 import { ServedVolume } from './serving/served-volume.ts';
-import { snapshotVolume } from './snapshot.ts';
+import { GroupMembers } from './snapshots/group-members.ts';
+import { snapshotVolume } from './snapshots/snapshot.ts';
 import { Volume } from './volume.ts';
 
 /** How long an attach waits for the volume to become usable. */

@@ -18,7 +18,7 @@ it('no TypeScript file outside src/api spells an admin route', () => {
     return prefixes.some((prefix) => text.includes(prefix));
   };
   const files = globSync('**/*.{ts,tsx}', { cwd: SOURCE }).filter(spellsRoute);
-  expect(files).toContain('api/volumes.ts');
+  expect(files).toContain('api/volumes/volumes.ts');
   expect(files.filter((file) => !file.startsWith('api/'))).toEqual([]);
 });
 
@@ -26,9 +26,9 @@ it('the client and the contract load no package, in particular not zod', () => {
   const script = `
     import { registerHooks } from 'node:module';
     registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) });
-    await import(${JSON.stringify(join(SOURCE, 'api/client.ts'))});`;
+    await import(${JSON.stringify(join(SOURCE, 'api/client/client.ts'))});`;
   const loaded = execFileSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' });
-  expect(loaded).toContain('api/volumes.ts');
+  expect(loaded).toContain('api/volumes/volumes.ts');
   expect(loaded).not.toContain('node_modules');
 });
 

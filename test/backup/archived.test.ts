@@ -1,11 +1,11 @@
 /** A bucket whose lifecycle rule moves chunks to a storage class that serves no reads. */
 import { expect, it } from 'vitest';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { restoreBackup } from '../../src/backup/restore.ts';
 import { ArchivedError } from '../../src/backup/target/errors.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import type { FileStatus } from '../../src/backup/target/transport.ts';
-import { EMPTY_SHARE, verifyBackups } from '../../src/backup/verify.ts';
+import { EMPTY_SHARE, verifyBackups } from '../../src/backup/verify/verify.ts';
 import { startNode } from './fake-node.ts';
 import { imageOf, restoresAs } from './support.ts';
 

@@ -2,17 +2,17 @@
 
 import { expect, it } from 'vitest';
 import { ByteBudget } from '../../src/backup/byte-budget.ts';
-import { ChunkIndex } from '../../src/backup/chunk-index.ts';
-import { chunkKey } from '../../src/backup/chunks.ts';
-import { writeDeletionList } from '../../src/backup/deletion-lists.ts';
+import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
+import { chunkKey } from '../../src/backup/chunks/chunks.ts';
+import { writeDeletionList } from '../../src/backup/chunks/deletion-lists.ts';
+import { BackupWriter } from '../../src/backup/create/writer.ts';
 import { HashTable } from '../../src/backup/hash-table.ts';
-import { listBackups } from '../../src/backup/list.ts';
+import { listBackups } from '../../src/backup/history/list.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
-import { verifyBackups } from '../../src/backup/verify.ts';
-import { BackupWriter } from '../../src/backup/writer.ts';
+import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { collect, EMPTY, nextTurn } from '../../src/base/index.ts';
 import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs, sourceOf } from './support.ts';

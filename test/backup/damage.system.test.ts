@@ -12,14 +12,14 @@ import {
 import { join } from 'node:path';
 import { zstdCompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { listBackups } from '../../src/backup/list.ts';
+import { listBackups } from '../../src/backup/history/list.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { DirectoryTarget } from '../../src/backup/target/directory-target.ts';
 import { sha256 } from '../../src/backup/target/format.ts';
 import { parseLocation } from '../../src/backup/target/location.ts';
 import { plainTarget } from '../../src/backup/target/target.ts';
-import { verifyBackups } from '../../src/backup/verify.ts';
+import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { readBackup } from '../../src/backup/volumes/reading.ts';
 import { expectTargetContract } from '../contract/backup-target.ts';
 import { MemoryFiles } from './memory-target.ts';

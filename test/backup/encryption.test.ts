@@ -1,13 +1,13 @@
 /** Encrypted targets: what they reveal, what their host can do to them, and their keys. */
 import { hash, randomBytes } from 'node:crypto';
 import { describe, expect, it, vi } from 'vitest';
+import { listBackups } from '../../src/backup/history/list.ts';
 import { initTarget } from '../../src/backup/init.ts';
-import { listBackups } from '../../src/backup/list.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { openTarget } from '../../src/backup/target/target.ts';
 import { TARGET_FILE } from '../../src/backup/target/target-file.ts';
 import type { Transport } from '../../src/backup/target/transport.ts';
-import { verifyBackups } from '../../src/backup/verify.ts';
+import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { EMPTY } from '../../src/base/index.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from './support.ts';

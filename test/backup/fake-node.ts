@@ -1,9 +1,9 @@
 /** The backup routes of a node over buffers, with a real NBD server. */
 import type { Output } from '../../src/api/admin.ts';
-import type { AdminClient } from '../../src/api/client.ts';
-import { NO_DAMAGE } from '../../src/api/snapshot-damage.ts';
+import type { AdminClient } from '../../src/api/client/client.ts';
+import { NO_DAMAGE } from '../../src/api/client/snapshot-damage.ts';
 import type { ClusterContext } from '../../src/backup/context.ts';
-import { type BackupRequest, createBackup } from '../../src/backup/create.ts';
+import { type BackupRequest, createBackup } from '../../src/backup/create/create.ts';
 import { restoreBackup } from '../../src/backup/restore.ts';
 import { randomId } from '../../src/backup/target/format.ts';
 import { isZero } from '../../src/base/index.ts';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { CATALOG } from '../../chaos/fuzz/targets/backup-samples.ts';
-import { siteState } from '../../src/api/site-state.ts';
+import { siteState } from '../../src/api/backups/site-state.ts';
 import { isValidRow } from '../../src/backup/objects/rows.ts';
 import { ProfileFile } from '../../src/backup/target/s3/profiles.ts';
 

@@ -1,6 +1,6 @@
 /** A volume's first backup has no base of its own that could show that its location was encrypted. */
 import { describe, expect, it } from 'vitest';
-import { baseLabelOf, partLabelOf } from '../../src/backup/bases.ts';
+import { baseLabelOf, partLabelOf } from '../../src/backup/create/bases.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { startNode } from './fake-node.ts';
 import { imageOf } from './support.ts';

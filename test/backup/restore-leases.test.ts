@@ -4,7 +4,7 @@ import { readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { withRestoreLease } from '../../src/backup/restore-leases.ts';
 import { DirectoryTarget } from '../../src/backup/target/directory-target.ts';
 import { plainTarget } from '../../src/backup/target/target.ts';

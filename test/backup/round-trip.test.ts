@@ -1,7 +1,7 @@
 /** `createBackup` and `restoreBackup`, from the node's routes to the target and back. */
 import { expect, it } from 'vitest';
-import { listBackups } from '../../src/backup/list.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { listBackups } from '../../src/backup/history/list.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { ArchipelagoError, type ErrorCode } from '../../src/base/index.ts';
 import { BLOCK_BYTES, startNode } from './fake-node.ts';
 import { imageOf } from './support.ts';

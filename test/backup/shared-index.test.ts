@@ -1,14 +1,14 @@
 /** A backup whose chunk index is older than its pending manifest, as in a batch. */
 import { expect, it } from 'vitest';
-import { ChunkIndex } from '../../src/backup/chunk-index.ts';
-import { ChunkReader } from '../../src/backup/chunk-reader.ts';
-import { chunkKey } from '../../src/backup/chunks.ts';
-import { writeDeletionList } from '../../src/backup/deletion-lists.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
+import { chunkKey } from '../../src/backup/chunks/chunks.ts';
+import { writeDeletionList } from '../../src/backup/chunks/deletion-lists.ts';
+import { ChunkReader } from '../../src/backup/chunks/reader.ts';
+import { BackupWriter, type ChunkSink } from '../../src/backup/create/writer.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { listNames, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
-import { verifyBackups } from '../../src/backup/verify.ts';
-import { BackupWriter, type ChunkSink } from '../../src/backup/writer.ts';
+import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { EMPTY } from '../../src/base/index.ts';
 import { MemoryFiles, SteppedProcess } from './memory-target.ts';
 import { removeAsReleased } from './released-prune.ts';

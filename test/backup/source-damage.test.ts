@@ -1,7 +1,7 @@
 /** Backups of a volume whose second block changes without a write, through damage and healing. */
 import { expect, it } from 'vitest';
-import { NO_DAMAGE, type SnapshotDamage } from '../../src/api/snapshot-damage.ts';
-import { verifyBackups } from '../../src/backup/verify.ts';
+import { NO_DAMAGE, type SnapshotDamage } from '../../src/api/client/snapshot-damage.ts';
+import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { BLOCK_BYTES, startNode } from './fake-node.ts';
 import { imageOf, restoresAs } from './support.ts';

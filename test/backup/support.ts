@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { TargetContext } from '../../src/backup/context.ts';
+import { type BackupSource, BackupWriter } from '../../src/backup/create/writer.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
 import { randomId } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { readBackup } from '../../src/backup/volumes/reading.ts';
-import { type BackupSource, BackupWriter } from '../../src/backup/writer.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 
 const CHUNK_BYTES = 64 * 1024;

@@ -1,7 +1,7 @@
 /** Backups that never report success. */
 import { expect, it } from 'vitest';
-import { listBackups } from '../../src/backup/list.ts';
-import { removeBackups } from '../../src/backup/remove.ts';
+import { listBackups } from '../../src/backup/history/list.ts';
+import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { listNames } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { ArchipelagoError, type ErrorCode } from '../../src/base/index.ts';

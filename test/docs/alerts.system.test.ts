@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { run } from '../../chaos/process/programs.ts';
-import type { HealthCode } from '../../src/api/health-codes.ts';
+import type { HealthCode } from '../../src/api/health/codes.ts';
 import { requireTools } from '../support/tools.ts';
 
 const FILE = resolve('docs/alerts.yml');

@@ -6,8 +6,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { OPERATIONS } from '../../src/api/admin.ts';
-import { parseBlockSize, parseSize } from '../../src/gateway/cli/sizes.ts';
-import { checkedName } from '../../src/gateway/cli/volume-names.ts';
+import { parseBlockSize, parseSize } from '../../src/gateway/cli/options/sizes.ts';
+import { checkedName } from '../../src/gateway/cli/options/volume-names.ts';
 import type { Command } from '../../src/registry/commands.ts';
 import { creation, KIB, MIB, RegistryHarness } from '../registry/harness.ts';
 

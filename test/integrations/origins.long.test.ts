@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { AdminClient, type AdminRequest } from '../../src/api/client.ts';
+import { AdminClient, type AdminRequest } from '../../src/api/client/client.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { installOnHost, installProvider, refreshProviders } from '../../src/integrations/ganeti/install.ts';
 import { NbdClient } from '../../src/nbd/client.ts';

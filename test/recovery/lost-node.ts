@@ -12,7 +12,7 @@ import {
 } from '../../chaos/sim/model/operations/stored-backups.ts';
 import { Run } from '../../chaos/sim/model/run.ts';
 import { submit } from '../../chaos/sim/ownership/io.ts';
-import type { AdminRequest } from '../../src/api/client.ts';
+import type { AdminRequest } from '../../src/api/client/client.ts';
 import type { Command } from '../../src/registry/index.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { takeSnapshot } from '../../src/services/volumes/handlers.ts';

@@ -11,7 +11,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { type ArchipelagoError, type Clock, silentLog } from '../../src/base/index.ts';
 import { type NodeConfig, parseConfig } from '../../src/daemon/config.ts';
 import { openStore } from '../../src/daemon/open-store.ts';
-import { addRecover } from '../../src/gateway/cli/recover.ts';
+import { addRecover } from '../../src/gateway/cli/cluster/recover.ts';
 import { LevelStorage, Survivor } from '../../src/raft/index.ts';
 import { recover } from '../../src/recovery/recover.ts';
 import { baseSetOf } from '../../src/recovery/registry-backup/base.ts';

@@ -2,10 +2,10 @@
 
 import fc from 'fast-check';
 import type { Command } from '../../src/registry/commands.ts';
+import { SCRUB_START } from '../../src/registry/health/scrub.ts';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
-import { SCRUB_START } from '../../src/registry/scrub.ts';
 import { anyCharacter } from '../support/arbitrary-text.ts';
 import { creation, definition, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
 

@@ -45,7 +45,9 @@ describe('propose', () => {
   });
 
   it('rewords only texts that a command produces', () => {
-    const commands = globSync('src/registry/*.ts', { exclude: ['**/messages.ts'] }).map((file) => readFileSync(file));
+    const commands = globSync('src/registry/**/*.ts', { exclude: ['**/messages.ts', '**/leases/**'] }).map((file) =>
+      readFileSync(file),
+    );
     expect(ENDINGS.filter(([released]) => !commands.some((source) => source.includes(released)))).toEqual([]);
   });
 

@@ -13,7 +13,7 @@ import { encodeCommand } from '../../src/registry/codec.ts';
 import type { Command, CommandResult } from '../../src/registry/commands.ts';
 import { reservedNamesOf } from '../../src/registry/index.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
-import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
+import { INCARNATION_RANGE } from '../../src/registry/recovery/recovery.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import type { RegistryChange } from '../../src/registry/state.ts';
 import { anyCommand, commandFor, intents } from './arbitrary.ts';

@@ -3,7 +3,7 @@ import { onTestFinished } from 'vitest';
 import { Host } from '../../chaos/sim/host.ts';
 import { fakeClusterAccess, localAdmin } from '../../chaos/sim/local-admin.ts';
 import { Cluster } from '../../chaos/sim/model/cluster/cluster.ts';
-import type { AdminRequest } from '../../src/api/client.ts';
+import type { AdminRequest } from '../../src/api/client/client.ts';
 import { ArchipelagoError, type ErrorCode, pause } from '../../src/base/index.ts';
 import { type AdminOptions, adminHandlers } from '../../src/node/control/handlers.ts';
 import { encodeCommand, typeOfCommand } from '../../src/registry/codec.ts';

@@ -1,7 +1,7 @@
 /** The views and facts of a healthy cluster, into which tests and the benchmark insert faults. */
 import type { ClusterView, NodeView } from '../../src/api/admin.ts';
-import { assessHealth } from '../../src/api/health-assessment.ts';
-import type { HealthFacts } from '../../src/api/health-facts.ts';
+import { assessHealth } from '../../src/api/health/assessment.ts';
+import type { HealthFacts } from '../../src/api/health/facts.ts';
 import type { NodeProbes } from '../../src/api/probes.ts';
 
 export const PROBES: NodeProbes = {

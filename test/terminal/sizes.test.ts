@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseBlockSize, parseSize } from '../../src/gateway/cli/sizes.ts';
+import { parseBlockSize, parseSize } from '../../src/gateway/cli/options/sizes.ts';
 import { formatSize } from '../../src/terminal/sizes.ts';
 
 const KIB = 1024;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { Cluster, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
 import type { Epoch, VolumeId } from '../../src/base/index.ts';
-import { CLOSE_DELAY_MS } from '../../src/volume/opening.ts';
+import { CLOSE_DELAY_MS } from '../../src/volume/ownership/opening.ts';
 
 /** A volume 'v' on node a, whose store closes under the test's control. */
 class SlowToClose {

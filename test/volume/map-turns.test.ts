@@ -4,7 +4,7 @@ import { type Epoch, type Generation, type PageRef, silentLog, type VolumeId } f
 import { openMemoryStore } from '../../src/blocker/index.ts';
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
 import { OpenMap, PageCache, PagedTree } from '../../src/mapper/index.ts';
-import { diffPage } from '../../src/volume/diff.ts';
+import { diffPage } from '../../src/volume/inspection/diff.ts';
 import { SCANS_AT_ONCE } from '../../src/volume/map-turns.ts';
 import { COMPARISONS_PER_TURN, ENTRIES_PER_TURN, UNPACED_ENTRIES } from '../../src/volume/serving/allocation.ts';
 import { ServedVolume } from '../../src/volume/serving/served-volume.ts';

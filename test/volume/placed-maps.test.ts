@@ -5,7 +5,7 @@ import { openMemoryStore } from '../../src/blocker/index.ts';
 import { BlockMap } from '../../src/mapper/core/block-map.ts';
 import { type BlockEntry, MapBuilder, objectsOf, searchFor, storedJournal } from '../../src/mapper/index.ts';
 import { blocksOf } from '../../src/recovery/log-inspection.ts';
-import { checkMap } from '../../src/volume/check.ts';
+import { checkMap } from '../../src/volume/inspection/check.ts';
 import { Segment, volume } from '../mapper/core/segments.ts';
 import { aged, agedEntry, placedPartial } from '../mapper/core/support.ts';
 import { GcFixture } from '../mapper/gc/fixture.ts';

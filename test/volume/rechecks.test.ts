@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { BLOCK_BYTES } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError, type Epoch } from '../../src/base/index.ts';
-import { openTaken } from '../../src/volume/owned-log.ts';
+import { openTaken } from '../../src/volume/ownership/owned-log.ts';
 import { attach, cluster, ownedByA, volumeAt, volumeId } from './ownership-support.ts';
 
 afterEach(() => {

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../chaos/sim/model/cluster/cluster.ts';
 import { collect, raiseLevel, restart } from '../../chaos/sim/model/operations/maintenance.ts';
 import { Run } from '../../chaos/sim/model/run.ts';
-import type { AdminRequest } from '../../src/api/client.ts';
+import type { AdminRequest } from '../../src/api/client/client.ts';
 import { epoch, id, MIB, NOON } from '../registry/harness.ts';
 
 const DISK = id(1);

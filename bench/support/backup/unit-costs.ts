@@ -1,16 +1,16 @@
 /** The seconds that one process takes for each chunk or manifest of a target. The measurements change the target. */
 import assert from 'node:assert/strict';
-import { ChunkIndex } from '../../../src/backup/chunk-index.ts';
-import { listChunks } from '../../../src/backup/chunk-listing.ts';
-import { hashOf } from '../../../src/backup/chunks.ts';
+import { ChunkIndex } from '../../../src/backup/chunks/chunk-index.ts';
+import { hashOf } from '../../../src/backup/chunks/chunks.ts';
+import { listChunks } from '../../../src/backup/chunks/listing.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../../../src/backup/context.ts';
-import { listHeaders } from '../../../src/backup/list.ts';
+import { listHeaders } from '../../../src/backup/history/list.ts';
 import { encodeManifest, readManifest } from '../../../src/backup/manifest.ts';
 import { findManifestFiles, forEachManifest } from '../../../src/backup/manifest-files.ts';
-import { removeBackups } from '../../../src/backup/remove.ts';
+import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { CHUNKS, MANIFESTS, randomId, sha256 } from '../../../src/backup/target/format.ts';
 import { type Target, withTarget } from '../../../src/backup/target/target.ts';
-import { verifyBackups } from '../../../src/backup/verify.ts';
+import { verifyBackups } from '../../../src/backup/verify/verify.ts';
 import { forEachBounded } from '../../../src/base/index.ts';
 import { systemClock as clock } from '../../../src/daemon/clock.ts';
 

@@ -1,5 +1,5 @@
 /** Valid contents of backup files, with most optional fields. */
-import type { VolumeSettings } from '../../../src/api/volume-descriptions.ts';
+import type { VolumeSettings } from '../../../src/api/volumes/descriptions.ts';
 import type { Header } from '../../../src/backup/manifest.ts';
 import type { StoredRow } from '../../../src/backup/objects/rows.ts';
 import type { Catalog } from '../../../src/backup/site/catalog.ts';

@@ -1,8 +1,8 @@
 /** The files of a backup target, with valid checksums around the damage. */
 import assert from 'node:assert/strict';
 import { zstdCompressSync } from 'node:zlib';
-import type { ChunkReader } from '../../../src/backup/chunk-reader.ts';
-import { chunkKey } from '../../../src/backup/chunks.ts';
+import { chunkKey } from '../../../src/backup/chunks/chunks.ts';
+import type { ChunkReader } from '../../../src/backup/chunks/reader.ts';
 import type { TargetContext } from '../../../src/backup/context.ts';
 import { prefixSize } from '../../../src/backup/crypto/cipher.ts';
 import { MasterKey } from '../../../src/backup/crypto/master-key.ts';

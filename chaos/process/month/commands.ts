@@ -1,6 +1,6 @@
 /** The operator's admin commands. One is repeated only if a fault explains its error. */
 import { isDeepStrictEqual } from 'node:util';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { ArchipelagoError, type ErrorCode } from '../../../src/base/index.ts';
 import { sleep } from '../wait.ts';
 import type { Month } from './context.ts';

@@ -1,5 +1,5 @@
 /** The last backup, and its comparison with the site that is restored from it. */
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { FIRST_VOLUME, forEachBounded } from '../../../src/base/index.ts';
 import type { Cluster } from '../cluster.ts';
 import { type Cloud, type CloudContext, underLoad } from './cloud.ts';

@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { Prng } from '../../../src/base/index.ts';
 import { earlierVersion, PREVIOUS_LEVEL } from '../../../test/support/released.ts';
 import type { CephCluster } from '../../ceph/cluster.ts';

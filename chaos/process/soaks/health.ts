@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { AdminClient, type AdminRequest } from '../../../src/api/client.ts';
+import { AdminClient, type AdminRequest } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { runFio } from '../fio.ts';

@@ -1,6 +1,6 @@
 /** Mistakes in the trash that the model scenario for volume protection must find. */
 import { Marking } from '../../../src/mapper/gc/marking.ts';
-import { TrashAdoption } from '../../../src/recovery/trash-adoption.ts';
+import { TrashAdoption } from '../../../src/recovery/adoption/trash.ts';
 import { ScopeMembers } from '../../../src/services/gc/scope-members.ts';
 import { type ModelBug, replace } from './planting.ts';
 

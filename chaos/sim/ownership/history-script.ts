@@ -9,7 +9,7 @@ import { SealWorker } from '../../../src/cluster/seal-worker.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
 import { revertVolume } from '../../../src/services/volumes/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
-import { sealLogs } from '../../../src/volume/seals.ts';
+import { sealLogs } from '../../../src/volume/ownership/seals.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { fakeClusterAccess } from '../local-admin.ts';

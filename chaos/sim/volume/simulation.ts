@@ -8,7 +8,7 @@ import { ArchipelagoError, type Epoch, Prng, silentLog } from '../../../src/base
 import type { Takeover } from '../../../src/blocker/store.ts';
 import { ClosedLogs, OpenMap, PageCache, PagedTree } from '../../../src/mapper/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
-import { openTaken } from '../../../src/volume/owned-log.ts';
+import { openTaken } from '../../../src/volume/ownership/owned-log.ts';
 import { COOLING_INTERVAL_MS } from '../../../src/volume/serving/hot-set.ts';
 import type { MergePolicy } from '../../../src/volume/serving/merge.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';

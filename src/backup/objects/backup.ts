@@ -1,11 +1,11 @@
 /** Backs up the objects of a cluster as a series of parts (docs/design/adr/0046-object-backups.md). */
-import type { ObjectBackup } from '../../api/object-backups.ts';
+import type { ObjectBackup } from '../../api/backups/objects.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { PieceSource } from '../../objects/index.ts';
-import { ChunkIndex } from '../chunk-index.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
+import { BackupWriter, type StreamSource } from '../create/writer.ts';
 import type { Header } from '../manifest.ts';
 import { randomId } from '../target/format.ts';
-import { BackupWriter, type StreamSource } from '../writer.ts';
 import { PartData } from './part-data.ts';
 import { PART_WEIGHT, type ScannedPart, scanParts, storeData } from './part-rows.ts';
 import { partName, writeRows } from './parts.ts';

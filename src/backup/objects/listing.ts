@@ -1,5 +1,5 @@
 /** Lists the accounts, buckets, folders and objects of a backup. It reads rows, but no object data. */
-import type { BackedUpEntry, ObjectListing, ObjectListingRequest } from '../../api/backed-up-objects.ts';
+import type { BackedUpEntry, ObjectListing, ObjectListingRequest } from '../../api/backups/backed-up-objects.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectKey } from '../../objects/index.ts';
 import { END_OF_KEYS, rangeOf } from './parts.ts';

@@ -4,7 +4,7 @@ import { batchesOf, forEachBounded } from '../../base/index.ts';
 import type { PieceSource, ScannedRow } from '../../objects/index.ts';
 import { freeBuffer } from '../buffers.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from '../context.ts';
-import type { ChunkSink } from '../writer.ts';
+import type { ChunkSink } from '../create/writer.ts';
 import { MAX_PACKED_BYTES, planPacks } from './packing.ts';
 import { FIRST_DATA_INDEX, putPadded } from './parts.ts';
 import type { PreviousParts } from './previous.ts';

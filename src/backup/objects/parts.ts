@@ -7,11 +7,11 @@ import { z } from 'zod';
 import { ArchipelagoError, assert, crc32, forEachBounded } from '../../base/index.ts';
 import type { ObjectKey } from '../../objects/index.ts';
 import { freeBuffer } from '../buffers.ts';
-import type { ChunkReader } from '../chunk-reader.ts';
+import type { ChunkReader } from '../chunks/reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
+import type { ChunkSink } from '../create/writer.ts';
 import { readManifest } from '../manifest.ts';
 import { hasCode } from '../target/errors.ts';
-import type { ChunkSink } from '../writer.ts';
 import { CHUNK_BYTES, isPacked, isValidRow, type StoredRow, sortKeyOf } from './rows.ts';
 
 const ROWS_VERSION = 1;

@@ -1,7 +1,7 @@
 /** Finds the pieces that earlier parts have stored. Only the sections of one key range are read at a time. */
 
 import { BoundedMap, forEachBounded } from '../../base/index.ts';
-import { ChunkReader } from '../chunk-reader.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import type { Manifest } from '../manifest.ts';
 import {

@@ -1,5 +1,5 @@
 /** The bounded lists of problems in the results of backups and restores. */
-import { MAX_LISTED_PROBLEMS, type ObjectProblems } from '../../api/object-backups.ts';
+import { MAX_LISTED_PROBLEMS, type ObjectProblems } from '../../api/backups/objects.ts';
 import type { ObjectKey } from '../../objects/index.ts';
 
 export const pathOf = ({ account, container, name }: ObjectKey) =>

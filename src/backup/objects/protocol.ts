@@ -1,5 +1,5 @@
 /** The messages between the engine and the node's transfer process, which accesses the store and the object index. */
-import type { ObjectBackup, ObjectRestore } from '../../api/object-backups.ts';
+import type { ObjectBackup, ObjectRestore } from '../../api/backups/objects.ts';
 import type {
   AccessOptions,
   BackupRow,

@@ -1,5 +1,5 @@
 /** Restores objects. The node decides which of them it lacks, so a repeated restore reads only the remaining data. */
-import type { ObjectRestore } from '../../api/object-backups.ts';
+import type { ObjectRestore } from '../../api/backups/objects.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
 import type { ChunkHashes } from '../manifest.ts';

@@ -1,6 +1,6 @@
 /** Reads the rows and the data of a backup. Damage becomes gaps among the rows, and never looks like absence. */
 import { ArchipelagoError, BoundedMap, collect, forEachBounded } from '../../base/index.ts';
-import { ChunkReader } from '../chunk-reader.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import {
   END_OF_KEYS,

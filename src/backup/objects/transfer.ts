@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { ArchipelagoError, pause } from '../../base/index.ts';
 import { type Caller, Channel, LinePort, type MemoryPort } from '../../rpc/index.ts';
-import { ChunkIndex } from '../chunk-index.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
 import { refuseOlderNode } from '../session.ts';
 import { BACKUP_METHODS, RESTORE_METHODS, TRANSFER_PROTOCOL } from './protocol.ts';

@@ -1,5 +1,5 @@
 /** Takes the usable lines from a chunk table that fails its checksum. */
-import type { LostRange } from '../../api/restore-views.ts';
+import type { LostRange } from '../../api/backups/restore-views.ts';
 import { type ChunkHashes, type Header, MAX_CHUNKS, totalLength } from '../manifest.ts';
 
 /** A line follows a line feed, or the byte that has replaced one. Otherwise its index may have lost digits. */

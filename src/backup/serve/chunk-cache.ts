@@ -1,9 +1,9 @@
 /** The verified chunks of a served backup. Concurrent reads of a chunk share one request. */
 import { BoundedMap } from '../../base/index.ts';
 import { ByteBudget } from '../byte-budget.ts';
-import { ChunkIndex } from '../chunk-index.ts';
-import { ChunkReader } from '../chunk-reader.ts';
-import type { ChunkFile } from '../chunks.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
+import type { ChunkFile } from '../chunks/chunks.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS } from '../context.ts';
 import type { Target } from '../target/target.ts';
 

@@ -1,15 +1,15 @@
 /** Catalogs: the registry's state at the start or the end of a run, as JSON in a part. A catalog is untrusted input. */
 import { z } from 'zod';
-import { backupId } from '../../api/backup-views.ts';
-import { siteAccount, siteState } from '../../api/site-state.ts';
-import { volumeDescription } from '../../api/volume-descriptions.ts';
+import { siteAccount, siteState } from '../../api/backups/site-state.ts';
+import { backupId } from '../../api/backups/views.ts';
+import { volumeDescription } from '../../api/volumes/descriptions.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
-import { ChunkReader } from '../chunk-reader.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import type { TargetContext } from '../context.ts';
+import { BackupWriter } from '../create/writer.ts';
 import { chunkLength, type Header, readManifest } from '../manifest.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { parseVersioned, randomId } from '../target/format.ts';
-import { BackupWriter } from '../writer.ts';
 
 const VERSION = 1;
 const CHUNK_BYTES = 1024 ** 2;

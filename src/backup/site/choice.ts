@@ -3,10 +3,10 @@
  * split a group. Retention keeps what this choice needs.
  */
 import { z } from 'zod';
-import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { completeGroups, groupKeyOf, hasGoodData } from '../groups.ts';
+import { describeDated, isFarBehind } from '../history/order-doubts.ts';
 import type { Header } from '../manifest.ts';
-import { describeDated, isFarBehind } from '../order-doubts.ts';
 import { ACCOUNT_LABEL } from '../volumes/labels.ts';
 import type { RestoreSource } from './source.ts';
 

@@ -1,12 +1,13 @@
 /** Performs a run of the whole site in this process. */
-import type { CreatedBackup } from '../../api/backup-views.ts';
-import type { SiteBackup, SiteBackupRequest } from '../../api/site-backups.ts';
+
+import type { SiteBackup, SiteBackupRequest } from '../../api/backups/site.ts';
+import type { CreatedBackup } from '../../api/backups/views.ts';
 import { ArchipelagoError, type Clock, requireFeature, supports } from '../../base/index.ts';
-import { targetKeyOf } from '../bases.ts';
-import { PARALLEL_VOLUMES } from '../batch.ts';
-import { ChunkIndex } from '../chunk-index.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
-import { type BackupRequest, createBackup } from '../create.ts';
+import { targetKeyOf } from '../create/bases.ts';
+import { PARALLEL_VOLUMES } from '../create/batch.ts';
+import { type BackupRequest, createBackup } from '../create/create.ts';
 import { prepareForBackup } from '../identity.ts';
 import { ownStoreWarnings } from '../own-store.ts';
 import { stepsOf } from '../steps.ts';

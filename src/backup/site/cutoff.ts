@@ -1,7 +1,8 @@
 /** Limits the manifests of a target to a run or a time. */
+
+import { describeDated } from '../history/order-doubts.ts';
+import { CLOCK_TOLERANCE_MS, isSharedPart, isVolumeBackup, runIdOf, startMsOf } from '../history/timeline.ts';
 import type { Header } from '../manifest.ts';
-import { describeDated } from '../order-doubts.ts';
-import { CLOCK_TOLERANCE_MS, isSharedPart, isVolumeBackup, runIdOf, startMsOf } from '../timeline.ts';
 import { type Run, runsOf } from './runs.ts';
 
 export interface Cutoff {

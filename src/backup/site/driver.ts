@@ -2,7 +2,7 @@
  * The sequence of every run, manual or scheduled: the first catalog, the volumes with their retries, and the final
  * catalog. An executor performs the steps, so the leader loads none of the engine.
  */
-import type { SiteBackup } from '../../api/site-backups.ts';
+import type { SiteBackup } from '../../api/backups/site.ts';
 import { type Clock, type ErrorBody, forEachBounded, retryUntil } from '../../base/index.ts';
 
 /** Outlasts the takeover of a failed owner's volumes. */

@@ -1,7 +1,7 @@
 /** A kept run is whole: finds the volume backups that the restore of each remaining run reads. */
 import type { TargetContext } from '../context.ts';
 import { completeGroups } from '../groups.ts';
-import { isVolumeBackup, type Timeline } from '../timeline.ts';
+import { isVolumeBackup, type Timeline } from '../history/timeline.ts';
 import { readIfIntact } from './catalog.ts';
 import { contentsOf } from './contents.ts';
 import { upToRun } from './cutoff.ts';

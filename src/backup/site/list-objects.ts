@@ -1,5 +1,5 @@
 /** Lists the objects that a restore with the same run, time and cluster would find. */
-import type { ObjectListing, ObjectListingRequest } from '../../api/backed-up-objects.ts';
+import type { ObjectListing, ObjectListingRequest } from '../../api/backups/backed-up-objects.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterContext, TargetContext } from '../context.ts';
 import { listRows, parseListingPath } from '../objects/listing.ts';

@@ -1,6 +1,6 @@
 /** The statements of what a backup or a restore has left out. Each has the form `WHAT: WHY`. */
-import type { ObjectBackup } from '../../api/object-backups.ts';
-import type { SiteRestore } from '../../api/site-backups.ts';
+import type { ObjectBackup } from '../../api/backups/objects.ts';
+import type { SiteRestore } from '../../api/backups/site.ts';
 import { FEATURES, plural } from '../../base/index.ts';
 import type { Catalog } from './catalog.ts';
 import type { SiteContents } from './contents.ts';

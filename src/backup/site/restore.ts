@@ -3,17 +3,17 @@
  * which reserves their names. Keys come last, so that no client takes a half-restored bucket for the truth.
  */
 import type { Output } from '../../api/admin.ts';
-import type { SiteRestore, SiteRestoreRequest } from '../../api/site-backups.ts';
-import { MAX_SITE_BATCH } from '../../api/site-state.ts';
+import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts';
+import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
 import { ArchipelagoError, batchesOf, requireFeature } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import { isFuture } from '../history/order-doubts.ts';
+import { runIdOf } from '../history/timeline.ts';
 import type { DiskObject, RestoredAccount } from '../objects/requests.ts';
 import { restoreObjects } from '../objects/restore.ts';
-import { isFuture } from '../order-doubts.ts';
 import { withRestoreLease } from '../restore-leases.ts';
 import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
-import { runIdOf } from '../timeline.ts';
 import { planRestore } from '../volumes/plan.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {

@@ -1,14 +1,14 @@
 /** Removes runs, and the parts that no remaining run needs. `inheritance.ts` has the other half of the protocol. */
-import type { BackupRemoval } from '../../api/backup-views.ts';
+import type { BackupRemoval } from '../../api/backups/views.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
 import { hasGoodData } from '../groups.ts';
-import { listHeaders } from '../list.ts';
+import { listHeaders } from '../history/list.ts';
+import { isSharedPart, isVolumeBackup, runIdOf } from '../history/timeline.ts';
 import { type Header, readHeader } from '../manifest.ts';
-import { removeBackups } from '../remove.ts';
+import { removeBackups } from '../prune/remove.ts';
 import { sweepRestoreLeases } from '../restore-leases.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
-import { isSharedPart, isVolumeBackup, runIdOf } from '../timeline.ts';
 import { partsOf, readCatalog } from './catalog.ts';
 import { isWhole, runsOf } from './runs.ts';
 

@@ -1,18 +1,18 @@
 /** The steps of a run before and after the backups of its volumes. They share only the target, and can be repeated. */
 import type { Output } from '../../api/admin.ts';
-import type { ObjectBackup } from '../../api/object-backups.ts';
-import type { RunView, SiteBackup } from '../../api/site-backups.ts';
+import type { ObjectBackup } from '../../api/backups/objects.ts';
+import type { RunView, SiteBackup } from '../../api/backups/site.ts';
 import { ArchipelagoError, plural, SerialQueue } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
-import type { BackupRequest } from '../create.ts';
+import type { BackupRequest } from '../create/create.ts';
+import { backUpSnapshots } from '../create/snapshot-parts.ts';
 import { completeGroups } from '../groups.ts';
-import { listHeaders } from '../list.ts';
+import { listHeaders } from '../history/list.ts';
+import { findReusedId } from '../history/rollback.ts';
+import { isVolumeBackup, runIdOf, scheduledRunId } from '../history/timeline.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { backupObjects } from '../objects/backup.ts';
-import { findReusedId } from '../rollback.ts';
-import { backUpSnapshots } from '../snapshot-parts.ts';
 import { MANIFESTS, randomId } from '../target/format.ts';
-import { isVolumeBackup, runIdOf, scheduledRunId } from '../timeline.ts';
 import { type Catalog, readIfIntact, writeCatalog } from './catalog.ts';
 import { announceRun } from './inheritance.ts';
 import { backedUpIds, objectPartsOf, type Run, runsOf, snapshotPartsOf } from './runs.ts';

@@ -1,14 +1,14 @@
 /** Groups the manifests of a target by run. A run exists while it has a catalog. */
 import { z } from 'zod';
 import type { Output } from '../../api/admin.ts';
-import { type RunView, runSummary } from '../../api/site-backups.ts';
-import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import { type RunView, runSummary } from '../../api/backups/site.ts';
+import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import type { TargetContext } from '../context.ts';
 import { hasGoodData } from '../groups.ts';
-import { listHeaders } from '../list.ts';
+import { listHeaders } from '../history/list.ts';
+import { isSharedPart, isVolumeBackup, runIdOf } from '../history/timeline.ts';
 import type { Header } from '../manifest.ts';
 import { notATarget } from '../target/errors.ts';
-import { isSharedPart, isVolumeBackup, runIdOf } from '../timeline.ts';
 
 const summarySchema = runSummary(z);
 

@@ -1,5 +1,5 @@
 /** Validates what a restore request selects. */
-import type { SiteRestoreRequest } from '../../api/site-backups.ts';
+import type { SiteRestoreRequest } from '../../api/backups/site.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectRestoreRequest } from '../objects/requests.ts';
 

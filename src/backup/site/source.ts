@@ -1,12 +1,12 @@
 /** Chooses the cluster, the point in time and the catalogs from which a restore works. */
-import type { SiteRestoreRequest } from '../../api/site-backups.ts';
+import type { SiteRestoreRequest } from '../../api/backups/site.ts';
 import { ArchipelagoError, plural } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
-import { listHeaders } from '../list.ts';
+import { listHeaders } from '../history/list.ts';
+import { checkNewestRun, predates, warnOfDates } from '../history/order-doubts.ts';
+import { isVolumeBackup, type Timeline } from '../history/timeline.ts';
 import { type Header, readHeader } from '../manifest.ts';
-import { checkNewestRun, predates, warnOfDates } from '../order-doubts.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
-import { isVolumeBackup, type Timeline } from '../timeline.ts';
 import { type Catalog, readCatalog } from './catalog.ts';
 import { type Cutoff, upToRun, upToTime } from './cutoff.ts';
 import { backedUpIds, isWhole, type Run, runsOf } from './runs.ts';

@@ -1,5 +1,5 @@
 /** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
-import type { TargetAccess } from '../../api/backups.ts';
+import type { TargetAccess } from '../../api/backups/backups.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { encryptedSize, prefixSize } from '../crypto/cipher.ts';
 import { readKeyFile } from '../crypto/key-file.ts';

@@ -1,5 +1,5 @@
 /** Restores branches. A volume and its snapshots become visible together, before its clones are restored. */
-import type { Publication, Staging } from '../../api/restore-sessions.ts';
+import type { Publication, Staging } from '../../api/backups/restore-sessions.ts';
 import { batchesOf, forEachBounded } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header, Manifest } from '../manifest.ts';

@@ -1,5 +1,5 @@
 /** `archipelago up` creates the same volume in the lost cluster and in the new one. Unused, it is no conflict. */
-import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { FIRST_VOLUME } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header } from '../manifest.ts';

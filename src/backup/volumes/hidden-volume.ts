@@ -3,11 +3,11 @@
  * hash or compared with the backup. A poorly chosen source therefore costs space, but never causes wrong data.
  */
 import type { Output } from '../../api/admin.ts';
+import type { LostRange } from '../../api/backups/restore-views.ts';
 import type { Input } from '../../api/handlers.ts';
-import type { LostRange } from '../../api/restore-views.ts';
 import { forEachBounded, isZero } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
-import { ChunkReader } from '../chunk-reader.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import { type ClusterContext, parallelChunks } from '../context.ts';
 import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../manifest.ts';
 import { awaitCleanup, inJob, type JobContext, refuseOlderNode } from '../session.ts';

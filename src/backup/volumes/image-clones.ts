@@ -1,6 +1,6 @@
 /** Restores the clones of one object. Each version of the image gets a temporary base, which its clones share. */
 import { BoundedMap, forEachBounded } from '../../base/index.ts';
-import { ChunkReader } from '../chunk-reader.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import { hasCode } from '../target/errors.ts';
 import { type BranchRestorer, isLocalFailure, PARALLEL_BRANCHES } from './branch-restorer.ts';
 import { checksumsOf, chooseProbes, countEqualPages, type Fingerprint, groupByVersion } from './fingerprints.ts';

@@ -1,5 +1,5 @@
 /** The input of a restore of many volumes. */
-import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import type { Header } from '../manifest.ts';
 
 export interface RestoreItem {

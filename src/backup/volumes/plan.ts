@@ -1,6 +1,6 @@
 /** Compares the items of a restore with the volumes that the cluster has. */
-import type { RestoredItem } from '../../api/restore-views.ts';
-import type { VolumeDescription } from '../../api/volume-descriptions.ts';
+import type { RestoredItem } from '../../api/backups/restore-views.ts';
+import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { forEachBounded } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';

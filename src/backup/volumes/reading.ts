@@ -1,7 +1,7 @@
 /** Reads the data of backups. */
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
-import { ChunkReader } from '../chunk-reader.ts';
+import { ChunkReader } from '../chunks/reader.ts';
 import type { TargetContext } from '../context.ts';
 import { type ChunkHashes, chunkLength, type Geometry, type Manifest, readHeader, readManifest } from '../manifest.ts';
 import { noSuchBackup } from '../target/errors.ts';

@@ -2,8 +2,8 @@
  * Restores volumes and snapshots of one cluster with their settings and relations, so that they share blocks again.
  * The cluster holds the only state: a repetition skips what exists, and overwrites nothing.
  */
-import type { RestoredItem } from '../../api/restore-views.ts';
-import { ChunkIndex } from '../chunk-index.ts';
+import type { RestoredItem } from '../../api/backups/restore-views.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { DiskObject } from '../objects/requests.ts';
 import { type BranchOptions, BranchRestorer } from './branch-restorer.ts';

@@ -1,7 +1,7 @@
 /** The settings of a volume that is restored by itself. It gets only those that the request asks for. */
-import type { Publication } from '../../api/restore-sessions.ts';
-import type { RestoredVolume } from '../../api/restore-views.ts';
-import type { VolumeRow } from '../../api/volumes.ts';
+import type { Publication } from '../../api/backups/restore-sessions.ts';
+import type { RestoredVolume } from '../../api/backups/restore-views.ts';
+import type { VolumeRow } from '../../api/volumes/volumes.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header } from '../manifest.ts';
 import { describeBackup } from './items.ts';

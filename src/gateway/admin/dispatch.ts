@@ -2,8 +2,8 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { MessageSource } from '../../api/events.ts';
 import type { AdminHandlers, RequestContext, Stream } from '../../api/handlers.ts';
-import { type Job, onAbort } from '../../api/job.ts';
-import { JOB_HEADER, jobPath } from '../../api/jobs.ts';
+import { type Job, onAbort } from '../../api/jobs/job.ts';
+import { JOB_HEADER, jobPath } from '../../api/jobs/jobs.ts';
 import { hasRole, type Principal, requireRole } from '../../api/roles.ts';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { sendEvents, withLastEventId } from './event-stream.ts';

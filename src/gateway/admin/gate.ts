@@ -1,7 +1,7 @@
 /** Admits or refuses each request before its body is read, ends streams with their credential, and audits. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OperationId } from '../../api/admin.ts';
-import { onAbort } from '../../api/job.ts';
+import { onAbort } from '../../api/jobs/job.ts';
 import { type Principal, type Role, requireRole, SOCKET_CLIENT } from '../../api/roles.ts';
 import { ArchipelagoError, type Clock, nextTurn } from '../../base/index.ts';
 import { Unauthenticated } from '../dashboard/responses.ts';

@@ -3,8 +3,8 @@
  * work of each kind is safe against that.
  */
 import type { Input } from '../../api/handlers.ts';
-import type { Job } from '../../api/job.ts';
-import type { JobView } from '../../api/jobs.ts';
+import type { Job } from '../../api/jobs/job.ts';
+import type { JobView } from '../../api/jobs/jobs.ts';
 import type { Role } from '../../api/roles.ts';
 import { ArchipelagoError, abbreviate, type Clock, type Log } from '../../base/index.ts';
 import { estimateJsonLength } from './long-list.ts';

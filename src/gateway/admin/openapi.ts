@@ -1,7 +1,7 @@
 /** Generates the OpenAPI document from the routes. */
 import { z } from 'zod';
 import { errorBody } from '../../api/fields.ts';
-import { JOB_HEADER, jobView } from '../../api/jobs.ts';
+import { JOB_HEADER, jobView } from '../../api/jobs/jobs.ts';
 import { ROLES } from '../../api/roles.ts';
 import { SESSION_OPERATIONS } from '../../api/sessions.ts';
 import { createRoute, type Route } from './routes.ts';

@@ -2,7 +2,7 @@
  * Removes the names of tenants' buckets and objects from what readers receive. It examines every string, and
  * recognizes a path by its form, so it also covers new operations, stored texts and the responses of older nodes.
  */
-import type { JobView } from '../../api/jobs.ts';
+import type { JobView } from '../../api/jobs/jobs.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
 const REDACTED = '[redacted]';

@@ -2,7 +2,7 @@
  * Limits the concurrent requests of each caller on TCP. A connection is exempt from eviction only while it has a slot,
  * and the other roles together get fewer slots than the listener has connections. So an admin can always connect.
  */
-import { onAbort } from '../../api/job.ts';
+import { onAbort } from '../../api/jobs/job.ts';
 import type { Principal } from '../../api/roles.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 

@@ -3,9 +3,9 @@
  * an update. The shell receives names as data and must not expand them: a volume may be called `$(reboot)`.
  */
 import type { Argument, Command } from 'commander';
-import type { AdminRequest } from '../../api/client.ts';
-import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, currentContext, type LocateOptions } from '../../api/locate.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
+import { lazyRequest } from '../../api/client/lazy-request.ts';
+import { connect, currentContext, type LocateOptions } from '../../api/client/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { addLeaf, type CliSession, subcommandOf } from './leaf.ts';
 

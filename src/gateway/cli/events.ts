@@ -1,10 +1,10 @@
 /** `archipelago events`: the recent changes in the cluster, and the new ones as they happen. */
 import { once } from 'node:events';
 import { type Command, Option } from 'commander';
-import { AdminClient, type AdminRequest } from '../../api/client.ts';
+import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
+import { currentContext, isRemote, locate } from '../../api/client/locate.ts';
 import { type EventView, MAX_LISTED_EVENTS } from '../../api/events.ts';
-import { currentContext, isRemote, locate } from '../../api/locate.ts';
-import { isNoLimit } from '../../api/quantities.ts';
+import { isNoLimit } from '../../api/text/quantities.ts';
 import { ArchipelagoError, escapeJsonControls } from '../../base/index.ts';
 import { printDiagnostic, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
@@ -81,7 +81,7 @@ function parseLimit(text = String(DEFAULT_LIMIT)): number {
 
 async function follow({ options, api, client, clock, asJson }: CommandContext<EventOptions>): Promise<null> {
   // Loaded lazily, so that other commands start without the parser.
-  const { followEvents } = await import('../../api/follow-events.ts');
+  const { followEvents } = await import('../../api/client/follow-events.ts');
   // Also with --after, the command fails if no node responds at its start.
   const recent = await recentEvents(api, options.after === undefined ? options : { limit: '0' });
   const nodes = async () =>

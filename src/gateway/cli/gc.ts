@@ -1,15 +1,15 @@
 /** `archipelago gc …`: garbage collection of unreferenced objects in the store. */
 import { type Command, Option } from 'commander';
 import type { AdoptionView, GcView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, pause, plural, retryUntil } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
+import { unconfirmedUserLines } from './accounts/unconfirmed-users.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
-import { unconfirmedUserLines } from './unconfirmed-users.ts';
 
 const POLL_MS = 200;
 /** A cycle outlasts an election and the restart of a node, and so does the wait for it. */

@@ -1,7 +1,7 @@
 /** `archipelago job …`: the long-running work of all nodes. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { MAX_LISTED_JOBS } from '../../api/job-limits.ts';
-import type { JobView } from '../../api/jobs.ts';
+import type { JobView } from '../../api/jobs/jobs.ts';
+import { MAX_LISTED_JOBS } from '../../api/jobs/limits.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic, type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';

@@ -1,8 +1,8 @@
 /** Declaration of commands: arguments, options, examples, the action, and the printing of its result. */
 import { type Command, Option } from 'commander';
-import type { AdminClient, AdminRequest } from '../../api/client.ts';
-import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, currentContext, refuseRemote } from '../../api/locate.ts';
+import type { AdminClient, AdminRequest } from '../../api/client/client.ts';
+import { lazyRequest } from '../../api/client/lazy-request.ts';
+import { connect, currentContext, refuseRemote } from '../../api/client/locate.ts';
 import type { Clock } from '../../base/index.ts';
 import { printResult, type Result } from '../../terminal/output.ts';
 

@@ -6,8 +6,8 @@ import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { displayTime } from '../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
+import { checkedName } from './options/volume-names.ts';
 import { progressOf, withProgress } from './progress.ts';
-import { checkedName } from './volume-names.ts';
 
 const POLL_MS = 200;
 /** The scrub outlasts an election and the restart of a node, and so does the wait for it. */

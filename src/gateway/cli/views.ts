@@ -10,14 +10,14 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
-import { formerNameText } from '../../api/former-name-text.ts';
+import { formerNameText } from '../../api/text/former-names.ts';
 import { plural } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime, formatRetention, formatTime } from '../../terminal/times.ts';
-import { type AssessedCluster, healthReport } from './health-report.ts';
+import { type AssessedCluster, healthReport } from './health/report.ts';
 
 const NOTHING = '-';
 /** A full PeerId would make the status table wider than 100 columns, and all PeerIds share their prefix. */

@@ -4,8 +4,8 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { AdminClient } from '../../api/client.ts';
-import { createServer } from '../../api/node-http.ts';
+import type { AdminClient } from '../../api/client/client.ts';
+import { createServer } from '../../api/client/node-http.ts';
 import type { Principal } from '../../api/roles.ts';
 import { SESSION_OPERATIONS } from '../../api/sessions.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';

@@ -1,7 +1,7 @@
 /** Passes the API requests of `archipelago dashboard` on to a node, and moves to another node when that one fails. */
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
-import type { AdminClient } from '../../api/client.ts';
+import type { AdminClient } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import { readBody, Unauthenticated } from './responses.ts';
 

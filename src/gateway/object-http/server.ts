@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { createServer } from '../../api/node-http.ts';
+import { createServer } from '../../api/client/node-http.ts';
 import { ArchipelagoError, countGarbage, type FairTurns, isSystemError, type Log } from '../../base/index.ts';
 import { AccountOverload, SegmentError } from '../../objects/index.ts';
 import { type TlsFiles, tlsServer } from '../../sockets/certificates.ts';

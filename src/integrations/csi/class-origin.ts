@@ -1,8 +1,8 @@
 /** Clones the `origin` of a StorageClass. As with a content source, the volume is at least as large as the origin. */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
-import { type CloneOrigin, cloneOrigin } from '../../api/clone-origin.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
+import { type CloneOrigin, cloneOrigin } from '../../api/client/clone-origin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { checkEarlierClone, cloneSnapshot, type NewClone } from './cloning.ts';

@@ -4,8 +4,8 @@
  */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
-import { removePermanently } from '../../api/permanent-removal.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
+import { removePermanently } from '../../api/client/permanent-removal.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';

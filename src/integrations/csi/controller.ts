@@ -7,7 +7,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { requireFeature } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';

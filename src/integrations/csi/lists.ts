@@ -1,7 +1,7 @@
 /** Paginates volumes or snapshots over the admin API's listing, which mixes both. */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { StatusError } from './errors.ts';
 
 /** The admin API's maximum page size. */

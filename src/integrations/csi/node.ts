@@ -6,7 +6,7 @@
 import { mkdir, stat, statfs } from 'node:fs/promises';
 import { status } from '@grpc/grpc-js';
 import type { VolumeInfoView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { growFileSystem, mountVolume, sizeOf } from '../host-device/file-systems.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';

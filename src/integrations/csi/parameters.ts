@@ -1,7 +1,7 @@
 /** Parses the parameters of a StorageClass. All are validated here: a later refusal would leave a volume behind. */
 import { status } from '@grpc/grpc-js';
-import { parseOrigin } from '../../api/clone-origin.ts';
-import { LIMIT_OPTIONS, parseLimits } from '../../api/io-limit-text.ts';
+import { parseOrigin } from '../../api/client/clone-origin.ts';
+import { LIMIT_OPTIONS, parseLimits } from '../../api/text/io-limits.ts';
 import { labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
 import { StatusError } from './errors.ts';
 

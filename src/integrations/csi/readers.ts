@@ -5,7 +5,7 @@
  */
 
 import { join } from 'node:path';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { mountVolume } from '../host-device/file-systems.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { makePrivateDirectory } from '../host-device/private-directory.ts';

@@ -1,8 +1,8 @@
 /** The CSI driver's gRPC server. */
 import { createServer } from 'node:net';
 import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
-import type { AdminClient } from '../../api/client.ts';
-import { lazyRequest } from '../../api/lazy-request.ts';
+import type { AdminClient } from '../../api/client/client.ts';
+import { lazyRequest } from '../../api/client/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { bindUnixSocket } from '../../sockets/unix-socket.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';

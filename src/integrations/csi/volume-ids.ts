@@ -4,7 +4,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import type { Output, VolumeInfoView, VolumeView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
 

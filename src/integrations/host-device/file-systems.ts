@@ -3,7 +3,7 @@
  * rejected.
  */
 
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystemName } from './file-system-names.ts';
 import { cleanUpFormatting, type FormatTarget, format } from './formatting.ts';

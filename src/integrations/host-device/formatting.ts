@@ -8,7 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, isSystemError, MIN_BLOCK_BYTES, SECTOR_BYTES } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import type { FileSystemName } from './file-system-names.ts';

@@ -1,5 +1,5 @@
 import type { Output } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
 import { startHelper } from './device-helper.ts';

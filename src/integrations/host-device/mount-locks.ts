@@ -5,7 +5,7 @@
  */
 
 import type { HoldView, VolumeInfoView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
 /** The value is `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */

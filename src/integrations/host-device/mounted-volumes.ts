@@ -2,9 +2,9 @@
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeInfoView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
-import { AdminClient } from '../../api/client.ts';
-import { lazyRequest } from '../../api/lazy-request.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
+import { AdminClient } from '../../api/client/client.ts';
+import { lazyRequest } from '../../api/client/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { FileSystemName } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';

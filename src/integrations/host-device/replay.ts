@@ -1,4 +1,4 @@
-import type { AdminRequest } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
 import type { HostDevices } from './host-devices.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 

@@ -4,8 +4,8 @@
  */
 
 import type { VolumeInfoView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
-import { removePermanently } from '../../api/permanent-removal.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
+import { removePermanently } from '../../api/client/permanent-removal.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
 /** Returns null if the volume does not exist. */

@@ -3,8 +3,8 @@
  */
 
 import type { CloneView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client.ts';
-import { cloneOrigin, parseOrigin } from '../../api/clone-origin.ts';
+import type { AdminRequest } from '../../api/client/client.ts';
+import { cloneOrigin, parseOrigin } from '../../api/client/clone-origin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import { warn } from '../../terminal/output.ts';

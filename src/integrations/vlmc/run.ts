@@ -3,8 +3,8 @@
  * original; their cause, which the original omitted, goes to standard error.
  */
 
-import { lazyRequest } from '../../api/lazy-request.ts';
-import { connect, currentContext, refuseRemote } from '../../api/locate.ts';
+import { lazyRequest } from '../../api/client/lazy-request.ts';
+import { connect, currentContext, refuseRemote } from '../../api/client/locate.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';

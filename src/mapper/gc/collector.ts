@@ -41,7 +41,7 @@
  * references to the generation's unreferenced blocks and every reference that it has accepted is in the log.
  *
  * A scoped cycle is the same cycle over fewer records and fewer candidates. Its candidates are what a removed map names
- * in the generations that its own volume wrote, and its records are that volume's scope (`registry/gc-scopes.ts`).
+ * in the generations that its own volume wrote, and its records are that volume's scope (`registry/gc/scopes.ts`).
  * A map gains an object of another volume only by starting from a root, and the new record then joins the scopes of the
  * root's record in the same command. So no record outside the scope names a candidate, now or later, and a full scan
  * that made the same reads would delete it too.

@@ -1,7 +1,7 @@
 /**
  * Finds what each volume, each snapshot and the object index keeps from garbage collection, by the collector's rules
  * (`gc/collector.ts`): its log, its checkpointed tree, everything that its journal mentions, and everything in its open
- * generations except superseded pages. An owner checkpoints before a cycle (`volume/gc-checkpoints.ts`), so an owned
+ * generations except superseded pages. An owner checkpoints before a cycle (`volume/gc/checkpoints.ts`), so an owned
  * volume keeps only the blocks of its current map.
  */
 import {

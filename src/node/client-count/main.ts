@@ -2,7 +2,7 @@
  * Prints the number of NBD clients of the node whose node.toml is the argument. The Debian package runs this before it
  * is removed.
  */
-import { AdminClient } from '../../api/client.ts';
+import { AdminClient } from '../../api/client/client.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import { loadConfig } from '../../daemon/config.ts';
 

@@ -15,7 +15,7 @@ import { NbdAlias } from '../../daemon/nbd-alias.ts';
 import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { notifyWhenReady } from '../../daemon/service-manager.ts';
 import { refuseRemoved, refuseWithoutLog, warnOfUnreachableSockets } from '../../daemon/start-checks.ts';
-import type { CliHandlers } from '../../gateway/cli/cluster.ts';
+import type { CliHandlers } from '../../gateway/cli/cluster/cluster.ts';
 import { localBasesOf, removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
 import { DRAIN_TIMEOUT_MS } from '../../services/nodes/drain.ts';
 import { CLIENTS_WITHIN_MS } from '../../services/nodes/status.ts';

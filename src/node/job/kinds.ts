@@ -12,7 +12,7 @@ export const NODE_JOBS: JobLoaders = {
   backup: async () => (await import('../../services/backups/job.ts')).serveBackup,
   'object-transfer': async () => (await import('../../services/backups/object-job.ts')).serveObjectTransfer,
   'backup-worker': async () => (await import('../../services/schedules/backups/job.ts')).serveBackupWorker,
-  adoption: async () => (await import('../../recovery/adoption-job.ts')).serveAdoption,
+  adoption: async () => (await import('../../recovery/adoption/job.ts')).serveAdoption,
 };
 
 /** Commands start these. They switch to the node's user, who may be unable to load further modules. */

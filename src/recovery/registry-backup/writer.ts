@@ -14,7 +14,7 @@
  */
 
 import { gzipSync } from 'node:zlib';
-import { onAbort } from '../../api/job.ts';
+import { onAbort } from '../../api/jobs/job.ts';
 import { ArchipelagoError, assert, type Clock, type Log, supports, type Timer } from '../../base/index.ts';
 import type { PartName } from '../../blocker/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';

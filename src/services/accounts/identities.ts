@@ -1,4 +1,4 @@
-/** Gives accounts the ids that backups record. `registry/accounts.ts` explains them. */
+/** Gives accounts the ids that backups record. `registry/accounts/accounts.ts` explains them. */
 
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';

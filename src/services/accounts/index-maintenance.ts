@@ -2,7 +2,7 @@
 
 import type { IndexCheckView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { type Job, type JobControl, startJob } from '../../api/job.ts';
+import { type Job, type JobControl, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, FEATURES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { runTask } from '../../daemon/tasks.ts';

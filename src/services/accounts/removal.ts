@@ -20,7 +20,7 @@ import {
   REVOCATION_MS,
   TEMPORARY_URL_KEY,
 } from '../../objects/index.ts';
-import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
+import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
 import { ACCOUNT_LABEL, type IdLookup } from '../../registry/index.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';

@@ -8,7 +8,7 @@ import { confirmRevocation, type RevocationOptions } from '../../cluster/revocat
 import { gatewayUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
-import { beforeUserRemoval } from '../../recovery/lost-users.ts';
+import { beforeUserRemoval } from '../../recovery/adoption/lost-users.ts';
 import type { User } from '../../registry/index.ts';
 import type { AccountRemoval } from './removal.ts';
 

@@ -1,5 +1,5 @@
 /** Finds the snapshots against which a backup can be incremental. Labels name their manifests. */
-import { BACKUP_ID } from '../../api/backup-views.ts';
+import { BACKUP_ID } from '../../api/backups/views.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import {
   BACKUP_BASE_LABEL,

@@ -1,5 +1,5 @@
 /** Converts registry records to what backups record of them. */
-import type { VolumeDescription, VolumeSettings } from '../../api/volume-descriptions.ts';
+import type { VolumeDescription, VolumeSettings } from '../../api/volumes/descriptions.ts';
 import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { isInternal, isListed } from '../volumes/filters.ts';
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
 import type { Stream } from '../../api/handlers.ts';
-import { onAbort, startJob } from '../../api/job.ts';
+import { onAbort, startJob } from '../../api/jobs/job.ts';
 import { settleAll } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { backupSnapshotName } from '../../registry/index.ts';

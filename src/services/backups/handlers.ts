@@ -1,7 +1,7 @@
 /** The handlers for operations on a backup target. */
-import type { TargetFields } from '../../api/backups.ts';
+import type { TargetFields } from '../../api/backups/backups.ts';
 import type { AdminHandlers, RequestContext } from '../../api/handlers.ts';
-import { startJob } from '../../api/job.ts';
+import { startJob } from '../../api/jobs/job.ts';
 import { jobOf, type OperationName, type RequestOf } from '../../backup/operations.ts';
 import { parseScope } from '../../backup/site/scope.ts';
 import { parseLocation } from '../../backup/target/location.ts';

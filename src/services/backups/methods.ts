@@ -1,7 +1,7 @@
 /** The job that runs one operation on a backup target, and the method that the control process serves for it. */
 
-import type { TargetAccess } from '../../api/backups.ts';
-import type { TransferProgress } from '../../api/transfer-job.ts';
+import type { TargetAccess } from '../../api/backups/backups.ts';
+import type { TransferProgress } from '../../api/client/transfer-job.ts';
 import type { VolumeSelection } from '../../backup/identity.ts';
 import { type OperationName, operationOf, type RequestOf, type ResultOf } from '../../backup/operations.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';

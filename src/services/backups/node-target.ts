@@ -1,5 +1,5 @@
 /** Opens and prepares a target in a job process, with the keys of its node. */
-import { AdminClient } from '../../api/client.ts';
+import { AdminClient } from '../../api/client/client.ts';
 import type { ClusterContext } from '../../backup/context.ts';
 import { parseKey } from '../../backup/crypto/key-file.ts';
 import { prepareForBackup } from '../../backup/identity.ts';

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { onAbort } from '../../api/job.ts';
+import { onAbort } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Generation } from '../../base/index.ts';
 import { type JobContext, jobServer } from '../../daemon/job/serve.ts';
 import { GatewayGenerations, type GenerationSource } from '../../objects/index.ts';

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
-import { type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { TRANSFER_PROTOCOL } from '../../backup/objects/protocol.ts';
 import { ArchipelagoError, requireFeature, retryUntil, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';

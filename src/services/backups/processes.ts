@@ -2,8 +2,8 @@
 
 import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
-import type { JobControl } from '../../api/job.ts';
-import type { TransferProgress } from '../../api/transfer-job.ts';
+import type { TransferProgress } from '../../api/client/transfer-job.ts';
+import type { JobControl } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { nodeJobOptions } from '../../daemon/job/fork.ts';

@@ -1,7 +1,7 @@
 /** The handlers for the hidden volumes of restores. */
 import { randomBytes } from 'node:crypto';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { onAbort, startJob } from '../../api/job.ts';
+import { onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';

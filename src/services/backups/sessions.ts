@@ -4,10 +4,10 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
-import type { SnapshotIdentity } from '../../api/backup-sessions.ts';
+import type { SnapshotIdentity } from '../../api/backups/sessions.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
-import { onAbort, startJob } from '../../api/job.ts';
-import { counterpartOf } from '../../backup/bases.ts';
+import { onAbort, startJob } from '../../api/jobs/job.ts';
+import { counterpartOf } from '../../backup/create/bases.ts';
 import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';

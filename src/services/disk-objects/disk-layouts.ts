@@ -5,7 +5,7 @@
  */
 
 import { posix } from 'node:path';
-import type { JobControl } from '../../api/job.ts';
+import type { JobControl } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';

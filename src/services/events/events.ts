@@ -2,7 +2,7 @@
 
 import type { EventView, Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { DEFAULT_LISTED_JOBS } from '../../api/job-limits.ts';
+import { DEFAULT_LISTED_JOBS } from '../../api/jobs/limits.ts';
 import { DEFAULT_LOAD_VOLUMES } from '../../api/load.ts';
 import { type Role, SOCKET_CLIENT } from '../../api/roles.ts';
 import { type Clock, type Log, withTimeout } from '../../base/index.ts';

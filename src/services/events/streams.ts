@@ -4,7 +4,7 @@
  */
 import type { FeedName, MessageSource, StreamMessage, StreamNotice } from '../../api/events.ts';
 import type { Input, RequestContext } from '../../api/handlers.ts';
-import { onAbort } from '../../api/job.ts';
+import { onAbort } from '../../api/jobs/job.ts';
 import type { Principal } from '../../api/roles.ts';
 import { ArchipelagoError, type Clock, type Log, nextTurn, type Timer, withTimeout } from '../../base/index.ts';
 import { EventCursor } from './cursor.ts';

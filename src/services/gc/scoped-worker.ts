@@ -3,7 +3,7 @@
  * a full scan. The removal records are in the registry, so a new leader continues with them.
  */
 
-import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { RemovalsResult } from '../../cluster/protocol.ts';

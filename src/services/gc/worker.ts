@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { GcView } from '../../api/gc.ts';
-import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, abbreviate, type ErrorBody, supports, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { GcResult } from '../../cluster/protocol.ts';

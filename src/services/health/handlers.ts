@@ -1,7 +1,7 @@
 /** The handlers for the health assessment and its mutes. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { findProblems } from '../../api/health-assessment.ts';
-import { isHealthCode } from '../../api/health-codes.ts';
+import { findProblems } from '../../api/health/assessment.ts';
+import { isHealthCode } from '../../api/health/codes.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { HealthMonitor } from './monitor.ts';

@@ -3,9 +3,9 @@
  * works only on request, and concurrent requests share the calls to other nodes.
  */
 import type { ClusterView, HealthView } from '../../api/admin.ts';
-import { votersOf } from '../../api/health.ts';
-import type { ClockReading } from '../../api/health-clock-rules.ts';
-import type { HealthFacts } from '../../api/health-facts.ts';
+import type { HealthFacts } from '../../api/health/facts.ts';
+import { votersOf } from '../../api/health/health.ts';
+import type { ClockReading } from '../../api/health/rules/clock.ts';
 import { CoalescedRuns, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';

@@ -1,10 +1,10 @@
 /** Decides which findings the mutes cover. A mute covers only what the operator could see when setting it. */
 import { crc32 } from 'node:zlib';
-import type { HealthView } from '../../api/health.ts';
-import { assessHealth } from '../../api/health-assessment.ts';
-import { SEVERITIES } from '../../api/health-codes.ts';
-import type { HealthFacts } from '../../api/health-facts.ts';
-import type { HealthProblem } from '../../api/health-problem.ts';
+import { assessHealth } from '../../api/health/assessment.ts';
+import { SEVERITIES } from '../../api/health/codes.ts';
+import type { HealthFacts } from '../../api/health/facts.ts';
+import type { HealthView } from '../../api/health/health.ts';
+import type { HealthProblem } from '../../api/health/problem.ts';
 import type { HealthMute } from '../../registry/index.ts';
 
 /** More faults share one checksum, so that any change among them shows the finding again. */

@@ -1,6 +1,7 @@
 /** The health facts in this node's registry. They come from indexes, so healthy volumes cost nothing. */
-import { MAX_AFFECTED } from '../../api/health.ts';
-import type { HealthFacts } from '../../api/health-facts.ts';
+
+import type { HealthFacts } from '../../api/health/facts.ts';
+import { MAX_AFFECTED } from '../../api/health/health.ts';
 import type { VolumeId } from '../../base/index.ts';
 import { DOUBT_LABEL, doubtOf, type Registry } from '../../registry/index.ts';
 import { scheduleViews } from '../schedules/views.ts';

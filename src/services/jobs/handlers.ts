@@ -1,6 +1,6 @@
 /** The handlers for jobs. Each node has a table of its own jobs, and the id of a job names its node. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import type { JobList, JobView } from '../../api/jobs.ts';
+import type { JobList, JobView } from '../../api/jobs/jobs.ts';
 import { hasRole, type Principal } from '../../api/roles.ts';
 import { ArchipelagoError, pause } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';

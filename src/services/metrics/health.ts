@@ -1,5 +1,5 @@
 /** The health assessment as metrics. The labels have no names, so the number of series is bounded by the codes. */
-import type { HealthView } from '../../api/health.ts';
+import type { HealthView } from '../../api/health/health.ts';
 import { gauge, type MetricFamily } from '../../daemon/exposition.ts';
 
 const STATUS_VALUES = { ok: 0, warning: 1, critical: 2 };

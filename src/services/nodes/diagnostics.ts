@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
-import type { ClockReading } from '../../api/health-clock-rules.ts';
+import type { ClockReading } from '../../api/health/rules/clock.ts';
 import { type Clock, supports } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { FanoutRelay } from '../../cluster/fanout/relay.ts';

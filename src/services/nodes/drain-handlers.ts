@@ -1,7 +1,7 @@
 /** The handlers of `node drain` and `node resume`, which any node serves. */
 
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { type JobControl, startJob } from '../../api/job.ts';
+import { type JobControl, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, FEATURES, requireFeature, retryUntil, supports } from '../../base/index.ts';
 import { type ClusterAccess, OWNER_TIMEOUT_MS, RETRY_MS, unknownNode } from '../../cluster/cluster-access.ts';
 import { addressedTo } from '../../cluster/node-handlers.ts';

@@ -1,5 +1,5 @@
 /** Hands over or releases the volumes that this node owns, several at a time. */
-import type { JobControl } from '../../api/job.ts';
+import type { JobControl } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../base/index.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { NodeMethods } from '../../cluster/protocol.ts';

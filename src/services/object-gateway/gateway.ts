@@ -1,5 +1,5 @@
 /** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
-import type { JobControl } from '../../api/job.ts';
+import type { JobControl } from '../../api/jobs/job.ts';
 import { ArchipelagoError, withTimeout } from '../../base/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { gatewayUrl } from '../../daemon/announced.ts';

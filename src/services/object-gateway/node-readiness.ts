@@ -1,5 +1,5 @@
 /** Decides whether this node gives its object gateway what every request needs: a quorum, the store and the time. */
-import type { ClockReading } from '../../api/health-clock-rules.ts';
+import type { ClockReading } from '../../api/health/rules/clock.ts';
 import type { StoreProbe } from '../../api/probes.ts';
 
 /** The survivors of a failed leader regain their leases within fewer samples. */

@@ -1,5 +1,5 @@
 /** Finds the links of one process that keep losing their connections, although their peers keep running. */
-import { MAX_AFFECTED } from '../../api/health.ts';
+import { MAX_AFFECTED } from '../../api/health/health.ts';
 import type { PeerRecords } from './links.ts';
 
 /** A link flaps if it has lost a connection in this many samples of the window, which lasts two minutes. */

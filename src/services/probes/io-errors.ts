@@ -1,5 +1,5 @@
 /** Names the volumes on which the clients of this node have recently received I/O errors, or failed to attach. */
-import { MAX_AFFECTED } from '../../api/health.ts';
+import { MAX_AFFECTED } from '../../api/health/health.ts';
 import type { NodeProbes } from '../../api/probes.ts';
 import type { IoMeter, VolumeCatalog } from '../../volume/index.ts';
 

@@ -1,5 +1,5 @@
 /** Finds the links of one process that stay down although they are needed and their peers have leases. */
-import { MAX_AFFECTED } from '../../api/health.ts';
+import { MAX_AFFECTED } from '../../api/health/health.ts';
 import type { NodeRecord } from '../../registry/index.ts';
 
 /** Outlasts a fallback dial, and the 10 s for which an unused link counts as needed after its connection was lost. */

@@ -1,6 +1,6 @@
 /** One run of a schedule: its volumes and its outcome. Its steps are idempotent, so a new leader can repeat them. */
-import type { JobControl } from '../../api/job.ts';
-import { retentionFlags } from '../../api/schedule-text.ts';
+import type { JobControl } from '../../api/jobs/job.ts';
+import { retentionFlags } from '../../api/text/schedules.ts';
 import { isTransient, RETRY } from '../../backup/site/driver.ts';
 import { ArchipelagoError, abbreviate, forEachBounded, type Log, nextTurn, retryUntil } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';

@@ -1,5 +1,5 @@
 /** The volumes that a schedule covers, and their groups. */
-import { MAX_GROUP_VOLUMES } from '../../api/group-snapshots.ts';
+import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';

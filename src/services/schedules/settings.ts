@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Input } from '../../api/handlers.ts';
-import { newerOptionOf } from '../../api/schedule-text.ts';
+import { newerOptionOf } from '../../api/text/schedules.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';

@@ -1,6 +1,6 @@
 /** Starts the runs that are due, and performs those that the registry records. Only the Raft leader does this. */
 
-import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Log, pause, type Timer } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';

@@ -2,7 +2,7 @@
 
 import type { Output, ScrubView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';

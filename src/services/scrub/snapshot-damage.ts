@@ -1,6 +1,6 @@
 /** Relates the damage record and the findings of scrubs to one snapshot, for the clients that copy its data. */
 import { hash } from 'node:crypto';
-import type { SnapshotDamage } from '../../api/snapshot-damage.ts';
+import type { SnapshotDamage } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import { isCopiedDamage } from '../../objects/index.ts';

@@ -3,7 +3,7 @@
  * the progress of a run, from which the next leader continues.
  */
 
-import { type Job, type JobControl, onAbort, startJob } from '../../api/job.ts';
+import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import {
   ArchipelagoError,
   abbreviate,

@@ -1,8 +1,8 @@
-/** Restores accounts and their users. `registry/accounts.ts` explains the identity of an account. */
+/** Restores accounts and their users. `registry/accounts/accounts.ts` explains the identity of an account. */
 
 import type { Output } from '../../api/admin.ts';
+import type { RestoredSetting } from '../../api/backups/site-state.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import type { RestoredSetting } from '../../api/site-state.ts';
 import { requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { s3KeyMaskFor } from '../../objects/index.ts';

@@ -1,8 +1,8 @@
 /** Ends a site restore, and resumes what it has paused. */
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { startJob } from '../../api/job.ts';
-import { MAX_LISTED_JOBS } from '../../api/job-limits.ts';
+import { startJob } from '../../api/jobs/job.ts';
+import { MAX_LISTED_JOBS } from '../../api/jobs/limits.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';

@@ -1,6 +1,7 @@
 /** Describes the registry for the catalog of a run. docs/reference/site-backups.md lists what is left out. */
+
+import { MAX_SITE_BATCH, type SiteState } from '../../api/backups/site-state.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { MAX_SITE_BATCH, type SiteState } from '../../api/site-state.ts';
 import { ArchipelagoError, collect, requireFeature, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type IndexCaller, s3KeysOf, storedAccounts } from '../../objects/index.ts';

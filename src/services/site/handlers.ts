@@ -1,6 +1,6 @@
 /** The handlers for site backups and restores. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { onAbort, startJob } from '../../api/job.ts';
+import { onAbort, startJob } from '../../api/jobs/job.ts';
 import { randomId } from '../../backup/target/format.ts';
 import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';

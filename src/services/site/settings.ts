@@ -1,7 +1,8 @@
 /** Restores the schedules, the API tokens and the trash retention. */
+
+import type { RestoredSetting, SiteState } from '../../api/backups/site-state.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import type { RestoredSetting, SiteState } from '../../api/site-state.ts';
-import { MAX_RETENTION_MS } from '../../api/trash.ts';
+import { MAX_RETENTION_MS } from '../../api/volumes/trash.ts';
 import { MasterKey } from '../../backup/crypto/master-key.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';

@@ -1,6 +1,7 @@
 /** The handlers for the grants of NBD clients. The data processes enforce the grants. */
-import type { GrantView } from '../../api/access.ts';
+
 import type { AdminHandlers } from '../../api/handlers.ts';
+import type { GrantView } from '../../api/volumes/access.ts';
 import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { NOT_BACKED_UP, type RevocationOptions, saveBackup } from '../../cluster/revocations.ts';

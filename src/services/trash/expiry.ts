@@ -1,5 +1,5 @@
 /** The leader advances the trash clock, and purges the records whose retention has ended. */
-import { onAbort } from '../../api/job.ts';
+import { onAbort } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { Command, Registry, TrashedRecord } from '../../registry/index.ts';

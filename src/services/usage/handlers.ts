@@ -1,6 +1,6 @@
 /** The handlers that measure space. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { type JobControl, startJob } from '../../api/job.ts';
+import { type JobControl, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';

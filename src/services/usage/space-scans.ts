@@ -2,7 +2,7 @@
  * Runs this node's space scans, one at a time. Requests share scans, and pauses limit the time spent scanning, because
  * any reader may send requests in a loop.
  */
-import { type JobControl, onAbort } from '../../api/job.ts';
+import { type JobControl, onAbort } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { ScanProgress } from '../../mapper/index.ts';
 

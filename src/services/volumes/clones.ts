@@ -5,7 +5,7 @@
 import { posix } from 'node:path';
 import type { CloneView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { type JobControl, startJob } from '../../api/job.ts';
+import { type JobControl, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, SECTOR_BYTES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';

@@ -5,7 +5,7 @@
 
 import type { VolumeView } from '../../api/admin.ts';
 import type { Input, Stream } from '../../api/handlers.ts';
-import { type Job, onAbort, startJob } from '../../api/job.ts';
+import { type Job, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { EXPORT_LABEL, incarnationOf, type VolumeRecord } from '../../registry/index.ts';

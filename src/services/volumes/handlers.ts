@@ -2,7 +2,7 @@
 
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { type JobControl, startJob } from '../../api/job.ts';
+import { type JobControl, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';

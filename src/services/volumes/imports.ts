@@ -5,7 +5,7 @@
 
 import type { Output, VolumeView } from '../../api/admin.ts';
 import type { Input, Stream } from '../../api/handlers.ts';
-import { type Job, onAbort, startJob } from '../../api/job.ts';
+import { type Job, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';

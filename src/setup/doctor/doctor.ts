@@ -3,10 +3,10 @@
  * reported as a finding.
  */
 
-import { healthOf } from '../../api/health-client.ts';
-import { currentContext, type LocateContext } from '../../api/locate.ts';
+import { healthOf } from '../../api/client/health.ts';
+import { currentContext, type LocateContext } from '../../api/client/locate.ts';
 import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
-import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
+import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/health/doctor.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGaneti } from './ganeti-checks.ts';
 import { watchGcCycle } from './gc-checks.ts';

@@ -1,6 +1,6 @@
 /** Constructors of findings, one for each severity. */
 import type { ArchipelagoError } from '../../base/index.ts';
-import type { CheckName, Finding } from '../../gateway/cli/doctor.ts';
+import type { CheckName, Finding } from '../../gateway/cli/health/doctor.ts';
 
 const ofSeverity =
   (severity: Finding['severity']) =>

@@ -1,12 +1,12 @@
 /** Checks of a Ganeti host. Ganeti's own `gnt-storage diagnose` tests only that the provider's files exist. */
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { AdminClient, type AdminRequest } from '../../api/client.ts';
+import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, isSystemError, pathExists } from '../../base/index.ts';
 import { loadConfig } from '../../daemon/config.ts';
 import { ALIAS_MARKER, NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
-import { listInPages } from '../../gateway/cli/volume-pages.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
+import { listInPages } from '../../gateway/cli/volumes/pages.ts';
 import { findProviders, GANETI_PATHS, inspectProvider, readSettings } from '../../integrations/ganeti/install.ts';
 import { quoted } from '../../terminal/text.ts';
 import { error, record, sentence, warning } from './findings.ts';

@@ -1,9 +1,9 @@
 /** Presents the health assessment as findings of `doctor`, whose check names and severities scripts rely on. */
 import type { ClusterView } from '../../api/admin.ts';
-import type { HealthFinding } from '../../api/health.ts';
-import { assessHealth } from '../../api/health-assessment.ts';
-import { type HealthCode, isHealthCode } from '../../api/health-codes.ts';
-import type { CheckName, Finding } from '../../gateway/cli/doctor.ts';
+import { assessHealth } from '../../api/health/assessment.ts';
+import { type HealthCode, isHealthCode } from '../../api/health/codes.ts';
+import type { HealthFinding } from '../../api/health/health.ts';
+import type { CheckName, Finding } from '../../gateway/cli/health/doctor.ts';
 import { record } from './findings.ts';
 import { SPACE_IS_KEPT } from './gc-checks.ts';
 import type { Remedies } from './remedies.ts';

@@ -2,7 +2,7 @@
 import type { NodeView } from '../../api/cluster.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { majorityZone } from '../../api/zones.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { record, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 

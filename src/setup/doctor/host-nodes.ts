@@ -1,11 +1,11 @@
 /** Finds the nodes of this host that `doctor` examines, running or not. */
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { dataDirectories, type LocateContext, locate } from '../../api/locate.ts';
+import { dataDirectories, type LocateContext, locate } from '../../api/client/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
 import { nodePaths, wasRemoved } from '../../daemon/layout.ts';
-import type { DoctorOptions } from '../../gateway/cli/doctor.ts';
+import type { DoctorOptions } from '../../gateway/cli/health/doctor.ts';
 
 export interface HostNode {
   readonly socket: string;

@@ -1,9 +1,9 @@
 /** Checks of the running nodes' measurements: clock skew, Raft log latency and open file limits. */
 import type { ClusterView } from '../../api/admin.ts';
 import type { NodeDiagnostics } from '../../api/diagnostics.ts';
-import { checkClocks } from '../../api/health-clock-rules.ts';
+import { checkClocks } from '../../api/health/rules/clock.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { error, record, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 

@@ -2,7 +2,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { ArchipelagoError, isLoopback } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { checkMutualTls } from '../../sockets/certificates.ts';
 import { error, record, remedyOf, sentence, unchecked, warning } from './findings.ts';
 import { AS_NODE_USER } from './node-checks.ts';

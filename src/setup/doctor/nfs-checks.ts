@@ -5,7 +5,7 @@ import { text as readText } from 'node:stream/consumers';
 import { ArchipelagoError, pause } from '../../base/index.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import { NFS_OPTIONS, unsafeOptions } from '../../daemon/nfs-mount.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import type { Mount } from '../../integrations/host-device/mounts.ts';
 import { error, sentence, unchecked, warning } from './findings.ts';
 

@@ -1,11 +1,11 @@
 /** Contacts a node of this host and runs the checks specific to that node. */
 
 import type { ClusterView } from '../../api/admin.ts';
-import { AdminClient, type AdminRequest } from '../../api/client.ts';
+import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { ArchipelagoError, type Clock, isSystemError } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { type HostNode, nodeAt } from './host-nodes.ts';
 import type { Remedies } from './remedies.ts';

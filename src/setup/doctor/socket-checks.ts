@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import type { NodeConfig } from '../../daemon/config.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { closedDirectory, groupId, type SocketAccess } from '../../sockets/unix-socket.ts';
 import { quoted } from '../../terminal/text.ts';
 import { error, octal, warning } from './findings.ts';

@@ -8,7 +8,7 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { CHECK_OPTIONS } from '../../daemon/job/fork.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 import { runJob } from '../../daemon/job/run.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { error, sentence, unchecked } from './findings.ts';
 
 /** Time limits for starting the job, and then for each of its steps. */

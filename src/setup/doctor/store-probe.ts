@@ -11,7 +11,7 @@ import { jobServer } from '../../daemon/job/serve.ts';
 import { nfsMountOf } from '../../daemon/nfs-mount.ts';
 import { radosLocation } from '../../daemon/open-store.ts';
 import { becomeUser, isRoot } from '../../daemon/users.ts';
-import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
 import {
   cephFailure,

@@ -16,7 +16,7 @@ import { lockDirectory } from '../../daemon/lock.ts';
 import { refuseRemoved } from '../../daemon/start-checks.ts';
 import { requireServiceHost } from '../../daemon/systemd.ts';
 import { becomeNodeUser, giveDirectory, isRoot, nodeUser, ROOT, type SystemUser } from '../../daemon/users.ts';
-import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
+import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster/cluster.ts';
 import { runningDaemon } from '../local/daemons.ts';
 import { checkAccess } from './access.ts';
 import { storeOwner } from './access-check/files.ts';

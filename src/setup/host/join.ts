@@ -36,7 +36,7 @@ import { lackingKey } from '../../daemon/shared-key.ts';
 import { refuseRemoved } from '../../daemon/start-checks.ts';
 import { requireServiceHost } from '../../daemon/systemd.ts';
 import { giveDirectory, isRoot, ROOT, type SystemUser } from '../../daemon/users.ts';
-import type { CliOutput, JoinOptions } from '../../gateway/cli/cluster.ts';
+import type { CliOutput, JoinOptions } from '../../gateway/cli/cluster/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkSocketPath, closedDirectory } from '../../sockets/unix-socket.ts';
 import { quoted } from '../../terminal/text.ts';

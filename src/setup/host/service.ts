@@ -3,7 +3,7 @@
  * join` and `node enable`.
  */
 import { chmodSync, existsSync, statSync } from 'node:fs';
-import { AdminClient } from '../../api/client.ts';
+import { AdminClient } from '../../api/client/client.ts';
 import {
   ArchipelagoError,
   type Clock,

@@ -14,7 +14,7 @@ import {
   storeDirectory,
   writeDirectoryFile,
 } from '../../daemon/layout.ts';
-import type { CephOptions } from '../../gateway/cli/cluster.ts';
+import type { CephOptions } from '../../gateway/cli/cluster/cluster.ts';
 import { nextPort, parseListenAddress } from './addresses.ts';
 import { freePorts, ownLoopback } from './ports.ts';
 

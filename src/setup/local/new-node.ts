@@ -4,8 +4,8 @@ import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ArchipelagoError, isLoopback, pathExists, refuseProblem, zoneProblem } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import type { JoinOptions } from '../../gateway/cli/cluster.ts';
-import { type PlacementOptions, placementOf } from '../../gateway/cli/host-setup.ts';
+import type { JoinOptions } from '../../gateway/cli/cluster/cluster.ts';
+import { type PlacementOptions, placementOf } from '../../gateway/cli/cluster/host-setup.ts';
 
 /** Files that an interrupted run may leave: the identity, and temporary files from atomic writes. */
 const LEFTOVER = /^identity\.key|\.\d+\.new$/;

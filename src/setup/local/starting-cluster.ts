@@ -4,7 +4,7 @@
  */
 
 import type { ClusterView } from '../../api/admin.ts';
-import { AdminClient, type AdminRequest } from '../../api/client.ts';
+import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
 import { wasRemoved } from '../../daemon/layout.ts';
 import type { ClusterEnvironment, Daemon, LocalNode } from './daemons.ts';

@@ -1,6 +1,6 @@
 /** The listing of backed-up objects, and the restore of a folder. */
 import { expect, it, vi } from 'vitest';
-import type { ObjectListingRequest } from '../../../src/api/backed-up-objects.ts';
+import type { ObjectListingRequest } from '../../../src/api/backups/backed-up-objects.ts';
 import { listRows } from '../../../src/backup/objects/listing.ts';
 import { StoredObjects } from '../../../src/backup/objects/stored-objects.ts';
 import { parseScope } from '../../../src/backup/site/scope.ts';

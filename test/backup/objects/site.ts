@@ -2,7 +2,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
-import type { AdminClient } from '../../../src/api/client.ts';
+import type { AdminClient } from '../../../src/api/client/client.ts';
 import { backupObjects } from '../../../src/backup/objects/backup.ts';
 import { TRANSFER_PROTOCOL } from '../../../src/backup/objects/protocol.ts';
 import type { ObjectBackupRequest, ObjectRestoreRequest } from '../../../src/backup/objects/requests.ts';

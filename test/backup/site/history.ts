@@ -1,6 +1,6 @@
 /** Writes the runs of one cluster with ascending ids, at any dates. The first two volumes may form a group. */
-import type { AdminClient } from '../../../src/api/client.ts';
-import { listHeaders } from '../../../src/backup/list.ts';
+import type { AdminClient } from '../../../src/api/client/client.ts';
+import { listHeaders } from '../../../src/backup/history/list.ts';
 import type { Header } from '../../../src/backup/manifest.ts';
 import { writeCatalog } from '../../../src/backup/site/catalog.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';

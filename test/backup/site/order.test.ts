@@ -1,6 +1,6 @@
 /** The order of runs and backups under wrong clocks. */
 import { expect, it } from 'vitest';
-import { listBackups } from '../../../src/backup/list.ts';
+import { listBackups } from '../../../src/backup/history/list.ts';
 import { history } from './history.ts';
 import { at, idOf, volume } from './support.ts';
 

@@ -1,6 +1,6 @@
 /** The removal of runs and of their parts. */
 import { expect, it } from 'vitest';
-import { listHeaders } from '../../../src/backup/list.ts';
+import { listHeaders } from '../../../src/backup/history/list.ts';
 import { withRestoreLease } from '../../../src/backup/restore-leases.ts';
 import { partsOf } from '../../../src/backup/site/catalog.ts';
 import { announceRun } from '../../../src/backup/site/inheritance.ts';

@@ -1,6 +1,6 @@
 /** Runs in a target in memory, without a cluster. Times are hours of one day. */
-import type { SiteRestoreRequest } from '../../../src/api/site-backups.ts';
-import type { VolumeDescription } from '../../../src/api/volume-descriptions.ts';
+import type { SiteRestoreRequest } from '../../../src/api/backups/site.ts';
+import type { VolumeDescription } from '../../../src/api/volumes/descriptions.ts';
 import type { Header } from '../../../src/backup/manifest.ts';
 import { type Catalog, writeCatalog } from '../../../src/backup/site/catalog.ts';
 import { contentsOf } from '../../../src/backup/site/contents.ts';

@@ -1,6 +1,6 @@
 /** The users of one account can exceed both an admin request and a registry command. */
 import { expect, test, vi } from 'vitest';
-import { MAX_SITE_BATCH } from '../../../src/api/site-state.ts';
+import { MAX_SITE_BATCH } from '../../../src/api/backups/site-state.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { hashGeneratedKey } from '../../../src/objects/auth/keys.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';

@@ -1,6 +1,6 @@
 /** `latest:VOLUME` and groups, in a target that several clusters and tenants share. */
 import { expect, it } from 'vitest';
-import type { AdminClient } from '../../../src/api/client.ts';
+import type { AdminClient } from '../../../src/api/client/client.ts';
 import { encodeManifest, type Header, readHeader } from '../../../src/backup/manifest.ts';
 import { describeBackup } from '../../../src/backup/volumes/items.ts';
 import { selectBackup, selectGroup } from '../../../src/backup/volumes/selection.ts';

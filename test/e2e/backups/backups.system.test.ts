@@ -2,11 +2,11 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
-import { releaseBases } from '../../../src/backup/bases.ts';
-import { createBackup } from '../../../src/backup/create.ts';
-import { listBackups } from '../../../src/backup/list.ts';
+import { releaseBases } from '../../../src/backup/create/bases.ts';
+import { createBackup } from '../../../src/backup/create/create.ts';
+import { listBackups } from '../../../src/backup/history/list.ts';
 import { encodeManifest, readManifest } from '../../../src/backup/manifest.ts';
-import { removeBackups } from '../../../src/backup/remove.ts';
+import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { withTarget } from '../../../src/backup/target/target.ts';
 import { expectTargetContract } from '../../contract/backup-target.ts';

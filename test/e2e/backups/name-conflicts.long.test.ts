@@ -1,6 +1,6 @@
 /** Site restores in which several volumes, tenants or restores compete for one name. */
 import { expect } from 'vitest';
-import { createBackup } from '../../../src/backup/create.ts';
+import { createBackup } from '../../../src/backup/create/create.ts';
 import { encodeManifest, readManifest } from '../../../src/backup/manifest.ts';
 import { createSiteBackup } from '../../../src/backup/site/create.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';

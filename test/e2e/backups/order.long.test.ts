@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
-import { createBackup } from '../../../src/backup/create.ts';
+import { createBackup } from '../../../src/backup/create/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { createSiteBackup } from '../../../src/backup/site/create.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';

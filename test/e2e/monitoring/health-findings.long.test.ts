@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { type FileService, serveObjects } from '../../../chaos/process/file-service.ts';
-import { AdminClient } from '../../../src/api/client.ts';
-import type { HealthView } from '../../../src/api/health.ts';
-import { HEALTH_CODES } from '../../../src/api/health-codes.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
+import { HEALTH_CODES } from '../../../src/api/health/codes.ts';
+import type { HealthView } from '../../../src/api/health/health.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { cli } from '../../gateway/cli/run.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.ts';

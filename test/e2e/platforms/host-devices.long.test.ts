@@ -13,8 +13,8 @@ import {
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { VolumeInfoView, VolumeView } from '../../../src/api/admin.ts';
-import type { AdminRequest } from '../../../src/api/client.ts';
-import { AdminClient } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { format } from '../../../src/integrations/host-device/formatting.ts';
 import { type MappedDevice, openHostDevices } from '../../../src/integrations/host-device/host-devices.ts';

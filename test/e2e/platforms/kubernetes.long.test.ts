@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, vi } from 'vitest';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { ACCESS_MODE, type ContentSource, type VolumeCapability } from '../../../src/integrations/csi/messages.ts';
 import { PREPARING } from '../../../src/integrations/csi/readers.ts';

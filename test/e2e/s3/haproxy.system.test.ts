@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { indexOwner } from '../../../chaos/process/file-service.ts';
-import type { TopView } from '../../../src/gateway/cli/top-view.ts';
+import type { TopView } from '../../../src/gateway/cli/top/view.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { HAPROXY_TOOLS, startBalancedCluster } from '../support/haproxy.ts';

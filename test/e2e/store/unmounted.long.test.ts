@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:f
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { startGluster } from '../../../chaos/process/gluster.ts';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';

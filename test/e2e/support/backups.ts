@@ -1,8 +1,8 @@
 /** Runs the backup engine in the test's process against a real node, which saves the start of the CLI. */
 import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
-import type { AdminClient } from '../../../src/api/client.ts';
-import { createBackup } from '../../../src/backup/create.ts';
+import type { AdminClient } from '../../../src/api/client/client.ts';
+import { createBackup } from '../../../src/backup/create/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts';
 import { plainTarget, type Target } from '../../../src/backup/target/target.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { SERVICES } from '../../../src/integrations/csi/messages.ts';
 import type { Message } from '../../../src/integrations/csi/protobuf.ts';

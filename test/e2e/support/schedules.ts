@@ -1,4 +1,4 @@
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { eventually } from './wait.ts';
 
 /** Waits until a schedule has no unfinished run, also across an election, and returns its last run. */

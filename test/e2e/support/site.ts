@@ -1,7 +1,7 @@
 /** A cluster of one node with the commands for site backups. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { SiteBackup, SiteRestore } from '../../../src/api/site-backups.ts';
+import type { SiteBackup, SiteRestore } from '../../../src/api/backups/site.ts';
 import { temporaryDirectory } from '../../backup/support.ts';
 import { backupsAt } from './backups.ts';
 import { startCluster } from './cluster.ts';

@@ -1,7 +1,7 @@
 /** Nodes of this version and of the previous release share the runs of one schedule. */
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
-import { listHeaders } from '../../../src/backup/list.ts';
+import { listHeaders } from '../../../src/backup/history/list.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';

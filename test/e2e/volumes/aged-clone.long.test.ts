@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
 import { requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
-import type { UsageView } from '../../../src/api/usage.ts';
+import type { UsageView } from '../../../src/api/volumes/usage.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';

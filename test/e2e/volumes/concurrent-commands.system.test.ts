@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { forEachBounded, Prng, pause } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';

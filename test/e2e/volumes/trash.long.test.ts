@@ -4,7 +4,7 @@ import { statfsSync } from 'node:fs';
 import { expect } from 'vitest';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
 import type { EventView } from '../../../src/api/admin.ts';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { expectBytes } from '../../contract/store-support.ts';

@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { CephCluster } from '../../../chaos/ceph/cluster.ts';
 import { filesBelow } from '../../../chaos/process/store-files.ts';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../../src/api/admin.ts';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { osdStoredBytes, sharedCeph } from '../support/ceph.ts';

@@ -2,7 +2,7 @@
 import { request } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';
 import type { AdminHandlers, RequestContext } from '../../../src/api/handlers.ts';
-import { startJob } from '../../../src/api/job.ts';
+import { startJob } from '../../../src/api/jobs/job.ts';
 import { silentLog } from '../../../src/base/index.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';

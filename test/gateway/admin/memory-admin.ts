@@ -6,7 +6,7 @@ import { type LocalAdmin, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { ClusterView, Contract, OperationId, Output, VolumeView } from '../../../src/api/admin.ts';
 import { valuesOf } from '../../../src/api/filters.ts';
 import type { AdminHandlers, Input, RequestContext, Stream } from '../../../src/api/handlers.ts';
-import { onAbort, startJob } from '../../../src/api/job.ts';
+import { onAbort, startJob } from '../../../src/api/jobs/job.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { ROUTES } from '../../../src/gateway/admin/routes.ts';
 import { NO_INDEX_REPORT } from '../../../src/objects/index.ts';

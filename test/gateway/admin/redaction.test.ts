@@ -1,7 +1,7 @@
 /** Redaction by itself and on every route. `test/e2e/admin/roles.long.test.ts` has a real cluster. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { MessageSource } from '../../../src/api/events.ts';
-import { startJob } from '../../../src/api/job.ts';
+import { startJob } from '../../../src/api/jobs/job.ts';
 import { ArchipelagoError, abbreviate } from '../../../src/base/index.ts';
 import { createRedact } from '../../../src/gateway/admin/redaction.ts';
 import { ROUTES } from '../../../src/gateway/admin/routes.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { OPERATIONS } from '../../../src/api/admin.ts';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { waitFor } from '../../support/wait.ts';

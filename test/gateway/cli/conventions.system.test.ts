@@ -1,6 +1,6 @@
 /** What commands have in common: repeated options, several names, labels and aliases. The CLI runs in this process. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { startJob } from '../../../src/api/job.ts';
+import { startJob } from '../../../src/api/jobs/job.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { makeProgram, runCli } from '../../../src/gateway/cli/program.ts';

@@ -1,7 +1,7 @@
 /** What the overview says: the health sentence, the summary behind it, and the formats of figures. */
 import { describe, expect, it } from 'vitest';
 import type { NodeView, SummaryView } from '../../../src/api/admin.ts';
-import type { HealthFinding, HealthView } from '../../../src/api/health.ts';
+import type { HealthFinding, HealthView } from '../../../src/api/health/health.ts';
 import * as format from '../../../src/gateway/dashboard/web/format.ts';
 import {
   type HealthInput,

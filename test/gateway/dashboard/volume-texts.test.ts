@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parseSize } from '../../../src/api/quantities.ts';
+import { parseSize } from '../../../src/api/text/quantities.ts';
 import { exactSize } from '../../../src/gateway/dashboard/web/format.ts';
 import { labelChanges, labelLines, parseLabels, shellWord } from '../../../src/gateway/dashboard/web/texts.ts';
 

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { nextNumber } from '../../../src/objects/core/versions.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
-import { INCARNATION_RANGE } from '../../../src/registry/recovery.ts';
+import { INCARNATION_RANGE } from '../../../src/registry/recovery/recovery.ts';
 import { newSession, type Session, type VersionRow } from './session.ts';
 import { BOX, newSharers } from './sharers.ts';
 

@@ -1,7 +1,7 @@
 /** The CSI controller service over gRPC, against a real daemon. */
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { block, type Driver, fileSystem, MIB, MODE, range, serveDriver, shareDriver } from './driver.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { onAbort, startJob } from '../../../src/api/job.ts';
+import { onAbort, startJob } from '../../../src/api/jobs/job.ts';
 import { installProvider } from '../../../src/integrations/ganeti/install.ts';
 import { runToEnd } from '../../e2e/support/processes.ts';
 import { serve } from '../../gateway/admin/serve.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import type { HostDevices } from '../../../src/integrations/host-device/host-devices.ts';
 import { releaseMapped } from '../../../src/integrations/host-device/mounted-volumes.ts';
 

@@ -1,7 +1,7 @@
 /** Scoped GC cycles over real maps. The fixture compares each deletion with a scan of all records. */
 import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../src/base/index.ts';
-import { MAX_REMOVALS } from '../../../src/registry/removals.ts';
+import { MAX_REMOVALS } from '../../../src/registry/gc/removals.ts';
 import { NOON } from '../../registry/harness.ts';
 import { aged, partial } from '../core/support.ts';
 import { ScopedFixture } from './scoped-fixture.ts';

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { backupSnapshotName, LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { takeSnapshot } from '../../../src/services/volumes/handlers.ts';
 

@@ -1,6 +1,6 @@
 /** A check lists the manifests that reach more than their writers may read. */
 import { expect, it } from 'vitest';
-import { describeSuspects } from '../../../src/gateway/cli/suspect-manifests.ts';
+import { describeSuspects } from '../../../src/gateway/cli/objects/suspect-manifests.ts';
 import { encodeManifest, md5Of } from '../../../src/objects/core/manifests.ts';
 import { CONTAINER } from '../owner-cluster.ts';
 import { DamagedIndex } from './damaged-index.ts';

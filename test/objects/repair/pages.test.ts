@@ -1,7 +1,7 @@
 /** Checks and repairs of an object index that has lost pages. */
 
 import { expect, it } from 'vitest';
-import { startJob } from '../../../src/api/job.ts';
+import { startJob } from '../../../src/api/jobs/job.ts';
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
 import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { longOnly } from '../../support/long-only.ts';

@@ -5,7 +5,7 @@ import { BLOCK_BYTES, zeroPiece } from '../../../src/objects/core/pieces.ts';
 import { objectEntry } from '../../../src/objects/object-codec.ts';
 import type { ScrubOptions } from '../../../src/objects/scrub/scrub.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
-import { SCRUB_START, type ScrubProgress } from '../../../src/registry/scrub.ts';
+import { SCRUB_START, type ScrubProgress } from '../../../src/registry/health/scrub.ts';
 import { keyOf, MIB, StoreFixture } from './store.ts';
 
 const SHARED = Buffer.alloc(64 << 10, 'shared');

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { planAdoption } from '../../../src/recovery/registry-backup/adoption-plan.ts';
 import type { Registry } from '../../../src/registry/index.ts';
-import { INCARNATION_RANGE } from '../../../src/registry/recovery.ts';
+import { INCARNATION_RANGE } from '../../../src/registry/recovery/recovery.ts';
 import { epoch, id, RegistryHarness } from '../../registry/harness.ts';
 
 /** Returns a registry with volumes 1 to `count`. */

@@ -2,7 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { REVOCATION_MS } from '../../../src/objects/auth/authentication.ts';
-import { USERS_LOST_LABEL } from '../../../src/recovery/lost-users.ts';
+import { USERS_LOST_LABEL } from '../../../src/recovery/adoption/lost-users.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { ACCOUNT_LABEL } from '../../../src/registry/index.ts';
 import type { Request, RequestHeaders } from '../../gateway/swift/client.ts';

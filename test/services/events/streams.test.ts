@@ -1,8 +1,8 @@
 /** The streams of one node: roles, feeds, limits, the loss of the quorum, and their form on the wire. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
+import { type FollowedMessage, followEvents } from '../../../src/api/client/follow-events.ts';
 import type { EventView } from '../../../src/api/events.ts';
-import { type FollowedMessage, followEvents } from '../../../src/api/follow-events.ts';
 import type { AdminHandlers } from '../../../src/api/handlers.ts';
 import { type Principal, SOCKET_CLIENT } from '../../../src/api/roles.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { countGarbage } from '../../../chaos/sim/model/operations/idling.ts';
 import { flush, read, write } from '../../../chaos/sim/ownership/io.ts';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { TOMBSTONE_MS } from '../../../src/objects/index/tombstones.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { longOnly } from '../../support/long-only.ts';

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { type JobControl, onAbort, startJob } from '../../../src/api/job.ts';
+import { type JobControl, onAbort, startJob } from '../../../src/api/jobs/job.ts';
 import { type Role, SOCKET_CLIENT } from '../../../src/api/roles.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import { SharedWork, type WorkControl } from '../../../src/daemon/shared-work.ts';

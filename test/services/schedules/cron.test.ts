@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { describeInterval, describeSpan } from '../../../src/api/schedule-text.ts';
+import { describeInterval, describeSpan } from '../../../src/api/text/schedules.ts';
 import type { Schedule } from '../../../src/registry/index.ts';
 import { checkCron, dueMs, nextMatchMs, nextStartOf, overdueMs } from '../../../src/services/schedules/cron.ts';
 import { forecastOf } from '../../../src/services/schedules/forecast.ts';

@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { ArchipelagoError, FEATURES } from '../../../src/base/index.ts';
 import { DOUBT_LABEL, GROUP_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
 

@@ -1,8 +1,8 @@
 /** The damage that only the findings of a scrub show. `healed-blocks.system.test.ts` covers the damage record. */
 import { expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { NO_SCRUB, SCRUB_START } from '../../../src/registry/health/scrub.ts';
 import type { DamageEntry, VolumeRecord } from '../../../src/registry/index.ts';
-import { NO_SCRUB, SCRUB_START } from '../../../src/registry/scrub.ts';
 import { snapshotDamage } from '../../../src/services/scrub/snapshot-damage.ts';
 
 const day = (number: number) => `2026-01-0${number}T00:00:00.000Z`;

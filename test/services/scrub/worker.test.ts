@@ -3,13 +3,13 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
-import { onAbort } from '../../../src/api/job.ts';
+import { onAbort } from '../../../src/api/jobs/job.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import type { NodeConfig } from '../../../src/daemon/config.ts';
 import type { RunJob } from '../../../src/daemon/job/run.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
+import { SCRUB_START, type ScrubProgress } from '../../../src/registry/health/scrub.ts';
 import type { Command } from '../../../src/registry/index.ts';
-import { SCRUB_START, type ScrubProgress } from '../../../src/registry/scrub.ts';
 import { scrubMetrics } from '../../../src/services/scrub/metrics.ts';
 import { ScrubWorker } from '../../../src/services/scrub/worker.ts';
 import { RegistryHarness } from '../../registry/harness.ts';

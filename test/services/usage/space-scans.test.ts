@@ -1,7 +1,7 @@
 /** How requests share space scans, how pauses limit a loop of requests, and how accurate an earlier scan still is. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { startJob } from '../../../src/api/job.ts';
+import { startJob } from '../../../src/api/jobs/job.ts';
 import { nextTurn } from '../../../src/base/index.ts';
 import { type RunScan, type ScanRequest, SpaceScans } from '../../../src/services/usage/space-scans.ts';
 import { UsageViews } from '../../../src/services/usage/views.ts';

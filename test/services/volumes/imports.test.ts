@@ -1,6 +1,6 @@
 /** Imports through the real server and handlers, where the connection closes at each stage. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { AdminClient } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { type Served, serve } from '../../gateway/admin/serve.ts';
 import { waitFor } from '../../support/wait.ts';

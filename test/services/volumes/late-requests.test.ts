@@ -1,7 +1,7 @@
 /** Requests that are delivered late or twice have no effect. */
 import { describe, expect, test } from 'vitest';
 import { localAdmin } from '../../../chaos/sim/local-admin.ts';
-import type { AdminRequest } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { NODE_METHODS } from '../../../src/cluster/protocol.ts';
 import { MIB } from '../../registry/harness.ts';
 import { DISK, newSlowCluster, type SlowCluster } from '../slow-cluster.ts';

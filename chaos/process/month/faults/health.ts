@@ -1,6 +1,7 @@
 /** Checks that health names each fault, reports nothing that the fault does not explain, and clears after it. */
-import type { HealthFinding } from '../../../../src/api/health.ts';
-import type { HealthCode } from '../../../../src/api/health-codes.ts';
+
+import type { HealthCode } from '../../../../src/api/health/codes.ts';
+import type { HealthFinding } from '../../../../src/api/health/health.ts';
 import { retryUntil } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/daemon/clock.ts';
 import { sleepUntilAborted } from '../../wait.ts';

@@ -1,5 +1,5 @@
 /** The small disks. Most exist all month; the others are replaced at a steady rate, the oldest first. */
-import type { AdminRequest } from '../../../../src/api/client.ts';
+import type { AdminRequest } from '../../../../src/api/client/client.ts';
 import { forEachBounded, type Prng } from '../../../../src/base/index.ts';
 import { Content } from '../../lifecycle/content.ts';
 import { pick } from '../../lifecycle/random.ts';

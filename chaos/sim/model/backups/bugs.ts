@@ -1,9 +1,9 @@
 /** Mistakes in backups and restores that their model scenario must find. */
-import { SizeChecker } from '../../../../src/backup/chunk-sizes.ts';
+import { SizeChecker } from '../../../../src/backup/chunks/sizes.ts';
+import { BackupWriter } from '../../../../src/backup/create/writer.ts';
 import { PreviousParts } from '../../../../src/backup/objects/previous.ts';
-import { Pruner } from '../../../../src/backup/pruner.ts';
+import { Pruner } from '../../../../src/backup/prune/pruner.ts';
 import { HiddenVolume } from '../../../../src/backup/volumes/hidden-volume.ts';
-import { BackupWriter } from '../../../../src/backup/writer.ts';
 import { BackupSweeper } from '../../../../src/services/backups/sweeper.ts';
 import { type ModelBug, replace } from '../planting.ts';
 

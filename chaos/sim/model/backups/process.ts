@@ -3,7 +3,7 @@
  * be suspended or killed before any request.
  */
 import type { Output } from '../../../../src/api/admin.ts';
-import type { AdminClient, AdminStream } from '../../../../src/api/client.ts';
+import type { AdminClient, AdminStream } from '../../../../src/api/client/client.ts';
 import type { Stream } from '../../../../src/api/handlers.ts';
 import { SOCKET_CLIENT } from '../../../../src/api/roles.ts';
 import type { ObjectContext } from '../../../../src/backup/objects/transfer.ts';

@@ -3,12 +3,12 @@
  * of the backups from the order in which the target has received them.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { SiteRestoreRequest } from '../../../../src/api/site-backups.ts';
+import type { SiteRestoreRequest } from '../../../../src/api/backups/site.ts';
+import { runIdOf, Timeline } from '../../../../src/backup/history/timeline.ts';
 import type { Header } from '../../../../src/backup/manifest.ts';
 import { contentsOf } from '../../../../src/backup/site/contents.ts';
 import { listRuns } from '../../../../src/backup/site/runs.ts';
 import { chooseSource } from '../../../../src/backup/site/source.ts';
-import { runIdOf, Timeline } from '../../../../src/backup/timeline.ts';
 import { selectBackup } from '../../../../src/backup/volumes/selection.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { nextTurn } from '../../turns.ts';

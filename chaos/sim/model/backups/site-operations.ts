@@ -1,6 +1,6 @@
 /** Backups of the whole site, their restore on a new cluster, and the restore of one object in place. */
 import { isDeepStrictEqual } from 'node:util';
-import type { SiteRestore, SiteRestoreRequest } from '../../../../src/api/site-backups.ts';
+import type { SiteRestore, SiteRestoreRequest } from '../../../../src/api/backups/site.ts';
 import { createSiteBackup } from '../../../../src/backup/site/create.ts';
 import { restoreSite } from '../../../../src/backup/site/restore.ts';
 import { CONTAINER, checkDisk, checkObject, labelsOf, OBJECT_NAMES } from '../checks.ts';

@@ -1,11 +1,11 @@
 /** Backups of single disks, their restores and removals, and the checks of the target. */
-import { releaseBases } from '../../../../src/backup/bases.ts';
-import { createBackup } from '../../../../src/backup/create.ts';
-import { listBackups } from '../../../../src/backup/list.ts';
+import { releaseBases } from '../../../../src/backup/create/bases.ts';
+import { createBackup } from '../../../../src/backup/create/create.ts';
+import { listBackups } from '../../../../src/backup/history/list.ts';
 import { readManifest } from '../../../../src/backup/manifest.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { removeWithParts } from '../../../../src/backup/site/retention.ts';
-import { verifyBackups } from '../../../../src/backup/verify.ts';
+import { verifyBackups } from '../../../../src/backup/verify/verify.ts';
 import { ZEROS } from '../cells.ts';
 import { checkDisk, isInternal } from '../checks.ts';
 import { OPERATIONS } from '../operations/index.ts';

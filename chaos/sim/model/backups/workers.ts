@@ -1,5 +1,5 @@
 /** Runs the tasks of scheduled backups in simulated processes. The leader, its pool and the hosts are the real ones. */
-import type { AdminClient } from '../../../../src/api/client.ts';
+import type { AdminClient } from '../../../../src/api/client/client.ts';
 import { ArchipelagoError, type VolumeId } from '../../../../src/base/index.ts';
 import type { Handlers } from '../../../../src/rpc/index.ts';
 import { BackupProcesses } from '../../../../src/services/backups/processes.ts';

@@ -2,7 +2,7 @@
 
 import type { AdoptionView } from '../../../../src/api/admin.ts';
 import type { AdminHandlers, Input } from '../../../../src/api/handlers.ts';
-import { startJob } from '../../../../src/api/job.ts';
+import { startJob } from '../../../../src/api/jobs/job.ts';
 import { ArchipelagoError, type Log, silentLog, type VolumeId } from '../../../../src/base/index.ts';
 import type { ClusterLinks } from '../../../../src/cluster/cluster-links.ts';
 import { NodeLiveness } from '../../../../src/cluster/leases/liveness.ts';

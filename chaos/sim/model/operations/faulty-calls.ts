@@ -2,7 +2,7 @@
 import { ArchipelagoError, supports } from '../../../../src/base/index.ts';
 import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import { VolumeChange } from '../../../../src/services/volumes/volume-change.ts';
-import { GROUP_TIMEOUT_MS } from '../../../../src/volume/group-members.ts';
+import { GROUP_TIMEOUT_MS } from '../../../../src/volume/snapshots/group-members.ts';
 import { BLOCK_BYTES, MAX_BLOCKS } from '../cells.ts';
 import type { Cluster, NodeCall } from '../cluster/cluster.ts';
 import type { Disk } from '../model.ts';

@@ -9,7 +9,7 @@ import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/in
 import { Disconnects } from '../../../../src/services/nbd-clients/disconnects.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
-import { sealLogs } from '../../../../src/volume/seals.ts';
+import { sealLogs } from '../../../../src/volume/ownership/seals.ts';
 import type { MergePolicy, MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';

@@ -1,7 +1,7 @@
 /** `archipelago backup create --all`. */
 
+import type { SiteBackup, SiteBackupRequest } from '../../../api/backups/site.ts';
 import { MAX_PARALLEL } from '../../../api/schedules.ts';
-import type { SiteBackup, SiteBackupRequest } from '../../../api/site-backups.ts';
 import { ArchipelagoError, plural } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
 import { warn } from '../../../terminal/output.ts';

@@ -1,6 +1,6 @@
 /** `archipelago backup init` and `backup change-key`. */
 import { Option } from 'commander';
-import type { InitializedTarget } from '../../../api/backup-targets.ts';
+import type { InitializedTarget } from '../../../api/backups/targets.ts';
 import { warn } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';

@@ -1,15 +1,19 @@
 /** `archipelago backup ls object:PATH`. */
 import { Option } from 'commander';
-import { parseArgument } from '../../../api/arguments.ts';
-import { type BackedUpEntry, MAX_LISTED_ENTRIES, type ObjectListingRequest } from '../../../api/backed-up-objects.ts';
-import { parseCount } from '../../../api/quantities.ts';
+import {
+  type BackedUpEntry,
+  MAX_LISTED_ENTRIES,
+  type ObjectListingRequest,
+} from '../../../api/backups/backed-up-objects.ts';
+import { parseArgument } from '../../../api/text/arguments.ts';
+import { parseCount } from '../../../api/text/quantities.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { type Result, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { formatTime } from '../../../terminal/times.ts';
-import { parseTime } from '../durations.ts';
 import type { CommandContext } from '../leaf.ts';
+import { parseTime } from '../options/durations.ts';
 import type { FromOptions } from './options.ts';
 import { runOnTarget } from './runner.ts';
 

@@ -1,6 +1,6 @@
 /** `archipelago backup ls`. */
 
-import type { BackupView } from '../../../api/backup-views.ts';
+import type { BackupView } from '../../../api/backups/views.ts';
 import { damageWarnings } from '../../../backup/source-damage.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';

@@ -1,11 +1,11 @@
 /** The options with which every backup command selects and accesses its target. */
 import { Option } from 'commander';
-import { parseArgument } from '../../../api/arguments.ts';
-import type { TargetAccess } from '../../../api/backups.ts';
-import { isValidLimit, LIMIT_RANGES } from '../../../api/io-limits.ts';
-import { isNoLimit, parseBandwidth } from '../../../api/quantities.ts';
+import type { TargetAccess } from '../../../api/backups/backups.ts';
+import { parseArgument } from '../../../api/text/arguments.ts';
+import { isNoLimit, parseBandwidth } from '../../../api/text/quantities.ts';
+import { isValidLimit, LIMIT_RANGES } from '../../../api/volumes/io-limits.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
-import { parseTime } from '../durations.ts';
+import { parseTime } from '../options/durations.ts';
 
 export const EXAMPLE_ID = '5f3a9c2e81d04b67';
 /** Precedes the path of an account, a bucket, a folder or an object. */

@@ -1,12 +1,12 @@
 /** `archipelago backup rm` and `backup prune`. */
 
-import type { BackupRemoval } from '../../../api/backup-views.ts';
+import type { BackupRemoval } from '../../../api/backups/views.ts';
 import { plural } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
 import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
-import { progressOption } from '../transfer-commands.ts';
+import { progressOption } from '../transfer/commands.ts';
 import { EXAMPLE_ID, type FromOptions, targetOptions } from './options.ts';
 import { runOnTarget } from './runner.ts';
 

@@ -1,14 +1,14 @@
 /** `archipelago backup restore`. */
 import { Option } from 'commander';
-import type { RestoredVolume } from '../../../api/restore-views.ts';
+import type { RestoredVolume } from '../../../api/backups/restore-views.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
+import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
-import { progressOption } from '../transfer-commands.ts';
-import { warnOfUnknownAccounts } from '../unknown-accounts.ts';
-import { checkedName, forceNameOption } from '../volume-names.ts';
+import { checkedName, forceNameOption } from '../options/volume-names.ts';
+import { progressOption } from '../transfer/commands.ts';
 import { asOfOption, bandwidthOption, EXAMPLE_ID, targetOptions } from './options.ts';
 import { isSiteRestore, runSiteRestore, type SiteRestoreOptions, siteRestoreOptions } from './restore-site.ts';
 import { runOnTarget } from './runner.ts';

@@ -1,6 +1,6 @@
 /** Runs an operation on a backup target in this process, or with ARCHIPELAGO_URL on the node. */
 import { OPERATIONS, type OperationId } from '../../../api/admin.ts';
-import { currentContext, isRemote } from '../../../api/locate.ts';
+import { currentContext, isRemote } from '../../../api/client/locate.ts';
 import { relaxGarbageCollection } from '../../../backup/buffers.ts';
 import { jobOf, type OperationName, operationOf, type RequestOf, type ResultOf } from '../../../backup/operations.ts';
 import { trackProgress } from '../../../backup/progress.ts';
@@ -8,7 +8,7 @@ import { warn } from '../../../terminal/output.ts';
 import { withJobProgress } from '../jobs.ts';
 import type { CommandContext } from '../leaf.ts';
 import { interruptible, progressOf } from '../progress.ts';
-import { progressForm } from '../transfer-commands.ts';
+import { progressForm } from '../transfer/commands.ts';
 import { accessOf, type TargetFlags } from './options.ts';
 
 const LONG_TRANSFER_BYTES = 16 * 1024 ** 2;

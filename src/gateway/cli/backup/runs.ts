@@ -1,5 +1,5 @@
 /** `archipelago backup runs`. */
-import type { RunView } from '../../../api/site-backups.ts';
+import type { RunView } from '../../../api/backups/site.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import type { LeafCommand } from '../leaf.ts';

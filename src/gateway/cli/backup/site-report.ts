@@ -1,6 +1,6 @@
 /** The plan or the result of a site restore, as text. */
-import type { ObjectProblems, ObjectRestore } from '../../../api/object-backups.ts';
-import type { SiteRestore } from '../../../api/site-backups.ts';
+import type { ObjectProblems, ObjectRestore } from '../../../api/backups/objects.ts';
+import type { SiteRestore } from '../../../api/backups/site.ts';
 import { plural } from '../../../base/index.ts';
 import { table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';

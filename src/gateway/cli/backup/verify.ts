@@ -1,12 +1,12 @@
 /** `archipelago backup verify`. */
 
-import type { BackupVerification } from '../../../api/backup-views.ts';
+import type { BackupVerification } from '../../../api/backups/views.ts';
 import { plural } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { LeafCommand } from '../leaf.ts';
-import { progressOption } from '../transfer-commands.ts';
+import { progressOption } from '../transfer/commands.ts';
 import { asOfOption, bandwidthOption, EXAMPLE_ID, type FromOptions, targetOptions } from './options.ts';
 import { runOnTarget } from './runner.ts';
 

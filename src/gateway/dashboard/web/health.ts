@@ -1,8 +1,8 @@
 /** Puts the health assessment into words, and withholds one that may be out of date. It needs no browser. */
 
 import type { ClusterView } from '../../../api/admin.ts';
-import { type HealthFinding, type HealthView, votersOf } from '../../../api/health.ts';
-import { HEALTH_CODES, isHealthCode } from '../../../api/health-codes.ts';
+import { HEALTH_CODES, isHealthCode } from '../../../api/health/codes.ts';
+import { type HealthFinding, type HealthView, votersOf } from '../../../api/health/health.ts';
 import { plural } from './format.ts';
 
 export interface HealthInput {

@@ -1,8 +1,8 @@
 /** The health that all pages show. It arrives with the cluster status, and expires unless the node renews it. */
 import { computed, effect, signal } from '@preact/signals';
-import type { AdminRequest } from '../../../api/client.ts';
-import type { HealthView } from '../../../api/health.ts';
-import { healthOf } from '../../../api/health-client.ts';
+import type { AdminRequest } from '../../../api/client/client.ts';
+import { healthOf } from '../../../api/client/health.ts';
+import type { HealthView } from '../../../api/health/health.ts';
 import { api } from './api.ts';
 import { nowMs, setTimer } from './clock.ts';
 import { summarizeHealth } from './health.ts';

@@ -1,6 +1,6 @@
 /** The volumes and snapshots of a cluster, with the handles that they had before a restore. */
-import type { AdminRequest } from '../../../api/client.ts';
-import type { VolumeDescription } from '../../../api/volume-descriptions.ts';
+import type { AdminRequest } from '../../../api/client/client.ts';
+import type { VolumeDescription } from '../../../api/volumes/descriptions.ts';
 import { list } from '../lists.ts';
 import { volumeIdOf } from '../volume-ids.ts';
 

@@ -1,5 +1,5 @@
 /** Decides which backups of volumes a run removes. */
-import type { BackupView } from '../../../api/backup-views.ts';
+import type { BackupView } from '../../../api/backups/views.ts';
 import { completeGroups, hasGoodData } from '../../../backup/groups.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';

@@ -1,5 +1,5 @@
 /** The process of a backup worker. Its tasks share one connection pool, one rate limit and one chunk index. */
-import { ChunkIndex } from '../../../backup/chunk-index.ts';
+import { ChunkIndex } from '../../../backup/chunks/chunk-index.ts';
 import { hasCode } from '../../../backup/target/errors.ts';
 import { ArchipelagoError, CoalescedRuns } from '../../../base/index.ts';
 import type { BackupTask, TaskOutcome } from '../../../cluster/backup-worker-methods.ts';

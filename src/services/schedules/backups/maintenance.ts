@@ -1,15 +1,15 @@
 /** Verifies a target and applies a schedule's retention, in this order: the last good backup must stay. */
 import type { TargetContext } from '../../../backup/context.ts';
-import { summarizeDamage } from '../../../backup/findings.ts';
 import { hasGoodData } from '../../../backup/groups.ts';
-import { listHeaders } from '../../../backup/list.ts';
+import { listHeaders } from '../../../backup/history/list.ts';
+import { isVolumeBackup, type Timeline } from '../../../backup/history/timeline.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { readIfIntact } from '../../../backup/site/catalog.ts';
 import { findNeededBackups } from '../../../backup/site/kept-runs.ts';
 import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention.ts';
 import { runsOf } from '../../../backup/site/runs.ts';
-import { isVolumeBackup, type Timeline } from '../../../backup/timeline.ts';
-import { verifyBackups } from '../../../backup/verify.ts';
+import { summarizeDamage } from '../../../backup/verify/findings.ts';
+import { verifyBackups } from '../../../backup/verify/verify.ts';
 import { ArchipelagoError, plural } from '../../../base/index.ts';
 import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';

@@ -1,6 +1,6 @@
 /** The leader's side of a run's backup workers: it starts them, assigns tasks, and replaces the workers that fail. */
 import { randomBytes } from 'node:crypto';
-import { onAbort } from '../../../api/job.ts';
+import { onAbort } from '../../../api/jobs/job.ts';
 import { ArchipelagoError, retryUntil, supports } from '../../../base/index.ts';
 import {
   type BackupTask,

@@ -1,11 +1,11 @@
 /** The tasks of a backup worker. Each manifest names its schedule and run, so the target records what is done. */
-import { targetKeyOf } from '../../../backup/bases.ts';
-import { backUpGroup } from '../../../backup/batch.ts';
+import { targetKeyOf } from '../../../backup/create/bases.ts';
+import { backUpGroup } from '../../../backup/create/batch.ts';
 import { completeGroups } from '../../../backup/groups.ts';
-import { listHeaders } from '../../../backup/list.ts';
+import { listHeaders } from '../../../backup/history/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
-import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify.ts';
+import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { vi } from 'vitest';
 import type { PrepareDirectory } from '../../../../chaos/process/cluster.ts';
-import type { HealthCode, Severity } from '../../../../src/api/health-codes.ts';
+import type { HealthCode, Severity } from '../../../../src/api/health/codes.ts';
 import type { Cluster } from '../cluster.ts';
 import { atTestEnd, run, runToEnd } from '../processes.ts';
 

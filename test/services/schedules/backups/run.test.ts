@@ -1,7 +1,7 @@
 /** Backup runs on simulated nodes. Everything is production code, except for the processes of the workers. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../../chaos/sim/model/cluster/cluster.ts';
-import type { AdminRequest } from '../../../../src/api/client.ts';
+import type { AdminRequest } from '../../../../src/api/client/client.ts';
 import { ArchipelagoError, type ErrorCode, pause } from '../../../../src/base/index.ts';
 import type { BackupTask } from '../../../../src/cluster/backup-worker-methods.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';

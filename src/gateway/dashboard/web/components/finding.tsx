@@ -1,7 +1,8 @@
 /** One finding of the health assessment, with its remedy and its mute. */
-import type { HealthFinding } from '../../../../api/health.ts';
-import type { HealthCode } from '../../../../api/health-codes.ts';
-import { parseDuration } from '../../../../api/quantities.ts';
+
+import type { HealthCode } from '../../../../api/health/codes.ts';
+import type { HealthFinding } from '../../../../api/health/health.ts';
+import { parseDuration } from '../../../../api/text/quantities.ts';
 import type { FEATURES } from '../../../../base/index.ts';
 import { api } from '../api.ts';
 import { formatCount, formatDateTime, plainText } from '../format.ts';

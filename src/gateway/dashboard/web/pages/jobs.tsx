@@ -1,6 +1,6 @@
 /** The running and the finished jobs of all nodes. */
 import { useSignal } from '@preact/signals';
-import { DEFAULT_LISTED_JOBS, MAX_LISTED_JOBS } from '../../../../api/job-limits.ts';
+import { DEFAULT_LISTED_JOBS, MAX_LISTED_JOBS } from '../../../../api/jobs/limits.ts';
 import { api } from '../api.ts';
 import { formatCount, formatList } from '../format.ts';
 import { useResource } from '../resource.ts';

@@ -1,5 +1,5 @@
 /** The actions on backups. Each starts a job, and shows its progress and result. */
-import type { BackupList, BackupView } from '../../../../../api/backup-views.ts';
+import type { BackupList, BackupView } from '../../../../../api/backups/views.ts';
 import { startJob } from '../../api.ts';
 import { formatDateTime, plainText } from '../../format.ts';
 import { setQuery } from '../../router.ts';

@@ -1,6 +1,6 @@
 /** The backups in one target, as the dashboard's node sees it. */
 import { useSignal } from '@preact/signals';
-import type { BackupList, BackupView } from '../../../../../api/backup-views.ts';
+import type { BackupList, BackupView } from '../../../../../api/backups/views.ts';
 import { api } from '../../api.ts';
 import { formatBytes, plural } from '../../format.ts';
 import { health } from '../../live-health.ts';

@@ -1,7 +1,7 @@
 /** The accounts, buckets, folders and objects of one run. The run and the location are part of the URL. */
 import { signal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
-import type { BackedUpEntry, ObjectListing } from '../../../../../api/backed-up-objects.ts';
+import type { BackedUpEntry, ObjectListing } from '../../../../../api/backups/backed-up-objects.ts';
 import { api } from '../../api.ts';
 import { Opener } from '../../components/object-browser.tsx';
 import { CursorPager, showFirstRow } from '../../components/pager.tsx';

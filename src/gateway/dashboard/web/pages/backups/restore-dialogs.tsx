@@ -1,8 +1,8 @@
 /** The dialogs for small restores: a volume, a group, an account, a bucket, a folder or an object. */
 import { useSignal } from '@preact/signals';
-import type { BackedUpEntry, ObjectListing } from '../../../../../api/backed-up-objects.ts';
-import type { BackupView } from '../../../../../api/backup-views.ts';
-import type { RunView, SiteRestoreRequest } from '../../../../../api/site-backups.ts';
+import type { BackedUpEntry, ObjectListing } from '../../../../../api/backups/backed-up-objects.ts';
+import type { RunView, SiteRestoreRequest } from '../../../../../api/backups/site.ts';
+import type { BackupView } from '../../../../../api/backups/views.ts';
 import { startJob } from '../../api.ts';
 import { formatDateTime, plural } from '../../format.ts';
 import { Checkbox, Field, type FieldOption, FormDialog, type FormValues, Name, showDialog } from '../../ui.ts';

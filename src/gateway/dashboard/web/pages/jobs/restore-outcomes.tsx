@@ -1,7 +1,7 @@
 /** The results of restores, and the confirmation that some of them need. */
-import type { ObjectCounts } from '../../../../../api/object-backups.ts';
-import type { RestoredVolume } from '../../../../../api/restore-views.ts';
-import type { SiteRestore } from '../../../../../api/site-backups.ts';
+import type { ObjectCounts } from '../../../../../api/backups/objects.ts';
+import type { RestoredVolume } from '../../../../../api/backups/restore-views.ts';
+import type { SiteRestore } from '../../../../../api/backups/site.ts';
 import { api } from '../../api.ts';
 import { formatBytes, formatList, plainText, plural } from '../../format.ts';
 import { Button, confirmAction, type Fact, Facts, Name, Notice, Time, toast } from '../../ui.ts';

@@ -1,7 +1,7 @@
 /** The cards of health and capacity. */
 
 import type { ScrubView, SummaryView } from '../../../../../api/admin.ts';
-import { isStoreScarce } from '../../../../../api/health.ts';
+import { isStoreScarce } from '../../../../../api/health/health.ts';
 import { Finding } from '../../components/finding.tsx';
 import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { health, isStatusCurrent } from '../../live-health.ts';

@@ -1,6 +1,6 @@
 /** The dialog with all settings of a schedule, its next runs and the span that it keeps. */
 import type { ScheduleDetails } from '../../../../../api/admin.ts';
-import { describeInterval, describeRetention, describeSpan } from '../../../../../api/schedule-text.ts';
+import { describeInterval, describeRetention, describeSpan } from '../../../../../api/text/schedules.ts';
 import { formatBytes, formatThroughput, plural } from '../../format.ts';
 import { labelLines } from '../../texts.ts';
 import { Dialog, type Fact, Facts, Name, Notice, showDialog, Time } from '../../ui.ts';

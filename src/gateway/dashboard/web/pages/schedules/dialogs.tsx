@@ -6,7 +6,7 @@ import {
   describeSpan,
   KEEP_RULES,
   nounOf,
-} from '../../../../../api/schedule-text.ts';
+} from '../../../../../api/text/schedules.ts';
 import { api } from '../../api.ts';
 import { formatList, plural } from '../../format.ts';
 import {

@@ -1,6 +1,6 @@
 /** Converts between the settings of a schedule and the values of its form. It needs no browser. */
 import type { ScheduleUpdate, ScheduleView } from '../../../../../api/admin.ts';
-import { isNoLimit, parseBandwidth, parseSize } from '../../../../../api/quantities.ts';
+import { isNoLimit, parseBandwidth, parseSize } from '../../../../../api/text/quantities.ts';
 import { exactSize } from '../../format.ts';
 import { labelLines, parseLabels } from '../../texts.ts';
 

@@ -1,6 +1,6 @@
 /** The schedules for snapshots and backups, with the errors of their last runs. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
-import { describeRetention, stateOf } from '../../../../../api/schedule-text.ts';
+import { describeRetention, stateOf } from '../../../../../api/text/schedules.ts';
 import { api } from '../../api.ts';
 import { formatList, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';

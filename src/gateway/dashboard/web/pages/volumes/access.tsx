@@ -1,5 +1,5 @@
 /** The grants that let NBD clients with a TLS certificate use a volume or snapshot. */
-import type { GrantChangeView, GrantView } from '../../../../../api/access.ts';
+import type { GrantChangeView, GrantView } from '../../../../../api/volumes/access.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';

@@ -1,7 +1,7 @@
 /** The notices at the top of a volume's page: what is wrong or is happening, and the next step. */
 
 import type { VolumeInfoView } from '../../../../../api/admin.ts';
-import { formerNameText } from '../../../../../api/former-name-text.ts';
+import { formerNameText } from '../../../../../api/text/former-names.ts';
 import { formatBytes, formatList, plainText, sentence } from '../../format.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';

@@ -1,7 +1,7 @@
 /** The dialogs that change or examine one volume and lose no data, except for a shrink. */
 import { signal } from '@preact/signals';
 import type { Output, VolumeView } from '../../../../../api/admin.ts';
-import { parseNewSize } from '../../../../../api/quantities.ts';
+import { parseNewSize } from '../../../../../api/text/quantities.ts';
 import { api } from '../../api.ts';
 import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../format.ts';
 import { can } from '../../session.ts';

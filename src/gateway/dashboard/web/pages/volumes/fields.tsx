@@ -1,5 +1,5 @@
 /** The form fields that several dialogs share. */
-import { parseVolumeSize } from '../../../../../api/quantities.ts';
+import { parseVolumeSize } from '../../../../../api/text/quantities.ts';
 import { can } from '../../session.ts';
 import { cluster } from '../../stream.ts';
 import { Field } from '../../ui.ts';

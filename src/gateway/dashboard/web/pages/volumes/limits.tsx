@@ -1,6 +1,6 @@
 /** The I/O limits of a volume: their text, and the dialog that changes them. */
 import type { VolumeView } from '../../../../../api/admin.ts';
-import { isNoLimit, parseBandwidth, parseCount, parseDuration } from '../../../../../api/quantities.ts';
+import { isNoLimit, parseBandwidth, parseCount, parseDuration } from '../../../../../api/text/quantities.ts';
 import { api } from '../../api.ts';
 import { exactSize, formatBytes, formatCount } from '../../format.ts';
 import { Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';

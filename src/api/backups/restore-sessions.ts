@@ -1,0 +1,64 @@
+/** The cluster's side of a restore. The client writes hidden volumes through NBD, and then publishes them. */
+import { accountName, blockSize, forceName, volumeName, volumeSize } from '../fields.ts';
+import type { Infer, Operations, Zod } from '../operation.ts';
+import { recordId, volumeDescription } from '../volumes/descriptions.ts';
+import { volumeView } from '../volumes/volumes.ts';
+
+export type Staging = Infer<typeof staging>;
+const staging = (z: Zod) =>
+  z.strictObject({
+    source: z
+      .union([z.strictObject({ snapshotId: recordId(z) }), z.strictObject({ file: z.string() })])
+      .nullable()
+      .describe('the volume starts as a clone of this snapshot or object, and has its size'),
+    hasOrigin: z.boolean().describe("the snapshot is recorded as the volume's origin"),
+    image: z.string().nullable(),
+    lastForeignId: z.int().min(0).nullable().describe('the highest id of a lost cluster; new ids start well above it'),
+  });
+
+export type Publication = Infer<typeof publication>;
+const publication = (z: Zod) =>
+  volumeDescription(z)
+    .omit({ kind: true, ancestorIds: true, image: true })
+    .extend({ hasLoss: z.boolean().describe('parts of the backup were lost') });
+
+export const restoreSessionOperations = {
+  describeVolumes: {
+    route: 'GET /v1/volume-descriptions',
+    summary: 'List what a backup records of each volume and snapshot, by name; the last page is empty',
+    query: (z) => z.strictObject({ after: volumeName(z).optional().describe('the last name of the previous page') }),
+    response: (z) => z.array(volumeDescription(z)),
+  },
+  beginRestore: {
+    route: 'POST /v1/restore-sessions',
+    summary: 'Begin an import that restores a backup; what is still hidden is removed when the connection closes',
+    kind: 'stream',
+    status: 201,
+    body: (z) =>
+      z.strictObject({
+        name: volumeName(z),
+        size: volumeSize(z),
+        blockSize: blockSize(z),
+        account: accountName(z).optional(),
+        force: forceName(z),
+        staging: staging(z).optional().describe('gives it a temporary name, and allows hidden snapshots; since 0.5.0'),
+      }),
+    response: (z) =>
+      z.object({
+        uri: z.string().describe("the hidden volume's NBD URI on the responding node"),
+        id: z.string().optional().describe('absent below feature level 5, where it is finished like any other import'),
+      }),
+  },
+  publishRestore: {
+    route: 'POST /v1/restore-sessions/publish',
+    summary: 'Make hidden volumes and snapshots of restores visible, with their names and settings',
+    body: (z) => z.strictObject({ members: z.array(publication(z)).min(1) }),
+    response: (z) => z.array(volumeView(z)),
+  },
+  endRestore: {
+    route: 'POST /v1/restore-sessions/:id/end',
+    summary: 'End a restore, and remove what it has not published',
+    params: (z) => z.strictObject({ id: recordId(z) }),
+    response: (z) => z.object({ id: z.string() }),
+  },
+} as const satisfies Operations;

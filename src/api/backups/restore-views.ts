@@ -1,0 +1,52 @@
+/** The options and results of restoring volumes. */
+
+import { accountName, flag, forceName } from '../fields.ts';
+import type { Infer, Zod } from '../operation.ts';
+import { volumeView } from '../volumes/volumes.ts';
+import { backupId } from './views.ts';
+
+export const restoreOptions = (z: Zod) => ({
+  account: accountName(z).optional().describe('default: none'),
+  force: forceName(z),
+  acceptLoss: flag(z, 'restore damaged and missing chunks as zeros; since 0.5.0'),
+  withSettings: flag(z, 'apply the labels, I/O limits and protection; since 0.5.0'),
+  withAccess: flag(z, 'apply the access grants; since 0.5.0'),
+});
+
+export type LostRange = Infer<typeof lostRanges>[number];
+const lostRanges = (z: Zod) =>
+  z
+    .array(z.object({ offset: z.number(), length: z.number() }))
+    .describe('the bytes that were lost and read as zeros, ascending; since 0.5.0');
+
+export type RestoredVolume = Infer<typeof restoredVolume>;
+export const restoredVolume = (z: Zod) =>
+  volumeView(z).extend({
+    backup: backupId(z).describe('since 0.5.0'),
+    lostRanges: lostRanges(z),
+    omitted: z
+      .array(z.enum(['account', 'labels', 'limits', 'protection', 'grants']))
+      .describe('the recorded settings that were not applied, or not all; since 0.5.0'),
+    warnings: z.array(z.string()).describe('since 0.5.0'),
+  });
+
+/** A volume or snapshot in the restore of a site or an account. */
+export type RestoredItem = Infer<typeof restoredItem>;
+export const restoredItem = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    kind: z.enum(['volume', 'snapshot']),
+    backup: backupId(z),
+    state: z
+      .enum(['planned', 'restored', 'present', 'conflict', 'failed'])
+      .describe('`present`: it still exists, or was restored before; `conflict`: another volume has its name'),
+    problem: z.string().nullable(),
+    dataBytes: z.number(),
+    oldId: z.string(),
+    id: z.string().nullable().describe('in this cluster'),
+    oldHandle: z.string().describe('the volume or snapshot handle that Kubernetes had'),
+    newHandle: z.string().nullable(),
+    claim: z.string().nullable().describe('its Kubernetes claim, as NAMESPACE/NAME'),
+    lostRanges: lostRanges(z),
+    warnings: z.array(z.string()),
+  });

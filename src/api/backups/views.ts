@@ -1,0 +1,83 @@
+/** The results of backup operations. They are the same whether the CLI or a node runs the operation. */
+import { timestamp } from '../fields.ts';
+import type { Infer, Zod } from '../operation.ts';
+import { volumeSettings } from '../volumes/descriptions.ts';
+
+export const BACKUP_ID = /^[0-9a-f]{16}$/;
+
+export const backupId = (z: Zod) => z.string().regex(BACKUP_ID, 'a backup id has 16 hexadecimal digits');
+
+/** These fields are absent, and so unknown, if a node or a client of version 0.4.0 took part in the backup. */
+export const sourceDetails = (z: Zod) => ({
+  snapshotName: z.string().nullable().optional().describe('null if the backup took its own snapshot; since 0.5.0'),
+  group: z
+    .object({ id: z.string(), members: z.int().min(1).describe('its snapshots at the time of the backup') })
+    .nullable()
+    .optional()
+    .describe('the group snapshot that was read; since 0.5.0'),
+  settings: volumeSettings(z).optional().describe('since 0.5.0'),
+});
+
+export type BackupView = Infer<typeof backupView>;
+export const backupView = (z: Zod) =>
+  z.object({
+    id: backupId(z),
+    volume: z.string().describe('its name at the time; for the backup of a snapshot, the name of its volume'),
+    volumeId: z.string(),
+    clusterId: z.string(),
+    createdAt: timestamp(z).describe('when the backup started, in ISO 8601'),
+    snapshotAt: timestamp(z).describe('the point in time of the data, in ISO 8601'),
+    size: z.number(),
+    blockSize: z.number(),
+    dataBytes: z.number().describe('the size of the chunks that are not all zeros, before compression'),
+    labels: z.record(z.string(), z.string()).describe("the volume's labels; a restore applies them on request"),
+    schedule: z.object({ id: z.string(), name: z.string(), run: z.string() }).nullable(),
+    ...sourceDetails(z),
+    sourceDamage: z.string().optional().describe('only if the data was known to be damaged when it was backed up'),
+  });
+
+export type CreatedBackup = Infer<typeof createdBackup>;
+export const createdBackup = (z: Zod) =>
+  backupView(z).extend({
+    readBytes: z.number().describe('read from the volume'),
+    transferredBytes: z.number().describe('sent to the target: compressed chunks and the manifest'),
+    base: z.string().nullable().describe('the backup since which changes were read; null if all data was read'),
+    warnings: z.array(z.string()),
+  });
+
+export type BackupList = Infer<typeof backupList>;
+export const backupList = (z: Zod) =>
+  z.object({
+    backups: z.array(backupView(z)).describe('oldest first'),
+    unreadable: z
+      .array(z.object({ id: z.string(), problem: z.string() }))
+      .describe('damaged or newer manifests, and unfinished backups that lack chunks'),
+    noTarget: z.literal(true).exactOptional().describe('only if the location is empty; since 0.5.0'),
+  });
+
+export type BackupVerification = Infer<typeof backupVerification>;
+export const backupVerification = (z: Zod) =>
+  z.object({
+    ok: z.boolean(),
+    backups: z.array(
+      z.object({
+        id: z.string(),
+        ok: z.boolean(),
+        damagedChunks: z.number().describe('missing chunks included'),
+        problems: z.array(z.string()).describe('at most the first 100'),
+        sourceDamage: backupView(z).shape.sourceDamage,
+      }),
+    ),
+    chunks: z.number(),
+    readBytes: z.number(),
+    warnings: z.array(z.string()),
+  });
+
+export type BackupRemoval = Infer<typeof backupRemoval>;
+export const backupRemoval = (z: Zod) =>
+  z.object({
+    removed: z.array(z.string()),
+    removedChunks: z.number(),
+    freedBytes: z.number(),
+    warnings: z.array(z.string()),
+  });

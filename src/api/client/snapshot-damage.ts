@@ -1,0 +1,27 @@
+/** The known damage of a snapshot, as a client that copies the snapshot needs it. */
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Output } from '../admin.ts';
+import type { AdminClient } from './client.ts';
+
+export type SnapshotDamage = Output<'snapshotDamage'>;
+
+export const NO_DAMAGE: SnapshotDamage = { problem: null, damagedBlocks: [], healedBlocks: [], healings: null };
+
+export function readDamage(client: AdminClient, snapshotId: string, signal: AbortSignal): Promise<SnapshotDamage> {
+  return client.request('snapshotDamage', { name: `id:${snapshotId}` }, { signal }).catch((error: unknown) => {
+    // Nodes up to 0.5.0 lack the route. The copy of a removed snapshot fails by itself.
+    if (error instanceof ArchipelagoError && error.code === 'not-found') return NO_DAMAGE;
+    throw error;
+  });
+}
+
+/** Returns the damage that a copy may have, given the states at its start and at its end. */
+export function damageOfCopy(before: SnapshotDamage, after: SnapshotDamage): SnapshotDamage {
+  const wasHealed = after.healings !== null && after.healings !== before.healings;
+  return {
+    ...before,
+    problem: after.problem ?? before.problem ?? (wasHealed ? 'a damaged block was healed during the copy' : null),
+    damagedBlocks: before.damagedBlocks &&
+      after.damagedBlocks && [...new Set([...before.damagedBlocks, ...after.damagedBlocks])],
+  };
+}

@@ -1,0 +1,37 @@
+/** The input of the health assessment. The facts are parts of API views, so a client can gather them from any node. */
+import type { ClusterView, SummaryView } from '../cluster.ts';
+import type { NodeDiagnostics } from '../diagnostics.ts';
+import type { GcView } from '../gc.ts';
+import type { ScheduleView } from '../schedules.ts';
+import type { ScrubView } from '../scrub.ts';
+import type { ClockReading } from './rules/clock.ts';
+
+/** `unsupported`: the version of a node or the feature level lacks the fact. `failed`: its request has failed. */
+export type Fact<Value extends object> = Value | 'unsupported' | 'failed';
+
+export interface HealthFacts {
+  readonly nowMs: number;
+  readonly cluster: ClusterView;
+  /** The node is connected to a leader, but cannot confirm that its registry is current. */
+  readonly isLagging?: boolean;
+  /** The nodes whose leases the leader has not expired. One late heartbeat of theirs is no finding. */
+  readonly liveNodes?: ReadonlySet<string>;
+  /** Of the nodes that have responded. */
+  readonly clocks?: readonly ClockReading[];
+  readonly isIndexDoubtful?: boolean;
+  readonly isRestoreUnconfirmed?: boolean;
+  readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
+  /** The volumes behind the summary. Without them, the findings name none. */
+  readonly volumes?: {
+    /** Only the first ones, because a recovery can make all volumes doubtful. */
+    readonly doubtful: readonly { readonly name: string }[];
+    readonly doubtfulIds: readonly number[];
+    readonly lostWrites: readonly { readonly name: string; readonly noticedAt: string }[];
+  };
+  readonly scrub: Fact<Pick<ScrubView, 'running' | 'last' | 'damagedBlocks'>>;
+  readonly schedules: Fact<readonly ScheduleView[]>;
+  /** `pending` is that of the diagnostics. */
+  readonly gc: Fact<{ readonly last: Pick<NonNullable<GcView['last']>, 'error'> | null; readonly pending: boolean }>;
+  /** The leader's entry in the diagnostics. */
+  readonly leader: Fact<Pick<NodeDiagnostics, 'gcIntervalMs' | 'workers'>>;
+}

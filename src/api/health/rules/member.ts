@@ -1,0 +1,146 @@
+/** The health rules for the quorum, the members and their versions. */
+import type { FEATURES } from '../../../base/index.ts';
+import type { ClusterView, NodeView } from '../../cluster.ts';
+import { majorityZone } from '../../zones.ts';
+import type { HealthFacts } from '../facts.ts';
+import { votersOf } from '../health.ts';
+import {
+  affectedOf,
+  argumentOf,
+  type HealthProblem,
+  listOf,
+  problemOf,
+  type RuleResults,
+  subjectOf,
+} from '../problem.ts';
+
+/** Below this feature level, an owner stops serving when its lease expires. A browser cannot load `base`. */
+const SEAL_LEVEL: typeof FEATURES.seals = 4;
+
+export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFacts): RuleResults {
+  return [
+    checkQuorum(cluster, isLagging),
+    ...checkAvailability(cluster),
+    ...checkRunningNodes(cluster, liveNodes),
+    checkZones(cluster),
+    checkVersions(cluster),
+  ];
+}
+
+function startHint(nodes: readonly NodeView[]): string {
+  return (
+    `Check the network, and start ${listOf(nodes)}: \`systemctl start archipelago@${argumentOf(nodes, 'NODE')}\` ` +
+    'on its host, or `archipelago node start --config FILE`.'
+  );
+}
+
+function checkQuorum(cluster: ClusterView, isLagging: boolean): HealthProblem | false {
+  if (cluster.quorum && !isLagging) return false;
+  const { all, up, down, needed } = votersOf(cluster);
+  const volumes =
+    cluster.level < SEAL_LEVEL
+      ? 'Client I/O is blocked, and no volume can be created, changed or moved.'
+      : 'No volume can be created, changed or moved, and none can fail over.';
+  const hasObjects = cluster.objectIndex !== undefined && cluster.objectIndex.state !== 'unused';
+  const consequence = hasObjects ? `${volumes} Objects are unavailable.` : volumes;
+  if (up >= needed)
+    return {
+      code: 'no-leader',
+      message: `${cluster.quorum ? 'The leader does not respond' : 'The cluster has no leader'}. ${consequence}`,
+      hint: 'An election normally takes seconds. If it takes longer, check the network between the nodes.',
+    };
+  return {
+    code: 'no-quorum',
+    message: `The cluster has no quorum: ${up} of ${all} voters are up, and ${needed} are needed. ${consequence}`,
+    hint: `${startHint(down)} Only if they are permanently lost, read \`archipelago node recover --help\`.`,
+    affected: affectedOf('node', down),
+  };
+}
+
+function checkAvailability(cluster: ClusterView): RuleResults {
+  const { nodes, quorum } = cluster;
+  const { spare, down: downVoters } = votersOf(cluster);
+  const isAtRisk = spare <= 0 && downVoters.length > 0;
+  const maintained = nodes.filter(({ drained }) => drained === 'maintenance');
+  const down = nodes.filter(
+    ({ up, drained, role }) => !up && (drained !== 'maintenance' || (isAtRisk && role !== 'learner')),
+  );
+  const drained = nodes.filter(({ up, drained }) => up && drained === 'until-restart');
+  const resume = (some: readonly NodeView[]) => `\`archipelago node resume ${argumentOf(some, 'NODE')}\``;
+  // Both commands need a quorum.
+  const replacement =
+    ' If a node is permanently lost, join a replacement with `archipelago cluster invite`, ' +
+    `then run \`archipelago cluster remove ${argumentOf(down, 'NODE')}\`.`;
+  return [
+    problemOf('node-down', 'node', down, () => ({
+      message:
+        `${subjectOf('Node', down, 'is')} down or unreachable.` +
+        (isAtRisk && spare === 0 ? ' The next failure stops the cluster.' : ''),
+      hint: startHint(down) + (quorum && down.some((node) => node.drained !== 'maintenance') ? replacement : ''),
+      keys: () => [...down.map(({ name }) => name), ...(isAtRisk ? ['quorum at risk'] : [])],
+    })),
+    problemOf('node-maintenance', 'node', maintained, () => ({
+      message: `${subjectOf('Node', maintained, 'is')} in maintenance, and the last choice for volumes.`,
+      hint: `When the work is done, run ${resume(maintained)}.`,
+    })),
+    problemOf('node-drained', 'node', drained, () => ({
+      message: `${subjectOf('Node', drained, 'is')} drained, and the last choice for volumes.`,
+      hint: `Restart the node, or run ${resume(drained)}.`,
+    })),
+  ];
+}
+
+function checkRunningNodes({ nodes, quorum }: ClusterView, liveNodes: HealthFacts['liveNodes']): RuleResults {
+  const isOnlyLate = ({ name, slow, probes }: NodeView) =>
+    (liveNodes?.has(name) ?? slow) && probes?.dataProcess.state !== 'starting';
+  // Without a quorum, no node has a lease.
+  const unleased = nodes.filter((node) => quorum && node.up && !node.lease && !isOnlyLate(node));
+  const full = nodes.filter(({ clients }) => clients !== undefined && clients.attached >= clients.limit);
+  return [
+    problemOf('node-no-lease', 'node', unleased, () => ({
+      message: `${subjectOf('Node', unleased, 'has')} no lease, and cannot open volumes.`,
+      hint: "A node that is starting gets one within seconds. Otherwise, find the cause in the node's log.",
+    })),
+    problemOf('client-limit', 'node', full, () => ({
+      message: `${subjectOf('Node', full, 'is')} at the limit of NBD clients. Further clients are refused.`,
+      hint: 'Attach clients to other nodes, or raise the open file limit (LimitNOFILE, or `ulimit -Hn`).',
+    })),
+  ];
+}
+
+function checkZones({ nodes }: ClusterView): HealthProblem | false {
+  const crowded = majorityZone(nodes);
+  if (crowded === null) return false;
+  const { zone, votes, all } = crowded;
+  return {
+    code: 'zone-majority',
+    message: `Zone ${zone} holds the majority: it has ${votes} of ${all} votes. The cluster stops if that zone fails.`,
+    hint:
+      'Run nodes that may vote in at least three zones, and set `zone` in each node.toml. ' +
+      'The votes then spread automatically.',
+    affected: [{ kind: 'zone', name: zone }],
+  };
+}
+
+function checkVersions({ nodes, quorum, level, latestLevel }: ClusterView): HealthProblem | false {
+  const known = nodes.filter(({ version }) => version !== '');
+  const versions = [...new Set(known.map(({ version }) => version))];
+  const finish = '`archipelago cluster upgrade --finish`';
+  if (versions.length > 1) {
+    versions.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+    const groups = versions.map((each) => `${each} on ${listOf(known.filter(({ version }) => version === each))}`);
+    const older = known.filter(({ version }) => version !== versions.at(-1));
+    return {
+      code: 'versions-mixed',
+      message: `The nodes run mixed versions: ${groups.join('; ')}. The upgrade is not finished.`,
+      hint: `Upgrade and restart the older nodes one at a time, then run ${finish}.`,
+      affected: affectedOf('node', older),
+    };
+  }
+  if (!quorum || level >= latestLevel) return false;
+  return {
+    code: 'upgrade-unfinished',
+    message: `The upgrade is not finished: the feature level is ${level}, and the nodes support ${latestLevel}.`,
+    hint: `Run ${finish}. After that, a downgrade is impossible.`,
+  };
+}

@@ -1,0 +1,31 @@
+/** What a backup records of a volume or snapshot besides its data. All ids are those of the backed-up cluster. */
+import { timestamp, volumeName } from '../fields.ts';
+import type { Infer, Zod } from '../operation.ts';
+
+export const recordId = (z: Zod) => z.string().regex(/^\d{1,16}$/);
+
+/** The part of a description that the manifests of version 0.4.0 lack. */
+export type VolumeSettings = Infer<typeof volumeSettings>;
+export const volumeSettings = (z: Zod) =>
+  z.object({
+    createdAt: timestamp(z),
+    accountId: z.string().nullable().describe('the tenant that had the account name; null if none is recorded'),
+    limits: z.object({ iops: z.int().min(0), bandwidth: z.int().min(0), burstSeconds: z.int().min(0) }).nullable(),
+    protected: z.boolean(),
+    access: z.array(z.object({ client: z.string(), readOnly: z.boolean(), snapshots: z.boolean() })),
+    ancestorIds: z.array(recordId(z)).describe('the origin, its origin, and so on; they may have been removed'),
+    image: z.string().nullable().describe('the object from which the oldest ancestor was cloned'),
+    restoredFrom: z
+      .object({ clusterId: z.string(), id: z.string(), backup: z.string() })
+      .nullable()
+      .describe('the identity before a restore under the same name'),
+  });
+
+export type VolumeDescription = Infer<typeof volumeDescription>;
+export const volumeDescription = (z: Zod) =>
+  volumeSettings(z).extend({
+    id: recordId(z),
+    name: volumeName(z),
+    kind: z.enum(['volume', 'snapshot']),
+    labels: z.record(z.string(), z.string()),
+  });

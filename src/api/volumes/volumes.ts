@@ -1,0 +1,488 @@
+/** Operations on volumes and snapshots. */
+import type { z as zod } from 'zod';
+import {
+  accountName,
+  blockSize,
+  flag,
+  forceName,
+  labelMap,
+  labelValue,
+  nodeName,
+  queryFlag,
+  revocationFields,
+  timestamp,
+  volumeName,
+  volumeSize,
+} from '../fields.ts';
+import type { Infer, Operations, Zod } from '../operation.ts';
+import { coverageView, VOLUME_ORDERS, VOLUME_STATES, volumeFilters, volumeQueryOperations } from './queries.ts';
+
+export type * from './queries.ts';
+
+const MAX_PAGE_VOLUMES = 1000;
+
+export type VolumeView = Infer<typeof volumeView>;
+export const volumeView = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    id: z.string(),
+    kind: z.enum(['volume', 'snapshot', 'image']),
+    size: z.number(),
+    blockSize: z.number(),
+    origin: z.string().nullable().describe('the name of the parent; null if there is none, or if it was removed'),
+    originId: z.string().nullable().describe('the id of the parent, even if it was removed'),
+    owner: z.object({ node: z.string(), epoch: z.string() }).nullable(),
+    clients: z.number().describe('attached clients, on all nodes that respond'),
+    allocatedBytes: z
+      .number()
+      .nullable()
+      .describe('mapped blocks, shared ones included; counts whole blocks, so it can exceed `size`; null on a timeout'),
+    allocatedBytesOutdated: z
+      .literal(true)
+      .optional()
+      .describe('only while the count may lack the last writes of an owner that has failed; since 0.5.0'),
+    limits: z
+      .object({ iops: z.number(), bandwidth: z.number().describe('bytes per second'), burstSeconds: z.number() })
+      .exactOptional()
+      .describe('only if the volume has I/O limits; a value of 0 is not set'),
+    createdAt: timestamp(z),
+    labels: z.record(z.string(), z.string()),
+    protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),
+    unresponsiveNodes: z
+      .array(z.string())
+      .exactOptional()
+      .describe('only if nodes that may have clients did not respond; `clients` is then a lower bound; since 0.5.0'),
+  });
+
+/** A row of a list that has all fields. A list without `fields` has those of `VolumeView`. */
+export type VolumeRow = Infer<typeof volumeRow>;
+const volumeRow = (z: Zod) =>
+  volumeView(z).extend({
+    states: z.array(z.enum(VOLUME_STATES)).describe('only if `fields` names it'),
+    children: z
+      .number()
+      .describe('only if `fields` names it: its clones, or its snapshots that are not internal; since 0.5.0'),
+    coverage: coverageView(z).nullable().describe('only if `fields` names it; null for a snapshot; since 0.5.0'),
+  });
+
+function fieldList(z: Zod) {
+  const names = Object.keys(volumeRow(z).shape);
+  const name = `(${names.join('|')})`;
+  return z
+    .string()
+    .max(256)
+    .regex(new RegExp(`^${name}(,${name})*$`), `must be a comma-separated list of ${names.join(', ')}`)
+    .describe('the fields of each entry, comma-separated; `clients` and `allocatedBytes` are the slow ones');
+}
+
+export type CloneView = Infer<typeof cloneView>;
+const cloneView = (z: Zod) =>
+  volumeView(z).extend({
+    account: z.string().nullable(),
+    accountInherited: z.boolean().describe("the request named no account, and the clone has its source's account"),
+    warnings: z.array(z.string()),
+  });
+
+export type ClientView = Infer<typeof clientView>;
+const clientView = (z: Zod) =>
+  z.object({
+    node: z.string().describe('the node to which the client is attached'),
+    address: z.string().describe('HOST:PORT; for a client on a Unix socket, the node and a number'),
+    host: z
+      .string()
+      .exactOptional()
+      .describe("the client's IP address or, on a Unix socket, the host of the node; since 0.5.0"),
+  });
+
+export type HoldView = Infer<typeof holdView>;
+const holdView = (z: Zod) =>
+  z.object({
+    mode: z
+      .enum(['shared', 'exclusive', 'locked'])
+      .nullable()
+      .describe('`exclusive`: only `holder` may write; `locked`: the ownership cannot move either; null: not open'),
+    holder: z.string().nullable().describe('null unless the mode is `exclusive` or `locked`'),
+    nodes: z.array(z.string()).describe('the nodes that have the volume open'),
+    sticky: z.array(z.string()).describe('the members of `nodes` that keep it open across a restart'),
+    openings: z.record(z.string(), z.number()).describe('per node, a number that changes with each new open'),
+    fenced: z.array(z.string()).describe('nodes whose lock was broken; they cannot write until they open it again'),
+  });
+
+export type LockView = Infer<typeof lockView>;
+const lockView = (z: Zod) => holdView(z).extend({ name: z.string() });
+
+export type VolumeInfoView = Infer<typeof volumeInfoView>;
+const volumeInfoView = (z: Zod) =>
+  volumeView(z).extend({
+    attached: z.array(clientView(z)).describe('the clients on the nodes that respond; empty below feature level 3'),
+    formerNames: z
+      .array(
+        z.object({
+          name: z.string(),
+          node: z.string(),
+          attached: z.boolean().describe('false if the client has lost its connection, and may reconnect'),
+          reserved: z.boolean().describe('false if the name no longer leads to this volume'),
+        }),
+      )
+      .exactOptional()
+      .describe('only while writers use a name from before a rename; since 0.6.0'),
+    hold: holdView(z).describe('the open mode'),
+    lostWritesAt: z.string().nullable().describe("when the store's disk or a restore last lost data; ISO 8601"),
+    unfencedBytes: z
+      .number()
+      .optional()
+      .describe('only while the owner fences a previous one: an upper bound of the data that is left'),
+  });
+
+export const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });
+
+const newName = (z: Zod) => nameOnly(z).extend({ force: forceName(z) });
+
+const nameWarnings = (z: Zod) =>
+  z.array(z.string()).optional().describe('only if clients may reconnect by the previous name; since 0.6.0');
+
+/** Makes a create request idempotent, so that a client can retry it after a timeout. */
+const createQuery = (z: Zod) =>
+  z.strictObject({ ifMissing: queryFlag(z, 'if the name exists and matches the request, return the existing one') });
+
+const cloneBody = (z: Zod) =>
+  newName(z).extend({
+    size: volumeSize(z).optional(),
+    account: accountName(z)
+      .optional()
+      .describe("default: the source's account, unless the source is an object that other accounts may read"),
+  });
+
+export const volumeOperations = {
+  listVolumes: {
+    route: 'GET /v1/volumes',
+    summary: 'List volumes and snapshots, sorted by name',
+    role: 'reader',
+    query: (z) =>
+      volumeFilters(z).extend({
+        limit: z.coerce.number().int().min(1).max(MAX_PAGE_VOLUMES).optional().describe('the page size'),
+        after: volumeName(z).optional().describe('only names after this one, which need not exist; for pagination'),
+        offset: z.coerce.number().int().min(0).optional().describe('the number of matches to skip'),
+        sort: z.enum(VOLUME_ORDERS).optional().describe('default: `name`, which also orders equal values; since 0.5.0'),
+        order: z.enum(['asc', 'desc']).optional().describe('default: `asc`; since 0.5.0'),
+        fields: fieldList(z).optional(),
+      }),
+    // A client that passes `fields` narrows the type to them.
+    response: (z) => z.array(z.union([volumeView(z), volumeRow(z).partial()])) as unknown as zod.ZodType<VolumeView[]>,
+  },
+  ...volumeQueryOperations,
+  createVolume: {
+    route: 'POST /v1/volumes',
+    summary: 'Create an empty volume',
+    role: 'operator',
+    status: 201,
+    query: createQuery,
+    body: (z) =>
+      newName(z).extend({
+        size: volumeSize(z),
+        blockSize: blockSize(z).optional(),
+        labels: labelMap(z, labelValue(z)).optional(),
+        account: accountName(z).optional().describe("the account that may read the volume's snapshots as objects"),
+      }),
+    response: volumeView,
+  },
+  volumeInfo: {
+    route: 'GET /v1/volumes/:name',
+    summary: 'Show a volume or snapshot and its clients',
+    role: 'reader',
+    params: nameOnly,
+    response: volumeInfoView,
+  },
+  removeVolume: {
+    route: 'DELETE /v1/volumes/:name',
+    summary: 'Remove a volume or snapshot that has no clients; it moves to the trash if that is on',
+    role: 'operator',
+    params: nameOnly,
+    query: (z) =>
+      z.strictObject({
+        ifExists: queryFlag(z, 'return null if it does not exist'),
+        permanent: queryFlag(z, 'bypass the trash; since 0.4.0'),
+      }),
+    response: (z) =>
+      volumeView(z)
+        .extend({
+          expiresAt: timestamp(z).optional().describe('only if it was moved to the trash: when it is purged'),
+          warnings: nameWarnings(z),
+        })
+        .nullable(),
+  },
+  snapshotVolume: {
+    route: 'POST /v1/volumes/:name/snapshot',
+    summary: 'Take a crash-consistent snapshot',
+    role: 'operator',
+    status: 201,
+    params: nameOnly,
+    query: createQuery,
+    body: newName,
+    response: volumeView,
+  },
+  cloneSnapshot: {
+    route: 'POST /v1/snapshots/:name/clone',
+    summary: 'Create a copy-on-write clone of a snapshot',
+    role: 'operator',
+    status: 201,
+    params: nameOnly,
+    query: createQuery,
+    body: cloneBody,
+    response: cloneView,
+  },
+  cloneFile: {
+    route: 'POST /v1/files/clone',
+    summary:
+      'Create a volume from a stored object; the first clone may unpack the image, which is as slow as an import',
+    role: 'admin',
+    kind: 'job',
+    status: 201,
+    query: createQuery,
+    body: (z) =>
+      cloneBody(z).extend({
+        file: z.string().describe('the object, as /ACCOUNT/CONTAINER/NAME'),
+        format: z
+          .enum(['auto', 'raw'])
+          .default('auto')
+          .describe('`auto`: detect the image format, such as qcow2; `raw`: use the bytes unchanged'),
+      }),
+    response: cloneView,
+  },
+  resizeVolume: {
+    route: 'POST /v1/volumes/:name/resize',
+    summary: 'Resize a volume; attached clients see the new size when they reconnect',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) =>
+      z.strictObject({
+        size: volumeSize(z),
+        shrink: flag(z, 'allow a smaller size'),
+        force: flag(z, 'shrink even if clients are attached'),
+      }),
+    response: volumeView,
+  },
+  revertVolume: {
+    route: 'POST /v1/volumes/:name/revert',
+    summary:
+      'Roll a volume without clients back to a snapshot; it keeps its name, id and labels, and no data is copied',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) => z.strictObject({ snapshot: volumeName(z) }),
+    response: volumeView,
+  },
+  renameVolume: {
+    route: 'POST /v1/volumes/:name/rename',
+    summary: 'Rename a volume or snapshot',
+    role: 'operator',
+    params: nameOnly,
+    body: newName,
+    response: (z) => volumeView(z).extend({ warnings: nameWarnings(z) }),
+  },
+  labelVolume: {
+    route: 'POST /v1/volumes/:name/labels',
+    summary: 'Set and remove labels',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) => labelMap(z, labelValue(z).nullable()).describe('labels to set; null removes a label; others are kept'),
+    response: (z) => volumeView(z).extend(revocationFields(z)),
+  },
+  migrateVolume: {
+    route: 'POST /v1/volumes/:name/migrate',
+    summary: 'Hand the ownership over to another node while I/O continues',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) => z.strictObject({ to: nodeName(z) }),
+    response: (z) =>
+      z.object({
+        name: z.string(),
+        from: z.string().describe('equals `to` if the volume had no other owner'),
+        to: z.string(),
+        epoch: z.string(),
+        pauseMs: z.number().describe('how long I/O was paused'),
+      }),
+  },
+  checkVolume: {
+    route: 'POST /v1/volumes/:name/check',
+    summary: 'Verify the map and the block objects of a volume or snapshot',
+    role: 'operator',
+    kind: 'job',
+    params: nameOnly,
+    response: (z) =>
+      z.object({
+        name: z.string(),
+        ok: z.boolean(),
+        blocks: z.number(),
+        pages: z.number(),
+        problems: z.array(z.string()).describe('at most the first 1000'),
+      }),
+  },
+  acceptVolume: {
+    route: 'POST /v1/volumes/:name/accept',
+    summary: 'Clear the mark of a doubtful volume or snapshot, and serve it in its current state',
+    role: 'admin',
+    params: nameOnly,
+    body: (z) =>
+      z
+        .strictObject({ acceptLoss: flag(z, 'also serve a volume whose log is missing or truncated') })
+        .default({ acceptLoss: false }),
+    response: volumeView,
+  },
+  diffVolume: {
+    route: 'GET /v1/volumes/:name/diff',
+    summary: 'List the extents that differ between a snapshot and another snapshot or a volume, without reading data',
+    role: 'reader',
+    params: nameOnly,
+    query: (z) =>
+      z.strictObject({
+        to: volumeName(z),
+        cursor: z
+          .string()
+          .max(4096)
+          .optional()
+          .describe('`next` of the previous page; the request without a cursor fixes the point in time of a volume'),
+      }),
+    response: (z) =>
+      z.object({
+        extents: z
+          .array(z.object({ offset: z.number(), length: z.number(), zero: z.boolean() }))
+          .describe('ascending; all other bytes are equal; the older side counts as zeros beyond its end'),
+        next: z.string().nullable().describe('the cursor of the next page; null on the last page'),
+      }),
+  },
+  volumeUri: {
+    route: 'GET /v1/volumes/:name/uri',
+    summary: 'Show the NBD URI of a volume or snapshot',
+    role: 'reader',
+    params: nameOnly,
+    query: (z) =>
+      z.strictObject({
+        node: nodeName(z).optional().describe('default: the responding node'),
+        format: z
+          .enum(['uri', 'qemu', 'libvirt', 'ganeti'])
+          .optional()
+          .describe("return this program's configuration as `uri`, as `volume uri --format` does"),
+        pinned: queryFlag(z, 'name the ids of the volume and the cluster; from feature level 6 on'),
+      }),
+    response: (z) =>
+      z.object({
+        uri: z.string().describe("names a Unix socket on the node's host"),
+        commonUri: z
+          .string()
+          .nullable()
+          .exactOptional()
+          .describe('only with the socket alias that all hosts share; null if that leads to another node; since 0.5.0'),
+        tcpUri: z
+          .string()
+          .exactOptional()
+          .describe('only if the node serves NBD over TCP, with TLS as nbds; since 0.4.0'),
+        reconnectSeconds: z.number().describe('a reconnect timeout that outlasts every self-healing failure'),
+        id: z.string(),
+        labels: z.record(z.string(), z.string()),
+        clusterId: z.string().exactOptional().describe('only from feature level 6 on; a host device is bound to it'),
+        readOnly: z.boolean().exactOptional().describe('true for a snapshot; since 0.6.0'),
+      }),
+  },
+  disconnectClients: {
+    route: 'POST /v1/volumes/:name/disconnect',
+    summary: 'Disconnect clients; after the response, their in-flight writes cannot affect any later I/O',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) =>
+      z
+        .strictObject({
+          client: z.string().min(1).max(255).nullable().default(null).describe('an address or a host; null for all'),
+        })
+        .default({ client: null }),
+    response: (z) =>
+      z.object({
+        name: z.string(),
+        disconnected: z.number().describe('the number of closed connections'),
+        clients: z.array(clientView(z)),
+        unresponsiveNodes: volumeView(z).shape.unresponsiveNodes,
+      }),
+  },
+} as const satisfies Operations;
+
+export const lockOperations = {
+  openVolume: {
+    route: 'POST /v1/volumes/:name/open',
+    summary: 'Open a volume for a node, in exclusive or shared mode',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) =>
+      z
+        .strictObject({
+          shared: flag(z, 'open in shared mode, or downgrade an exclusive open'),
+          sticky: flag(z, 'keep it open until it is closed, even if the node restarts or fails'),
+          force: flag(z, 'break conflicting opens and locks; after the response, their nodes can no longer write'),
+          node: nodeName(z).optional().describe('default: the responding node'),
+        })
+        .default({ shared: false, sticky: false, force: false }),
+    response: lockView,
+  },
+  closeVolume: {
+    route: 'POST /v1/volumes/:name/close',
+    summary: 'Close a volume that a node has opened',
+    role: 'operator',
+    params: nameOnly,
+    query: (z) =>
+      z.strictObject({
+        ifOpen: queryFlag(z, 'succeed even if the node does not have it open'),
+        node: nodeName(z)
+          .optional()
+          .describe('default: the responding node; a named node may be down, and its clients can no longer write'),
+      }),
+    response: lockView,
+  },
+  lockVolume: {
+    route: 'POST /v1/volumes/:name/lock',
+    summary: 'Lock a volume for the responding node: no other node can write to it or become its owner',
+    role: 'operator',
+    params: nameOnly,
+    response: lockView,
+  },
+  unlockVolume: {
+    route: 'POST /v1/volumes/:name/unlock',
+    summary: 'Release a lock, or break the lock of another node',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) =>
+      z
+        .strictObject({ force: flag(z, "break another node's lock; that node can then no longer write") })
+        .default({ force: false }),
+    response: lockView,
+  },
+} as const satisfies Operations;
+
+export const transferOperations = {
+  beginImport: {
+    route: 'POST /v1/imports',
+    summary: 'Create a hidden volume for an import; it is removed if the connection closes before the import finishes',
+    role: 'operator',
+    kind: 'stream',
+    status: 201,
+    body: (z) => newName(z).extend({ size: volumeSize(z), blockSize: blockSize(z).optional() }),
+    response: (z) => volumeView(z).extend({ uri: z.string().describe('only the responding node serves the volume') }),
+  },
+  finishImport: {
+    route: 'POST /v1/imports/:name/finish',
+    summary: 'Finish an import, which makes the volume visible',
+    role: 'operator',
+    params: nameOnly,
+    response: volumeView,
+  },
+  beginExport: {
+    route: 'POST /v1/exports',
+    summary: 'Take a temporary snapshot for an export; it is removed when the connection closes',
+    role: 'operator',
+    kind: 'stream',
+    status: 201,
+    body: (z) =>
+      z.strictObject({
+        volume: volumeName(z),
+        name: volumeName(z).optional().describe('of the temporary snapshot; without it, `volume` must be a snapshot'),
+      }),
+    response: volumeView,
+  },
+} as const satisfies Operations;

@@ -1,0 +1,79 @@
+/** Backs up a volume or a snapshot. */
+import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
+import { damageOfCopy, readDamage } from '../../api/client/snapshot-damage.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { freeBuffer } from '../buffers.ts';
+import type { ClusterContext } from '../context.ts';
+import { beginInOrder } from '../history/rollback.ts';
+import { prepareForBackup } from '../identity.ts';
+import { viewOf } from '../manifest.ts';
+import { ownStoreWarnings } from '../own-store.ts';
+import { inSession } from '../session.ts';
+import { damageFields, damageWarnings } from '../source-damage.ts';
+import { targetKeyOf } from './bases.ts';
+import { planBackup } from './plan.ts';
+import { type BackupSource, BackupWriter } from './writer.ts';
+
+export interface BackupRequest {
+  /** A volume or a snapshot, by name or as `id:42`. */
+  readonly volume: string;
+  /** Reads all data, even if there is a base. */
+  readonly full?: boolean | undefined;
+  readonly schedule?: BackupView['schedule'] | undefined;
+  /** By default, that of the base. */
+  readonly chunkSize?: number | undefined;
+  /** The site backup that this one belongs to. */
+  readonly run?: string | undefined;
+  readonly part?: 'snapshot' | undefined;
+  /** Set by a caller that has prepared the target. */
+  readonly targetKey?: string | undefined;
+}
+
+export async function createBackup(request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
+  const { client } = outer;
+  const { volume, full, chunkSize, run, part, schedule = null } = request;
+  const targetKey = request.targetKey ?? (await prepareTarget(volume, outer));
+  const session = await beginInOrder({ volume, targetKey, part }, request.targetKey !== undefined, outer);
+  return inSession(session, outer, async (context) => {
+    const { id, snapshot } = session.value;
+    const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];
+    // The job of a node has only its result for the warnings of the target.
+    const { defects, keyWarnings } = outer.target.identity;
+    if (outer.onWarning === undefined) warnings.push(...defects, ...keyWarnings);
+    const currentDamage = () => readDamage(client, snapshot.id, context.signal);
+    const damage = await currentDamage();
+    const plan = await planBackup({ ...session.value, full, chunkSize, damage }, context, warnings);
+    const identity = { snapshotId: snapshot.id, snapshotRoot: snapshot.root, snapshotAt: snapshot.createdAt };
+    const source: BackupSource = {
+      ...plan,
+      header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule, run, part },
+      read: (offset, length) => context.disk.read(offset, length),
+      release: freeBuffer,
+      completeHeader: async () => damageFields(damageOfCopy(damage, await currentDamage())),
+      async confirm() {
+        // If the snapshot still exists, garbage collection has deleted none of the blocks that were read.
+        await client.request('volumeUri', { name: `id:${snapshot.id}` });
+        await context.job.report(true);
+      },
+    };
+    const writer = new BackupWriter(source, context);
+    const { header, ...counts } = await writer.run();
+    warnings.push(...writer.warnings);
+    warnings.push(...damageWarnings(header).map((text) => `${text}; see \`archipelago scrub status\``));
+    // The node removes the snapshot at once if a concurrent backup has a newer one.
+    await context.disk.close();
+    await client.request('finishBackup', { id }).catch((error: unknown) => {
+      const { message } = ArchipelagoError.from(error, 'finishing');
+      warnings.push(`the backup is complete, but its snapshot was not kept as the base of the next one: ${message}`);
+    });
+    return { ...viewOf(header), ...counts, base: plan.base, warnings };
+  });
+}
+
+/** Returns the key of the target. */
+async function prepareTarget(volume: string, context: ClusterContext): Promise<string> {
+  // A mistyped volume name must not leave a new target behind.
+  await context.client.request('volumeUri', { name: volume });
+  await prepareForBackup(context, [volume]);
+  return targetKeyOf(context.target);
+}

@@ -1,0 +1,52 @@
+/**
+ * A cluster whose disks were rolled back allocates ids again that its backups have used. Its new backups would then
+ * precede the old ones in the timeline, so a client that finds such ids has the node skip them.
+ */
+import type { Output } from '../../api/admin.ts';
+import type { AdminStream } from '../../api/client/client.ts';
+import type { Input } from '../../api/handlers.ts';
+import { forEachBounded } from '../../base/index.ts';
+import { type ClusterContext, PARALLEL_LOOKUPS } from '../context.ts';
+import { type Header, readHeader } from '../manifest.ts';
+import { listManifestFiles } from '../manifest-files.ts';
+import { refuseOlderNode } from '../session.ts';
+import type { Target } from '../target/target.ts';
+import { lastIdOf } from './timeline.ts';
+
+/** A single backup must not read every header. */
+const RECENT_MANIFESTS = 16;
+
+/** Returns the id that the cluster must pass, if it has not. `headers` must have been read before `nextId`. */
+export function findReusedId(headers: readonly Header[], clusterId: string, nextId = Infinity): number | undefined {
+  const lastId = lastIdOf(headers.filter((header) => header.clusterId === clusterId));
+  return lastId >= nextId ? lastId : undefined;
+}
+
+/** Opens the session of a backup. That of a run needs no check, because its first catalog has had one. */
+export async function beginInOrder(
+  body: Input<'beginBackup'>['body'],
+  isOfRun: boolean,
+  { client, target }: ClusterContext,
+): Promise<AdminStream<Output<'beginBackup'>>> {
+  const recent = isOfRun ? [] : await readRecentHeaders(target);
+  const session = await client.open('beginBackup', { body }).catch(refuseOlderNode);
+  const { clusterId, nextVolumeId, snapshot, snapshotName } = session.value;
+  const isNew = snapshotName === null && Number(snapshot.id) + 1 === nextVolumeId;
+  const others = recent.filter(({ snapshotAt }) => snapshotAt !== snapshot.createdAt);
+  const lastKnownId = findReusedId(others, clusterId, isNew ? Number(snapshot.id) : nextVolumeId);
+  if (lastKnownId === undefined) return session;
+  session.close();
+  return client.open('beginBackup', { body: { ...body, lastKnownId } });
+}
+
+async function readRecentHeaders(target: Target): Promise<Header[]> {
+  const files: { id: string; writtenMs: number }[] = [];
+  await forEachBounded(await listManifestFiles(target), PARALLEL_LOOKUPS, async ({ id, stat }) =>
+    // A file without a status counts as old.
+    files.push({ id, writtenMs: (await stat().catch(() => null))?.modifiedAtMs ?? 0 }),
+  );
+  const recent = files.sort((a, b) => a.writtenMs - b.writtenMs).slice(-RECENT_MANIFESTS);
+  // An unreadable manifest must not prevent a backup.
+  const headers = await Promise.all(recent.map(({ id }) => readHeader(target, id).catch(() => null)));
+  return headers.filter((header) => header !== null);
+}

@@ -1,0 +1,246 @@
+/** Verifies backups by reading their chunks, and marks damaged files so that the next backup sends them again. */
+import { BACKUP_ID, type BackupVerification } from '../../api/backups/views.ts';
+import { ArchipelagoError, BoundedMap, EMPTY, forEachBounded } from '../../base/index.ts';
+import { ByteBudget } from '../byte-budget.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
+import { chunkKey, missingChunk, readChunk, unlessArchived, wrongLength } from '../chunks/chunks.ts';
+import { positionOf } from '../chunks/listing.ts';
+import { ChunkReader } from '../chunks/reader.ts';
+import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
+import { HashTable } from '../hash-table.ts';
+import { chunkLength, expectRemoved, type Manifest, readHeader, readManifest } from '../manifest.ts';
+import { findManifestFiles, forEachManifest, listManifestFiles, type ManifestFile } from '../manifest-files.ts';
+import { ArchivedError, hasCode, isUnreadable, noSuchBackup, notATarget } from '../target/errors.ts';
+import { DAMAGED, listNames, MANIFESTS } from '../target/format.ts';
+
+const MAX_PROBLEMS = 100;
+/** Beyond this many in all, each further backup reports one problem. */
+const MAX_TOTAL_PROBLEMS = 10_000;
+/** The outcomes of a chunk, other than its verified length. */
+const LOST = 0;
+const PRESENT = 2 ** 32 - 1;
+
+type Verdict = BackupVerification['backups'][number];
+
+/** A range of hashes, in fractions of all. A range that exceeds 1 continues at 0. */
+export interface Share {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Finds the backups with missing, truncated or marked chunks, without reading the others. */
+export const EMPTY_SHARE: Share = { from: 0, to: 0 };
+
+/**
+ * Verifies all backups if `ids` is empty. With a share, which may be empty, it skips removed backups, and checks only
+ * the existence, size and damage marker of the chunks outside that share.
+ */
+export async function verifyBackups(
+  ids: readonly string[],
+  context: TargetContext,
+  share?: Share,
+): Promise<BackupVerification> {
+  const { target } = context;
+  const isInitialized = (await target.identity.read()) !== null;
+  const files =
+    ids.length === 0
+      ? (await listManifestFiles(target)).filter(({ id }) => BACKUP_ID.test(id))
+      : [...(await findManifestFiles(target, ids)).values()];
+  const requireAll = (found: readonly { id: string }[]) => {
+    const present = new Set(found.map(({ id }) => id));
+    const absent = ids.find((id) => !present.has(id));
+    if (absent !== undefined && share === undefined) throw noSuchBackup(target, absent);
+  };
+  if (!isInitialized && files.length === 0) throw notATarget(target);
+  requireAll(files);
+  const result = await new Verifier(context, new Set(await listNames(target, DAMAGED)), share).run(files);
+  requireAll(result.backups);
+  const { defects } = target.identity;
+  return { ...result, ok: result.ok && defects.length === 0, warnings: [...defects, ...result.warnings] };
+}
+
+class Verifier {
+  private readonly context: TargetContext;
+  private readonly marked: ReadonlySet<string>;
+  private readonly share: Share | undefined;
+  /** Not that of the context, which may be older than the damage. */
+  private readonly index: ChunkIndex;
+  private readonly reader: ChunkReader;
+  /** Backups share most chunks, and each is checked once. */
+  private readonly outcomes = new HashTable(1);
+  private readonly checks = new Map<string, Promise<number>>();
+  private readonly problems = new BoundedMap<string, string>(MAX_TOTAL_PROBLEMS);
+  private readonly lookups = new ByteBudget(Infinity, PARALLEL_LOOKUPS);
+  private readonly reads = new ByteBudget(MAX_BYTES_IN_FLIGHT, PARALLEL_REQUESTS);
+  private readonly totals = { chunks: 0, readBytes: 0 };
+  private doneBytes = 0;
+  private totalBytes: number | null = null;
+  private reportedProblems = 0;
+  private markerProblem: string | null = null;
+
+  constructor(context: TargetContext, marked: ReadonlySet<string>, share: Share | undefined) {
+    this.context = context;
+    this.marked = marked;
+    this.share = share;
+    this.index = new ChunkIndex(context.target);
+    this.reader = new ChunkReader({ target: context.target, chunks: this.index });
+  }
+
+  async run(files: readonly ManifestFile[]): Promise<BackupVerification> {
+    if (this.share === undefined) this.totalBytes = await this.measure(files);
+    const verdicts = new Map<string, Verdict | null>();
+    await forEachManifest(files, async (id) => void verdicts.set(id, await this.verifyBackup(id)));
+    const backups = files.flatMap(({ id }) => verdicts.get(id) ?? []);
+    const warnings = this.markerProblem === null ? [] : [this.markerProblem];
+    return { ok: backups.every(({ ok }) => ok), backups, ...this.totals, warnings };
+  }
+
+  private async measure(files: readonly ManifestFile[]): Promise<number> {
+    let bytes = 0;
+    await forEachBounded(files, PARALLEL_LOOKUPS, async ({ id }) => {
+      this.report();
+      // `verifyBackup` reports a damaged manifest.
+      const header = await readHeader(this.context.target, id).catch(describeDamage);
+      if (typeof header !== 'string') bytes += header?.dataBytes ?? 0;
+    });
+    return bytes;
+  }
+
+  /** Returns null if the backup has been removed meanwhile. */
+  private async verifyBackup(id: string): Promise<Verdict | null> {
+    const { target } = this.context;
+    this.report();
+    const manifest = await readManifest(target, id)
+      .then((read) => read ?? expectRemoved(target, id))
+      .catch(describeDamage);
+    if (manifest === null) return null;
+    if (typeof manifest === 'string') return { id, ok: false, damagedChunks: 0, problems: [manifest] };
+    const damaged = [...(await this.findDamaged(manifest))].sort();
+    if (damaged.length > 0 && (await target.stat(`${MANIFESTS}/${id}`)) === null) return null;
+    const named = damaged.slice(0, this.reportedProblems < MAX_TOTAL_PROBLEMS ? MAX_PROBLEMS : 1);
+    this.reportedProblems += named.length;
+    const problems = named.map((hash) => this.problemOf(hash));
+    const { sourceDamage } = manifest.header;
+    return {
+      id,
+      ok: damaged.length === 0,
+      damagedChunks: damaged.length,
+      problems,
+      ...(sourceDamage && { sourceDamage }),
+    };
+  }
+
+  private async findDamaged({ header, table }: Manifest): Promise<Set<string>> {
+    const damaged = new Set<string>();
+    const judge = (index: number, hash: string, outcome: number) => {
+      const length = chunkLength(header, index);
+      if (outcome !== PRESENT && outcome !== length) damaged.add(hash);
+      this.doneBytes += length;
+    };
+    const unchecked: number[] = [];
+    for (const [index, hash] of table) {
+      const outcome = this.outcomeOf(hash);
+      if (outcome === undefined) unchecked.push(index);
+      else judge(index, hash, outcome);
+    }
+    this.index.expect(unchecked.length);
+    this.report();
+    await forEachBounded(unchecked, Math.min(unchecked.length, PARALLEL_LOOKUPS), async (index) => {
+      const hash = table.get(index)!;
+      judge(index, hash, this.outcomeOf(hash) ?? (await this.checkOnce(hash, chunkLength(header, index))));
+      this.report();
+    });
+    return damaged;
+  }
+
+  private outcomeOf(hash: string): number | undefined {
+    return this.outcomes.get(hash)[0]?.[0];
+  }
+
+  private problemOf(hash: string): string {
+    if (this.outcomeOf(hash) !== LOST) return wrongLength(hash);
+    return this.problems.get(hash) ?? `${chunkKey(hash)}.* is missing or damaged`;
+  }
+
+  private checkOnce(hash: string, length: number): Promise<number> {
+    const check =
+      this.checks.get(hash) ??
+      this.check(hash, length).then((outcome) => {
+        this.outcomes.add(hash, outcome);
+        this.checks.delete(hash);
+        return outcome;
+      });
+    this.checks.set(hash, check);
+    return check;
+  }
+
+  private async check(hash: string, length: number): Promise<number> {
+    const isPresent = await this.lookups.run(0, async () => {
+      const copies = (await this.index.copiesOf(hash)).filter(({ name }) => !this.marked.has(name));
+      return !this.isInShare(hash) && this.index.sizes.hasWholeCopy(copies);
+    });
+    return isPresent ? PRESENT : this.reads.run(length, () => this.readCopies(hash, length));
+  }
+
+  private isInShare(hash: string): boolean {
+    if (this.share === undefined) return true;
+    const { from, to } = this.share;
+    const position = positionOf(hash);
+    return position + Math.ceil(from - position) < to;
+  }
+
+  /** Reads every copy, because a backup relies on any copy that has no marker. */
+  private async readCopies(hash: string, expectedBytes: number): Promise<number> {
+    this.report();
+    this.totals.chunks++;
+    let length = LOST;
+    let problem = missingChunk(hash);
+    for await (const names of this.reader.candidates(hash)) {
+      for (const name of names) {
+        const read = await readChunk(this.context.target, name, expectedBytes).catch(unlessArchived);
+        if (read === null) continue;
+        if (read instanceof ArchivedError) {
+          problem = `${chunkKey(name)} is in an archive storage class, and must be retrieved first`;
+          // If listings do not show the archive tier, only a marker makes the next backup send the chunk again.
+          if (this.index.cachedCopiesOf(hash).some((file) => file.name === name && !file.isArchived))
+            await this.mark(name, true);
+          continue;
+        }
+        this.totals.readBytes += read.fileBytes;
+        if ('data' in read) length = read.data.length;
+        else problem = read.problem;
+        await this.mark(name, 'problem' in read);
+      }
+      if (length !== LOST) return length;
+    }
+    this.problems.set(hash, problem);
+    return LOST;
+  }
+
+  private async mark(name: string, isDamaged: boolean): Promise<void> {
+    if (isDamaged === this.marked.has(name)) return;
+    const { target } = this.context;
+    const key = `${DAMAGED}/${name}`;
+    try {
+      await (isDamaged ? target.write(key, EMPTY) : target.remove(key));
+      await target.sync(DAMAGED);
+    } catch (error) {
+      // The damage of an earlier state of the target is of no use to new backups.
+      if (hasCode(error, 'read-only')) return;
+      const { message } = ArchipelagoError.from(error, key);
+      // A marker that stays on an intact file only causes another copy.
+      if (isDamaged) this.markerProblem ??= `the damage was not recorded, so new backups may inherit it: ${message}`;
+    }
+  }
+
+  private report(): void {
+    this.context.signal.throwIfAborted();
+    this.context.onProgress?.({ doneBytes: this.doneBytes, totalBytes: this.totalBytes });
+  }
+}
+
+/** Throws any error that is not a defect of the file itself. */
+function describeDamage(error: unknown): string {
+  if (isUnreadable(error) || hasCode(error, 'io-error')) return error.message;
+  throw error;
+}

@@ -1,0 +1,307 @@
+/** `archipelago account …`: object storage accounts and their users. */
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
+import { type Command, Option } from 'commander';
+import type { AccountView, KeyView, S3KeysView, UserView } from '../../../api/admin.ts';
+import type { AdminRequest } from '../../../api/client/client.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
+import { formatSize } from '../../../terminal/sizes.ts';
+import { quoted } from '../../../terminal/text.ts';
+import { displayTime } from '../../../terminal/times.ts';
+import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
+import { progressOf } from '../progress.ts';
+import { removeEach } from '../removals.ts';
+import { addQuotaCommand, describeQuota } from './quota.ts';
+
+const FIRST_USER = 'admin';
+const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
+
+const NO_GATEWAY = "none: objects.listen is not set in this node's node.toml";
+
+const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
+const keyOption = () =>
+  new Option('--key-file <file>', 'read the key from a file (- for standard input) instead of generating one');
+
+export function addAccountCommands(account: Command, session: CliSession): void {
+  addLeaf<{ user: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
+    usage: 'create <account>',
+    summary: 'Create an account, or add a user to one, and print the key',
+    details:
+      'The key is shown only once; `account s3` prints the S3 keys again. ' +
+      'By default the user has full access to the account.',
+    options: [
+      new Option('--user <name>', 'user name').default(FIRST_USER),
+      new Option('--operator', 'create a superuser, with access to all accounts and snapshots'),
+      new Option('--member', 'limit the user to what ACLs, bucket policies and shares grant').conflicts('operator'),
+      new Option(
+        '--reuse',
+        'take over the objects, metadata and volumes of an account that has no user; ' +
+          'its temporary URL keys are deleted',
+      ),
+      keyOption(),
+    ],
+    examples: ['account create demo', 'account create demo --user anna --json'],
+    async run({ args, options, api }) {
+      const body = {
+        account: args[0]!,
+        user: options.user,
+        operator: options.operator === true,
+        member: options.member === true,
+        key: keyFrom(options.keyFile),
+        // Omitted unless set, because older nodes reject the field.
+        reuse: options.reuse,
+      };
+      const view = await api('addUser', { body });
+      return { json: view, text: keySheet(view) };
+    },
+  });
+  addLeaf<{ all?: true }>(account, session, {
+    usage: 'ls',
+    summary: 'List accounts with their users, space usage and quota',
+    details:
+      'UNPACKED is the space of images that were unpacked for clones, and VERSIONS that of old object versions. ' +
+      'A count is shown as ? while the object index is unavailable.',
+    options: [new Option('--all', 'with --json, include accounts without users, as the table does')],
+    examples: ['account ls', 'account ls --json --all'],
+    async run({ options, api }) {
+      const rows = await accountRows(api);
+      return { json: rows.filter(({ user }) => options.all || user !== null), text: accountTable(rows) };
+    },
+  });
+  addQuotaCommand(account, session);
+  addLeaf<{ user?: string; keyFile?: string }>(account, session, {
+    usage: 'key <user>',
+    summary: "Rotate a user's key and print the new one",
+    details:
+      `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
+      'The old key, its tokens, its S3 secret key and its presigned URLs become invalid.',
+    options: [userOption(), keyOption()],
+    examples: ['account key demo:anna', 'account key demo --user anna'],
+    async run({ args, options, api }) {
+      const user = findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER);
+      const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
+      warn(view.warnings);
+      return { json: view, text: keySheet(view) };
+    },
+  });
+  addS3Command(account, session);
+  addRemoveCommand(account, session);
+}
+
+function addRemoveCommand(account: Command, session: CliSession): void {
+  addLeaf<{ user?: string; purge?: true }>(account, session, {
+    usage: 'rm <user...>',
+    summary: 'Remove users, or purge accounts',
+    details:
+      `${USER_SYNTAX} An account without users keeps its objects and volumes, and only superusers can access it. ` +
+      '--purge takes only account names; it is safe to interrupt and repeat.',
+    options: [
+      userOption(),
+      new Option(
+        '--purge',
+        "delete the account's users, keys, objects and metadata; its volumes are kept, without the account label",
+      ).conflicts('user'),
+    ],
+    examples: ['account rm demo:anna', 'account rm demo --purge'],
+    async run(call) {
+      const { rest, options, api } = call;
+      if (options.purge) {
+        await refuseUsers(api, rest);
+        return removeEach(call, (name) => purge(name, call));
+      }
+      // One list serves all names, so that a removal cannot make a later, ambiguous name match another user.
+      const users = await api('listUsers');
+      return removeEach(call, async (name) => {
+        const view = await api('removeUser', findUser(users, name, options.user, null));
+        // A later name may fail, and standard error must then have only the JSON error.
+        if (!call.asJson) warn(view.warnings);
+        return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
+      });
+    },
+  });
+}
+
+function addS3Command(account: Command, session: CliSession): void {
+  addLeaf<{ user?: string }>(account, session, {
+    usage: 's3 <user>',
+    summary: "Print a user's S3 keys and client settings",
+    details:
+      `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
+      'The secret key changes only with `account key` and `cluster rotate-secret --s3`. Requires feature level 4.',
+    options: [userOption()],
+    examples: ['account s3 demo:anna', 'account s3 demo --json'],
+    async run({ args, options, api }) {
+      const view = await api('issueS3Keys', findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER));
+      const rows = sheet([
+        ['user', fullName(view)],
+        ...s3Rows(view.s3),
+        ['S3 endpoint', view.s3.endpoint ?? NO_GATEWAY],
+      ]);
+      return { json: view, text: [rows, ...s3Settings(view.s3)].join('\n\n') };
+    },
+  });
+}
+
+/** `rm demo anna --purge` may be meant for one user, and must not purge the account. */
+async function refuseUsers(api: AdminRequest, names: readonly string[]): Promise<void> {
+  const users = names.length > 1 ? await api('listUsers') : [];
+  const isUser = (name: string) =>
+    users.some(({ user }) => user === name) && !users.some(({ account }) => account === name);
+  const named = names.find((name) => name.includes(':') || isUser(name));
+  if (named === undefined) return;
+  throw new ArchipelagoError('invalid-argument', `--purge takes an account name, and '${named}' names a user`, {
+    hint: 'to remove only this user, omit --purge',
+  });
+}
+
+async function purge(
+  account: string,
+  { api, clock, asJson }: Pick<CommandContext<unknown>, 'api' | 'clock' | 'asJson'>,
+): Promise<Result> {
+  const total = { users: 0, volumes: 0, containers: 0, objects: 0, bytes: 0 };
+  let warnings: string[] | undefined;
+  const progress = progressOf(`Purging ${account}`, clock, asJson ? 'none' : 'bar');
+  try {
+    for (let resume = false, done = false; !done; resume = true) {
+      const step = await api('purgeAccount', { account, body: { resume } });
+      for (const count of Object.keys(total) as (keyof typeof total)[]) total[count] += step[count];
+      progress.update(total.bytes, total.bytes + step.remainingBytes);
+      ({ done, warnings } = step);
+    }
+  } finally {
+    progress.stop();
+  }
+  if (!asJson) warn(warnings);
+  const counts = sheet([
+    ['users removed', String(total.users)],
+    ['objects deleted', `${total.objects} (${formatSize(total.bytes)})`],
+    ['containers deleted', String(total.containers)],
+    ['volumes unlabelled', String(total.volumes)],
+  ]);
+  return { json: { account, ...total, warnings }, text: `Purged account ${account}.\n${counts}` };
+}
+
+/**
+ * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `defaultUser`
+ * applies to an account with several users.
+ */
+function findUser(
+  users: readonly UserView[],
+  named: string,
+  option: string | undefined,
+  defaultUser: string | null,
+): Pick<UserView, 'account' | 'user'> {
+  if (option !== undefined) return { account: named, user: option };
+  const ofAccount = users.filter(({ account }) => account === named);
+  const matching =
+    ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
+  const selected = matching.length === 1 ? matching[0] : ofAccount.find(({ user }) => user === defaultUser);
+  if (selected !== undefined) return selected;
+  if (matching.length === 0)
+    throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
+      hint: 'list them with `archipelago account ls`',
+    });
+  throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it matches ${matching.length} users`, {
+    hint: `specify one as ACCOUNT:USER, for example ${fullName(matching[0]!)}`,
+  });
+}
+
+const fullName = ({ account, user }: UserView) => `${account}:${user}`;
+
+/** Reads a key from a file. Keys are never arguments, because every local user can read the command line. */
+function keyFrom(file: string | undefined): string | null {
+  if (file === undefined) return null;
+  const source = file === '-' ? 'standard input' : file;
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(file === '-' ? 0 : file);
+  } catch (error) {
+    throw new ArchipelagoError('invalid-argument', `cannot read the key from ${source}: ${(error as Error).message}`, {
+      cause: error,
+    });
+  }
+  // UTF-16 without a byte order mark is valid UTF-8 with NUL bytes.
+  if (!isUtf8(bytes) || bytes.includes(0)) {
+    throw new ArchipelagoError('invalid-argument', `the key in ${source} is not UTF-8 text`, {
+      hint: 'save it as one line in UTF-8',
+    });
+  }
+  const key = bytes.toString('utf8').trim();
+  if (key !== '') return key;
+  throw new ArchipelagoError('invalid-argument', `there is no key in ${source}`);
+}
+
+function keySheet({ account, user, key, authUrl, s3 }: KeyView): string {
+  const credentials = sheet([
+    ['user', `${account}:${user}`],
+    ['key', key],
+    ['auth URL', authUrl ?? NO_GATEWAY],
+    ...(s3 === undefined ? [] : s3Rows(s3)),
+  ]);
+  if (authUrl === null) return credentials;
+  const swiftSettings = exportLine({ ST_AUTH: authUrl, ST_USER: `${account}:${user}`, ST_KEY: key });
+  return `${credentials}\n\n${[swiftSettings, ...(s3 === undefined ? [] : s3Settings(s3))].join('\n')}`;
+}
+
+const s3Rows = ({ accessKey, secretKey }: S3KeysView): [string, string][] => [
+  ['S3 access key', accessKey],
+  ['S3 secret key', secretKey],
+];
+
+/** Returns nothing without an endpoint, because a client would then send its requests to AWS. */
+function s3Settings({ endpoint, region, accessKey, secretKey }: S3KeysView): string[] {
+  if (endpoint === null) return [];
+  const keys = { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
+  // boto3 reads only the second name of the region, and the JavaScript SDK only the first.
+  return [exportLine({ ...keys, AWS_ENDPOINT_URL: endpoint, AWS_REGION: region, AWS_DEFAULT_REGION: region })];
+}
+
+function exportLine(variables: Readonly<Record<string, string>>): string {
+  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}`);
+  return `export ${assignments.join(' ')}`;
+}
+
+/** A user with the usage of the whole account, or an account without users. */
+type AccountRow = (UserView | { account: string; user: null }) & Partial<Omit<AccountView, 'account' | 'users'>>;
+
+async function accountRows(api: AdminRequest): Promise<AccountRow[]> {
+  const users = await api('listUsers');
+  const accounts = await api('listAccounts').catch((error: unknown) => {
+    // Older nodes do not have this route.
+    if (ArchipelagoError.from(error, 'listing accounts').code === 'not-found') return null;
+    throw error;
+  });
+  if (accounts === null) return users;
+  const usersByAccount = Map.groupBy(users, ({ account }) => account);
+  return accounts.flatMap(({ users: _, ...usage }) =>
+    (usersByAccount.get(usage.account) ?? [{ account: usage.account, user: null }]).map((user) => ({
+      ...user,
+      ...usage,
+    })),
+  );
+}
+
+function accountTable(rows: readonly AccountRow[]): string {
+  if (rows.length === 0) return 'No accounts. Create one with `archipelago account create NAME`.';
+  const shown = (value: number | null | undefined, format: (value: number) => string) =>
+    typeof value === 'number' ? format(value) : '?';
+  const cells = rows.map((row, place) => {
+    const user =
+      row.user === null
+        ? ['-', '-', '-']
+        : [row.user, row.operator ? 'operator' : row.member ? 'member' : 'owner', displayTime(row.keyChangedAt)];
+    const usage = [
+      shown(row.objects, String),
+      shown(row.bytes, formatSize),
+      shown(row.unpackedBytes, formatSize),
+      shown(row.volumes, String),
+      shown(row.versionBytes, formatSize),
+      describeQuota(row),
+    ];
+    return [row.account, ...user, ...(rows[place - 1]?.account === row.account ? usage.map(() => '') : usage)];
+  });
+  const usageColumns = ['OBJECTS', 'SIZE', 'UNPACKED', 'VOLUMES', 'VERSIONS'];
+  const optional = ['SIZE', 'OBJECTS', 'QUOTA', 'VOLUMES', 'VERSIONS', 'UNPACKED', 'KEY CHANGED'];
+  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY CHANGED', ...usageColumns, 'QUOTA'], cells, usageColumns, optional);
+}

@@ -1,0 +1,111 @@
+/** `archipelago token` and `archipelago whoami`. */
+import { type Command, Option } from 'commander';
+import type { TokenView } from '../../../api/admin.ts';
+import { ROLES, type Role } from '../../../api/roles.ts';
+import { isNoLimit } from '../../../api/text/quantities.ts';
+import { sheet, table } from '../../../terminal/output.ts';
+import { displayTime } from '../../../terminal/times.ts';
+import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { parseDuration } from '../options/durations.ts';
+import { removeEach } from '../removals.ts';
+
+/** The names of the tokens in a recovered registry. */
+export interface RecoveredTokens {
+  readonly kept: readonly string[];
+  /** No registry backup in the store has confirmed that they were still valid. */
+  readonly revoked: readonly string[];
+}
+
+const NOT_BACKED_UP =
+  'Warning: the registry backup in the store could not be updated, for example because the store is full. ' +
+  'Until it is, a disaster recovery would restore this token.\n';
+
+export function addTokenCommands(program: Command, session: CliSession): void {
+  const token = addGroup(program, 'token', 'Manage the tokens of the admin API');
+  addLeaf<{ role: Role; expires?: string }>(token, session, {
+    usage: 'create <name>',
+    summary: 'Create a token with a role',
+    details:
+      'A reader sees the status, lists and metrics. An operator also manages volumes. An admin can do everything. ' +
+      'The token is printed once, and works on every node that has http.listen. Requires feature level 4.',
+    options: [
+      new Option('--role <role>', 'what the token may do').choices(ROLES).makeOptionMandatory(),
+      new Option('--expires <time>', 'token lifetime, such as 12h or 4w (default: never expires)'),
+    ],
+    examples: ['token create prometheus --role reader', 'token create anna --role operator --expires 30d --json'],
+    async run({ args, options, api, asJson }) {
+      const { expires = 'never' } = options;
+      // 0 stays an error: a computed lifetime that has run out must not yield a permanent token.
+      const expiresInMs = expires === 'never' || isNoLimit(expires) ? null : parseDuration(expires, '--expires');
+      const view = await api('createToken', { body: { name: args[0]!, role: options.role, expiresInMs } });
+      // Standard output has only the token, so that it can be redirected to a file.
+      if (!asJson) {
+        const lifetime = view.expiresAt === null ? 'does not expire' : `expires at ${displayTime(view.expiresAt)}`;
+        process.stderr.write(
+          `Token '${view.name}' has the role ${view.role} and ${lifetime}. It is shown only once:\n`,
+        );
+      }
+      return { json: view, text: view.token };
+    },
+  });
+  addLeaf(token, session, {
+    usage: 'ls',
+    summary: 'List tokens, without their secrets',
+    examples: ['token ls', 'token ls --json'],
+    async run({ api }) {
+      const tokens = await api('listTokens');
+      const rows = tokens.map((view) => [view.name, view.role, displayTime(view.createdAt), expiry(view)]);
+      return {
+        json: tokens,
+        text: rows.length === 0 ? 'No tokens.' : table(['NAME', 'ROLE', 'CREATED', 'EXPIRES'], rows, [], ['CREATED']),
+      };
+    },
+  });
+  addLeaf(token, session, {
+    usage: 'rm <name...>',
+    aliases: ['revoke'],
+    summary: 'Revoke tokens',
+    details: 'Their dashboard sessions, event streams, imports and exports end too.',
+    examples: ['token rm anna'],
+    run: (call) =>
+      removeEach(call, async (name) => {
+        const view = await call.api('removeToken', { name });
+        if (!view.backedUp && !call.asJson) process.stderr.write(NOT_BACKED_UP);
+        return { json: view, text: `Revoked token '${view.name}'.` };
+      }),
+  });
+  addLeaf(program, session, {
+    usage: 'whoami',
+    summary: 'Show the name and the role with which a node accepts your requests',
+    examples: ['whoami', 'whoami --json'],
+    async run({ api }) {
+      const view = await api('whoAmI');
+      const text = sheet([
+        ['name', view.name],
+        ['role', view.role],
+        ['expires', displayTime(view.expiresAt ?? 'never')],
+        ['node', view.node],
+        ['cluster', view.clusterId],
+      ]);
+      return { json: view, text };
+    },
+  });
+}
+
+function expiry({ expiresAt, expired }: TokenView): string {
+  return displayTime(expiresAt ?? 'never') + (expired ? ' (expired)' : '');
+}
+
+/** Returns the lines about tokens in the report of a recovery. */
+export function recoveredTokenLines({ kept, revoked }: RecoveredTokens = { kept: [], revoked: [] }): string[] {
+  const lines: string[] = [];
+  if (kept.length > 0) lines.push('', `These tokens remain valid: ${kept.join(', ')}.`);
+  if (revoked.length > 0) {
+    lines.push(
+      '',
+      `These tokens are revoked, because no registry backup in the store confirms them: ${revoked.join(', ')}.`,
+      'Replace those that you need with `archipelago token create`.',
+    );
+  }
+  return lines;
+}

@@ -1,0 +1,240 @@
+/**
+ * `archipelago cluster …`, `node …`, `up` and `down`. The handlers that start and stop daemons are injected, because
+ * the CLI must not import src/node.
+ */
+
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { currentContext, isRemote, refuseRemote } from '../../../api/client/locate.ts';
+import { printDiagnostic } from '../../../terminal/output.ts';
+import type { Doctor } from '../health/doctor.ts';
+import { addNodeList, addStatusCommand } from '../health/status.ts';
+import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { parseTimeout } from '../options/durations.ts';
+import { addDrainCommands } from './drain.ts';
+import { type CliOutput, outputFor } from './handler-output.ts';
+import {
+  addEnable,
+  addInit,
+  type CephFlags,
+  cephOf,
+  cephOptions,
+  type GatewayOptions,
+  type InitOptions,
+  type PlacementOptions,
+  type ServiceOptions,
+} from './host-setup.ts';
+import { addPrepareShutdown } from './host-shutdown.ts';
+import { addRecover, type Recover } from './recover.ts';
+import type { Restore } from './restore.ts';
+
+const DEFAULT_DIRECTORY = './archipelago-data';
+
+export type { CliOutput };
+
+/** Location of a `rados` store. A field is null if its option was not given. */
+export interface CephOptions {
+  conf: string | null;
+  user: string | null;
+  mapsPool: string | null;
+  blocksPool: string | null;
+  namespace: string | null;
+}
+
+export interface UpOptions {
+  directory: string;
+  nodes: number | null;
+  store: string | null;
+  ceph: CephOptions;
+  /** Address at which nodes on other hosts reach the first node. */
+  listen: string | null;
+  storeDirectory: string | null;
+  detach: boolean;
+  /** Keeps the current feature level, so that the cluster can still be downgraded. */
+  keepLevel: boolean;
+  /** Limit for the whole start; null waits as long as the nodes make progress. */
+  timeoutMs: number | null;
+}
+
+/** The options under commander's names. */
+interface UpFlags extends CephFlags {
+  nodes?: number;
+  data: string;
+  store?: string;
+  listen?: string;
+  storeDirectory?: string;
+  detach?: true;
+  keepLevel?: true;
+  timeout?: string;
+}
+
+export interface JoinOptions extends Partial<ServiceOptions>, PlacementOptions {
+  /** `-` for standard input. */
+  token: string;
+  name: string;
+  /** Null without --data. */
+  directory: string | null;
+  listen: string | null;
+  dataListen: string | null;
+  storeDirectory: string | null;
+  objects?: GatewayOptions | null;
+}
+
+export interface StartOptions {
+  /** Wait for the node's front (its NBD connection holder). */
+  front: boolean;
+  /** A new cluster stays at feature level 1. */
+  keepLevel: boolean;
+}
+
+export interface CliHandlers {
+  /** Runs one daemon until it is stopped. */
+  start(configFile: string, options: StartOptions): Promise<void>;
+  /** Runs the front, which holds a node's NBD connections, until it is stopped. */
+  front(configFile: string): Promise<void>;
+  up(options: UpOptions, output: CliOutput): Promise<void>;
+  down(directory: string, output: CliOutput): Promise<void>;
+  join(options: JoinOptions, output: CliOutput): Promise<void>;
+  init(options: InitOptions, output: CliOutput): Promise<void>;
+  enable(options: ServiceOptions & { name: string }, output: CliOutput): Promise<void>;
+  readonly doctor: Doctor;
+  readonly recover: Recover;
+  readonly restore: Restore;
+}
+
+/** Returns the `cluster` group, to which `members.ts` adds more commands. */
+export function addClusterCommands(program: Command, session: CliSession, handlers: CliHandlers): Command {
+  addUpAndDown(program, session, handlers);
+  const cluster = addGroup(program, 'cluster', 'Manage cluster membership, upgrades and backups');
+  addInit(cluster, session, handlers);
+  addStatusCommand(cluster, session);
+  const node = addGroup(program, 'node', 'Run, drain and recover individual nodes');
+  addNodeList(node, session);
+  addLeaf<{ config: string; front?: true; keepLevel?: true }>(node, session, {
+    usage: 'start',
+    summary: 'Run a node in the foreground',
+    details:
+      'Intended for systemd and containers. On SIGTERM the node hands its volumes over to other nodes and exits.',
+    options: [
+      configOption(),
+      new Option('--front', "wait for this node's `node front`, so that restarts never close NBD connections"),
+      new Option(
+        '--keep-level',
+        'keep a new cluster at feature level 1, so that older versions can join; set it on all initial members',
+      ),
+    ],
+    examples: ['node start --config /etc/archipelago/node.toml'],
+    local: true,
+    async run({ options }) {
+      await handlers.start(options.config, { front: options.front === true, keepLevel: options.keepLevel === true });
+      return null;
+    },
+  });
+  addLeaf<{ config: string }>(node, session, {
+    usage: 'front',
+    summary: "Hold a node's NBD connections open across restarts",
+    details:
+      'Run the front as a separate service with the same configuration, and start it before `node start`. ' +
+      'See docs/reference/nbd.md.',
+    options: [configOption()],
+    examples: ['node front --config /etc/archipelago/node.toml'],
+    local: true,
+    async run({ options }) {
+      await handlers.front(options.config);
+      return null;
+    },
+  });
+  addEnable(node, session, handlers);
+  addPrepareShutdown(node, session);
+  addRecover(node, session, handlers.recover);
+  addDrainCommands(node, session);
+  return cluster;
+}
+
+const configOption = () =>
+  new Option('--config <file>', 'path to node.toml; see docs/reference/configuration.md').makeOptionMandatory();
+
+const dataOption = () => new Option('--data <dir>', 'cluster data directory').default(DEFAULT_DIRECTORY);
+
+function addUpAndDown(program: Command, session: CliSession, handlers: CliHandlers): void {
+  addLeaf<UpFlags>(program, session, {
+    usage: 'up',
+    summary: 'Start or resume a cluster on this host',
+    details:
+      'The first run creates the data directory and a cluster at the latest feature level. A slow start reports ' +
+      'progress on standard error. Without --detach the cluster runs until Ctrl-C. To run a node under systemd, ' +
+      'use `cluster init`.',
+    options: [
+      new Option('--nodes <count>', 'number of nodes: 1, 3, 5 or 7 (default: 3)').argParser(wholeNumber),
+      dataOption(),
+      new Option('--store <kind>', 'store backend; memory supports one node only (default: file)').choices([
+        'file',
+        'memory',
+        'rados',
+      ]),
+      new Option('--store-directory <dir>', 'directory of the `file` store (default: inside the data directory)'),
+      new Option(
+        '--listen <multiaddr>',
+        'address at which nodes on other hosts reach the first node, for example /ip4/10.0.0.1/tcp/7001',
+      ),
+      ...cephOptions('Ceph configuration file, for --store rados'),
+      new Option('--detach', 'run in the background, and return when the cluster has a leader and every node responds'),
+      new Option(
+        '--timeout <time>',
+        'fail if the cluster is not ready within this time: seconds, or a duration such as 10m (default: ' +
+          'wait while the nodes make progress)',
+      ),
+      new Option(
+        '--keep-level',
+        'do not raise the feature level after an upgrade, so that a downgrade remains possible',
+      ),
+    ],
+    examples: [
+      'up',
+      'up --nodes 1 --store memory',
+      'up --data /srv/archipelago --detach --json',
+      'up --detach --timeout 10m',
+      'up --nodes 1 --listen /ip4/10.0.0.1/tcp/7001 --store-directory /mnt/archipelago',
+      'up --store rados --ceph-conf /etc/ceph/ceph.conf --ceph-user client.archipelago --ceph-namespace prod',
+    ],
+    local: true,
+    async run({ options, asJson }) {
+      const {
+        nodes = null,
+        store = null,
+        listen = null,
+        storeDirectory = null,
+        detach = false,
+        keepLevel = false,
+        data,
+      } = options;
+      if (isRemote({}, currentContext()))
+        printDiagnostic('warning: ARCHIPELAGO_URL is set, so other commands will not use this cluster', 'warn');
+      const ceph = cephOf(options);
+      const timeoutMs = options.timeout === undefined ? null : parseTimeout(options.timeout);
+      await handlers.up(
+        { directory: data, nodes, store, ceph, listen, storeDirectory, detach, keepLevel, timeoutMs },
+        outputFor(asJson),
+      );
+      return null;
+    },
+  });
+  const down = addLeaf<{ data: string }>(program, session, {
+    usage: 'down',
+    summary: 'Gracefully stop a cluster started with `up`',
+    details: 'The data is kept; `archipelago up` starts the cluster again.',
+    options: [dataOption()],
+    examples: ['down', 'down --data /srv/archipelago'],
+    local: true,
+    async run({ options, asJson }) {
+      if (down.getOptionValueSource('data') === 'default')
+        refuseRemote('down', {}, currentContext(), 'to stop a cluster on this host, name its directory with --data');
+      await handlers.down(options.data, outputFor(asJson));
+      return null;
+    },
+  });
+}
+
+function wholeNumber(text: string): number {
+  if (!/^\d+$/.test(text)) throw new InvalidArgumentError('It is not a whole number.');
+  return Number(text);
+}

@@ -1,0 +1,99 @@
+/** `archipelago node recover`: the command and its report. */
+import { type Command, Option } from 'commander';
+import { ArchipelagoError } from '../../../base/index.ts';
+import { table } from '../../../terminal/output.ts';
+import { type RevokedGrant, revokedGrantLines } from '../accounts/access.ts';
+import { type RecoveredTokens, recoveredTokenLines } from '../accounts/token.ts';
+import { type UnconfirmedUser, unconfirmedUserLines } from '../accounts/unconfirmed-users.ts';
+import { addLeaf, type CliSession } from '../leaf.ts';
+import { unusedBackupLines } from './restore.ts';
+import { startCommand } from './start-command.ts';
+
+export interface Recovery {
+  readonly node: string;
+  /** Index of the last entry in this node's Raft log. */
+  readonly index: number;
+  /** The cluster's new incarnation; null if nothing was changed. */
+  readonly incarnation: number | null;
+  /** Source of the recovered state: the node's own log, or the registry backup in the store if that is newer. */
+  readonly source: 'node' | 'store';
+  /**
+   * All former members, this node first. `missing` counts the log entries that a member had and this node lacks; it is
+   * null if the member left no node status record.
+   */
+  readonly members: readonly { readonly name: string; readonly missing: number | null }[];
+  /** Registry backups in the store that could not be used, and why. Absent if there are none. */
+  readonly problems?: readonly string[];
+  /** Absent if the registry has no admin API tokens. */
+  readonly tokens?: RecoveredTokens;
+  readonly revokedGrants?: readonly RevokedGrant[];
+  readonly unconfirmedUsers?: readonly UnconfirmedUser[];
+}
+
+/** Without `acceptsLoss` this is a dry run. */
+export type Recover = (configFile: string, acceptsLoss: boolean) => Promise<Recovery>;
+
+export function addRecover(node: Command, session: CliSession, recover: Recover): void {
+  addLeaf<{ config: string; iAcceptLoss?: true }>(node, session, {
+    usage: 'recover',
+    summary: 'Recover a cluster from one surviving node after permanent quorum loss',
+    details:
+      "Run it on the surviving node's host while that node is stopped. Without --i-accept-loss it only reports " +
+      'how many registry changes this node is missing; recover the node that is missing the fewest. If the ' +
+      'registry backup in the store is newer, the node starts from that backup. All other nodes are removed and ' +
+      'can never start again.',
+    options: [
+      new Option('--config <file>', "path to the surviving node's node.toml").makeOptionMandatory(),
+      new Option('--i-accept-loss', 'perform the recovery; changes that only other nodes had are lost'),
+    ],
+    examples: [
+      'node recover --config /srv/archipelago-data/n1/node.toml',
+      'node recover --config /srv/archipelago-data/n1/node.toml --i-accept-loss',
+    ],
+    local: true,
+    async run({ options, asJson }) {
+      const found = await recover(options.config, options.iAcceptLoss === true);
+      const report = [missingChangesTable(found), ...unusedBackupLines(found.problems)].join('\n');
+      if (found.incarnation !== null) return { json: found, text: `${report}\n\n${nextSteps(found, options.config)}` };
+      const revoked = found.tokens?.revoked ?? [];
+      const tokens = revoked.length === 0 ? '' : `The recovery would revoke these tokens: ${revoked.join(', ')}.\n\n`;
+      if (!asJson) process.stderr.write(`${report}\n\n${tokens}`);
+      throw new ArchipelagoError(
+        'conflict',
+        `nothing was changed: ${found.node} would become the only member, and ${missingChangesText(found)}`,
+        {
+          hint: 'if no surviving node is more up to date, add --i-accept-loss',
+        },
+      );
+    },
+  });
+}
+
+function missingChangesTable({ node, members }: Recovery): string {
+  const words = (missing: number | null) =>
+    missing === null ? 'unknown' : missing === 0 ? 'nothing' : `${missing} changes`;
+  return table(
+    ['NODE', `MISSING ON ${node}`],
+    members.map(({ name, missing }) => [name, words(missing)]),
+  );
+}
+
+function missingChangesText({ members, source }: Recovery): string {
+  if (source === 'store') return 'uses the registry backup in the store, which is newer than its own log';
+  const most = Math.max(...members.map(({ missing }) => missing ?? 0));
+  return most === 0 ? 'is missing no known registry changes' : `is missing ${most} registry changes`;
+}
+
+function nextSteps(found: Recovery, configFile: string): string {
+  return [
+    `${found.node} is now the only member, and ${missingChangesText(found)}.`,
+    ...recoveredTokenLines(found.tokens),
+    ...revokedGrantLines(found.revokedGrants),
+    ...unconfirmedUserLines(found.unconfirmedUsers),
+    '',
+    'Next steps:',
+    `  ${startCommand(configFile)}`,
+    '  archipelago gc adopt              adopt volumes that only the store has; GC is suspended until then',
+    '  archipelago cluster invite        for each new node',
+  ].join('\n');
+}

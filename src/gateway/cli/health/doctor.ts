@@ -1,0 +1,98 @@
+/** `archipelago doctor`: the command and its report. The checks are in `src/setup/doctor`. */
+import { type Command, Option } from 'commander';
+import type { LocateOptions } from '../../../api/client/locate.ts';
+import { wrap } from '../../../terminal/wrap.ts';
+import { addLeaf, type CliSession } from '../leaf.ts';
+
+/** Most severe first. `unchecked` means that the check could not run. Only notes leave the exit status at 0. */
+const SEVERITIES = ['error', 'warning', 'unchecked', 'note'] as const;
+
+export type CheckName =
+  | 'node'
+  | 'quorum'
+  | 'zones'
+  | 'hosts'
+  | 'versions'
+  | 'clock'
+  | 'file-limits'
+  | 'log-disk'
+  | 'gc'
+  | 'space'
+  | 'data'
+  | 'objects'
+  | 'schedules'
+  | 'workers'
+  | 'certificates'
+  | 'store'
+  | 'ceph'
+  | 'keyring'
+  | 'sockets'
+  | 'nbd'
+  | 'units'
+  | 'ganeti'
+  | 'modules'
+  | 'tools';
+
+export interface Finding {
+  readonly check: CheckName;
+  readonly severity: (typeof SEVERITIES)[number];
+  /** The observed condition. */
+  readonly finding: string;
+  /** Why it matters, or why the check could not run. */
+  readonly reason: string;
+  readonly remedy: string;
+}
+
+export interface DoctorOptions extends LocateOptions {
+  readonly config?: string | undefined;
+}
+
+export type Doctor = (options: DoctorOptions) => Promise<Finding[]>;
+
+export function addDoctorCommand(program: Command, session: CliSession, doctor: Doctor): void {
+  addLeaf<{ config?: string }>(program, session, {
+    usage: 'doctor',
+    hostOnly: true,
+    summary: 'Diagnose this host and its cluster, and suggest fixes',
+    details:
+      "Shows the findings of `health`, and also checks clocks, open file limits, the Raft log's disk, the " +
+      'store, Ceph, sockets, certificates, systemd units, kernel modules and tools. ' +
+      'It changes nothing, and also works while ' +
+      'the node is down. Exits with status 1 if it finds an error or a warning, or cannot run a check.',
+    options: [new Option('--config <file>', 'path to node.toml, for a stopped node outside the default directories')],
+    examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],
+    async run({ options }) {
+      const findings = (await doctor(options)).toSorted(
+        (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity),
+      );
+      return {
+        json: { findings },
+        text: report(findings),
+        exitStatus: findings.every(({ severity }) => severity === 'note') ? 0 : 1,
+      };
+    },
+  });
+}
+
+function report(findings: readonly Finding[]): string {
+  const entries = findings.map(({ check, severity, finding, reason, remedy }) =>
+    [
+      wrap(`${severity.toUpperCase()} [${check}] `, finding),
+      wrap('  Reason: ', reason),
+      wrap('  Remedy: ', remedy),
+    ].join('\n'),
+  );
+  const count = (wanted: Finding['severity'], one: string, many: string) => {
+    const { length } = findings.filter(({ severity }) => severity === wanted);
+    return length === 0 ? [] : [`${length} ${length === 1 ? one : many}`];
+  };
+  const problems = [
+    ...count('error', 'error', 'errors'),
+    ...count('warning', 'warning', 'warnings'),
+    ...count('unchecked', 'check not run', 'checks not run'),
+  ];
+  return [
+    ...entries,
+    `${[...(problems.length === 0 ? ['No problems found'] : problems), ...count('note', 'note', 'notes')].join(', ')}.`,
+  ].join('\n\n');
+}

@@ -1,0 +1,121 @@
+/** `archipelago share`. Its implementation is imported lazily. */
+import { type Command, Option } from 'commander';
+import type { Group } from '../../../object-client/groups.ts';
+import type { Share, ShareResult } from '../../../object-client/shares.ts';
+import { sheet, table, warn } from '../../../terminal/output.ts';
+import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { repeatable } from '../options/repeated-options.ts';
+import { CREDENTIALS, connected } from './session.ts';
+
+export function addShareCommands(program: Command, session: CliSession): void {
+  const share = addGroup(program, 'share', 'Share objects and folders with users, groups or the public');
+  share.addHelpText(
+    'after',
+    `
+The word \`set\` is optional:
+  archipelago share object:/demo/photos/2026 --read other --write demo:carl
+  archipelago share object:/demo/images/debian.raw --public
+  archipelago share object:/demo/photos/2026 --revoke`,
+  );
+  addSetCommand(share, session);
+  addListCommand(share, session);
+  addGroupCommand(share, session);
+}
+
+function addSetCommand(share: Command, session: CliSession): void {
+  addLeaf<{ read?: string[]; write?: string[]; public?: true; revoke?: true }>(share, session, {
+    usage: 'set <path>',
+    isDefault: true,
+    summary: 'Grant, revoke or show access to an object or folder',
+    details:
+      'The word `set` is optional. The path has the form object:/ACCOUNT/CONTAINER/NAME. <who> is an account, ' +
+      'ACCOUNT:USER, a group of your account, or * for every user. Grants add to the earlier ones of the same ' +
+      `path, and replace those of the folders above it. ${CREDENTIALS}`,
+    options: [
+      repeatable('--read <who>', 'allow downloads and listings'),
+      repeatable('--write <who>', 'also allow uploads and deletions'),
+      new Option('--public', 'create a URL at which the object can be downloaded without credentials'),
+      new Option('--revoke', 'remove what the other options name; by itself, remove all grants and the public URL'),
+    ],
+    local: true,
+    examples: [
+      'share set object:/demo/photos/2026 --read other --write demo:carl',
+      'share set object:/demo/images/debian.raw --public',
+      'share set object:/demo/photos/2026 --revoke --read other',
+    ],
+    async run({ args, options, clock, asJson }) {
+      const [{ parseLocation }, { changeShare }] = await Promise.all([
+        import('../../../object-client/location.ts'),
+        import('../../../object-client/shares.ts'),
+      ]);
+      const location = parseLocation(args[0]!);
+      const { read = [], write = [] } = options;
+      const change = { read, write, isPublic: options.public === true, revokes: options.revoke === true };
+      const result = await connected(clock, (client) => changeShare(client, location, change));
+      if (!asJson) warn(result.warnings);
+      return { json: result, text: shareSheet(result) };
+    },
+  });
+}
+
+function addListCommand(share: Command, session: CliSession): void {
+  addLeaf(share, session, {
+    usage: 'ls',
+    summary: 'List your shares and groups, and what is shared with you',
+    details: `Container ACLs are not listed. ${CREDENTIALS}`,
+    local: true,
+    examples: ['share ls'],
+    async run({ clock }) {
+      const { listShares } = await import('../../../object-client/shares.ts');
+      const listed = await connected(clock, listShares);
+      const received = listed.sharedWithMe.map(({ path, access }) => [path, access]);
+      const tables = [
+        listed.shared.length > 0 && table(['SHARED BY YOU', 'READ', 'WRITE', 'PUBLIC URL'], listed.shared.map(cellsOf)),
+        received.length > 0 && table(['SHARED WITH YOU', 'ACCESS'], received),
+        listed.groups.length > 0 && groupTable(listed.groups),
+      ];
+      return { json: listed, text: tables.filter(Boolean).join('\n\n') || 'Nothing is shared by you or with you.' };
+    },
+  });
+}
+
+function addGroupCommand(share: Command, session: CliSession): void {
+  addLeaf<{ revoke?: true }>(share, session, {
+    usage: 'group <name> [members...]',
+    summary: 'Create, extend or show a group of your account',
+    details: `A member is an account or ACCOUNT:USER. A change applies to all shares with the group. ${CREDENTIALS}`,
+    options: [new Option('--revoke', 'remove the members; without members, remove the group')],
+    local: true,
+    examples: ['share group team demo:carl other:bob', 'share group team other:bob --revoke'],
+    async run({ args, rest, options, clock }) {
+      const { changeGroup } = await import('../../../object-client/groups.ts');
+      const group = await connected(clock, (client) => changeGroup(client, args[0]!, rest, options.revoke === true));
+      return { json: group, text: group.members.length > 0 ? groupTable([group]) : `Removed group '${group.name}'.` };
+    },
+  });
+}
+
+const listText = (names: readonly string[]) => names.join(', ') || '-';
+
+function cellsOf({ path, read, write, publicUrl }: Share): string[] {
+  return [path, listText(read), listText(write), publicUrl ?? '-'];
+}
+
+function groupTable(groups: readonly Group[]): string {
+  return table(
+    ['GROUP', 'MEMBERS'],
+    groups.map(({ name, members }) => [name, listText(members)]),
+  );
+}
+
+function shareSheet({ parent, ...own }: ShareResult): string {
+  const isInherited = parent !== null && own.read.length + own.write.length === 0;
+  const { read, write } = isInherited ? parent : own;
+  return sheet([
+    ['path', own.path],
+    ['read', listText(read)],
+    ['write', listText(write)],
+    ...(parent === null ? [] : [[isInherited ? 'inherited from' : 'overrides', parent.path] as const]),
+    ['public URL', own.publicUrl ?? '-'],
+  ]);
+}

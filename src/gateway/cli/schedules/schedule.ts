@@ -1,0 +1,238 @@
+/** `archipelago schedule …`: periodic snapshots and backups. */
+
+import { type Command, Option } from 'commander';
+import type { AdminClient, AdminRequest } from '../../../api/client/client.ts';
+import type { ScheduleUpdate, ScheduleView } from '../../../api/schedules.ts';
+import { KEEP_RULES, newerOptionOf, nounOf } from '../../../api/text/schedules.ts';
+import { parseLocation } from '../../../backup/target/location.ts';
+import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../../base/index.ts';
+import { printDiagnostic, warn } from '../../../terminal/output.ts';
+import { keyFileOption } from '../backup/options.ts';
+import { listFiltered } from '../filtered-lists.ts';
+import { withJobProgress } from '../jobs.ts';
+import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from '../leaf.ts';
+import { removeEach } from '../removals.ts';
+import { listInPages } from '../volumes/pages.ts';
+import { parseSettings, type SettingOptions, settingOptions } from './options.ts';
+import { failureReport, forecastText, labelsOf, scheduleSheet, scheduleTable } from './output.ts';
+
+const POLL_MS = 200;
+/** A run outlasts an election and the restart of a node, and so does the wait for it. */
+const STATUS_RETRY = { timeoutMs: 30_000, intervalMs: 500 };
+
+export function addScheduleCommands(program: Command, session: CliSession): void {
+  const group = addGroup(program, 'schedule', 'Take snapshots and backups periodically');
+  addLeaf(group, session, createCommand());
+  addLeaf(group, session, {
+    usage: 'ls',
+    summary: 'List schedules, with their last success and next run',
+    examples: ['schedule ls', 'schedule ls --json'],
+    async run({ api }) {
+      const views = await api('listSchedules');
+      return { json: views, text: views.length === 0 ? 'No schedules.' : scheduleTable(views) };
+    },
+  });
+  addLeaf(group, session, infoCommand());
+  addLeaf(group, session, updateCommand());
+  addLeaf(group, session, {
+    usage: 'pause <name>',
+    summary: 'Pause a schedule',
+    details: 'It neither runs nor prunes until it is resumed. Requires feature level 5.',
+    examples: ['schedule pause nightly'],
+    async run({ args, api }) {
+      await requireOptions(api, '`schedule pause`');
+      const view = await api('pauseSchedule', { name: args[0]! });
+      return { json: view, text: `Paused schedule '${view.name}'. It neither runs nor prunes until it is resumed.` };
+    },
+  });
+  addLeaf(group, session, {
+    usage: 'resume <name>',
+    summary: 'Resume a paused schedule',
+    details: 'It does not make up for the runs that were due during the pause; `schedule run` does.',
+    examples: ['schedule resume nightly'],
+    async run({ args, api }) {
+      await requireOptions(api, '`schedule resume`');
+      const view = await api('resumeSchedule', { name: args[0]! });
+      return { json: view, text: `Resumed schedule '${view.name}'. ${forecastText(view, 'next')}` };
+    },
+  });
+  addLeaf<{ wait: boolean; failed?: true }>(group, session, {
+    usage: 'run <name>',
+    summary: 'Run a schedule now',
+    details:
+      'The run prunes like any other. The command waits for it, and exits with status 1 if it has an error. The run ' +
+      'continues if the command is interrupted; `job ls` shows its progress.',
+    options: [
+      new Option('--failed', 'only repeat what has failed in the last run'),
+      new Option('--no-wait', 'only start the run; `schedule info` shows its result'),
+    ],
+    examples: ['schedule run nightly', 'schedule run nightly --no-wait'],
+    async run(call) {
+      const started = await startRun(call);
+      if (!call.options.wait) return { json: started, text: `Started a run of schedule '${started.name}'.` };
+      const view = await waitForRun(call, started);
+      const { ok, succeeded, pruned } = view.lastRun!;
+      const summary = `Created ${plural(succeeded, nounOf(view))} and pruned ${pruned}.`;
+      return { json: view, text: [summary, ...failureReport(view)].join('\n\n'), exitStatus: ok ? 0 : 1 };
+    },
+  });
+  addLeaf(group, session, {
+    usage: 'rm <name...>',
+    summary: 'Remove schedules',
+    details: 'Their snapshots and backups stay. No other schedule prunes them, not even one of the same name.',
+    examples: ['schedule rm hourly'],
+    run: (call) =>
+      removeEach(call, async (name) => {
+        const view = await call.api('removeSchedule', { name });
+        return { json: view, text: `Removed schedule '${view.name}'. Its ${nounOf(view)}s stay.` };
+      }),
+  });
+}
+
+function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
+  return {
+    usage: 'create <name>',
+    summary: 'Create a schedule for all volumes, or for those with a label',
+    details:
+      'Each run takes a snapshot of every such volume or, with --to, a backup. It then permanently removes those of ' +
+      'this schedule that no --keep option keeps, except protected and attached snapshots. The nodes access the ' +
+      'target, with the S3 credentials in their own AWS_* environment or in the file aws-credentials in their ' +
+      'directories. --label, --cron, --keep and --to require feature level 4, and the other options level 5.',
+    options: [
+      ...settingOptions('create'),
+      keyFileOption(),
+      new Option('--paused', 'do not run until `schedule resume`'),
+    ],
+    examples: [
+      'schedule create hourly --label tier=gold --group-by vm --cron @hourly --keep 24',
+      "schedule create nightly --label tier=gold --cron '30 2 * * *' --keep 14 --to s3://backups/site1",
+      'schedule create site --all --cron @daily --keep-daily 7 --keep-monthly 6 --to /mnt/backups',
+    ],
+    async run({ args, options, client, asJson }) {
+      const settings = { ...parseSettings(options), ...(await keyOf(options)) };
+      if (!settings.labels && !settings.all) throw usageError('a schedule needs --label or --all', 'give one of them');
+      if (!KEEP_RULES.some((name) => settings[name]))
+        throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
+      const { node, body: given } = await locate(client, settings);
+      const body = { name: args[0]!, ...given, cron: given.cron!, paused: options.paused };
+      await requireOptions(node.request, newerOptionOf(body, 'create'));
+      const view = await node.request('createSchedule', { body });
+      if (!asJson) warnOfUnchecked(view.uncheckedNodes);
+      warn(view.warnings);
+      const created = `Created schedule '${view.name}', which covers ${plural(view.volumes, 'volume')} now.`;
+      return { json: view, text: `${created} ${forecastText(view, 'first')}` };
+    },
+  };
+}
+
+function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
+  return {
+    usage: 'update <name>',
+    summary: 'Change the settings of a schedule',
+    details:
+      'Options that you omit stay as they are, and --no-OPTION clears one, as in --no-keep-weekly. --label and --all ' +
+      'replace the previous selection. The next run applies the new retention to everything that the schedule has ' +
+      'created, also in a target that has moved. After a recovery, a schedule prunes again only once a --keep ' +
+      'option has been given.',
+    options: [
+      ...settingOptions('update'),
+      keyFileOption(),
+      new Option('--allow-plain', 'let --to replace an encrypted target with a plain one'),
+    ],
+    examples: [
+      'schedule update hourly --keep 48',
+      "schedule update nightly --cron '0 4 * * *' --time-zone Europe/Athens",
+      'schedule update nightly --no-keep --keep-daily 7 --keep-weekly 4',
+      'schedule update nightly --to s3://backups/site2',
+    ],
+    async run({ args, options, client, asJson }) {
+      const settings = { ...parseSettings(options), ...(await keyOf(options)) };
+      if (Object.keys(settings).length === 0)
+        throw usageError('there is nothing to change', 'give --cron, --keep or another option');
+      const { node, body } = await locate(client, { ...settings, allowPlain: options.allowPlain });
+      await requireOptions(node.request, newerOptionOf(body, 'update'));
+      const view = await node.request('updateSchedule', { name: args[0]!, body });
+      if (!asJson) warnOfUnchecked(view.uncheckedNodes);
+      warn(view.warnings);
+      const extent = body.labels || body.all ? `, which covers ${plural(view.volumes!, 'volume')} now` : '';
+      const updated = `Updated schedule '${view.name}'${extent}. ${forecastText(view, 'next')}`;
+      return { json: view, text: [updated, ...(view.notes ?? [])].join('\n\n') };
+    },
+  };
+}
+
+function infoCommand(): LeafCommand<object> {
+  return {
+    usage: 'info <name>',
+    summary: 'Show a schedule, the volumes that it covers, and its last run',
+    examples: ['schedule info nightly', 'schedule info nightly --json'],
+    async run({ args, api, asJson }) {
+      const view = await api('scheduleInfo', { name: args[0]! });
+      if (asJson) return { json: view, text: '' };
+      const volumes = await listFiltered({ label: labelsOf(view) }, undefined, ({ label }) =>
+        listInPages(api, { label, kind: 'volume', fields: 'id,name' }),
+      );
+      const names = volumes.map(({ name }) => name);
+      return { json: view, text: [scheduleSheet(view, names), ...failureReport(view)].join('\n\n') };
+    },
+  };
+}
+
+/** Connects to a node. For one on this host, it makes the target's path absolute; a remote one refuses another. */
+async function locate(client: () => Promise<AdminClient>, body: ScheduleUpdate) {
+  const location = body.target == null ? null : parseLocation(body.target);
+  const node = await client();
+  return { node, body: location?.kind === 'directory' && !node.isRemote ? { ...body, target: location.path } : body };
+}
+
+function warnOfUnchecked(nodes: readonly string[] = []): void {
+  if (nodes.length > 0) printDiagnostic(`warning: the target could not be checked on ${nodes.join(', ')}`, 'warn');
+}
+
+const usageError = (message: string, hint: string) => new ArchipelagoError('invalid-argument', message, { hint });
+
+/** A node before 0.5.0 would report an unknown field or route, which hides the cause. */
+async function requireOptions(api: AdminRequest, subject: string | null): Promise<void> {
+  if (subject !== null) requireFeature((await api('clusterStatus')).level, 'scheduleOptions', subject);
+}
+
+/** The leader repeats a failed run by itself, so an operator who has just fixed the cause may find it running. */
+async function startRun(call: CommandContext<{ wait: boolean; failed?: true }>): Promise<ScheduleView> {
+  const { api, options } = call;
+  const name = call.args[0]!;
+  if (options.failed) await requireOptions(api, '`schedule run --failed`');
+  const start = () => api('runSchedule', { name, query: { failed: options.failed } });
+  try {
+    return await start();
+  } catch (error) {
+    if (!options.wait || ArchipelagoError.from(error, 'starting the run').code !== 'in-use') throw error;
+    const view = await api('scheduleInfo', { name });
+    if (view.runningSince === null) return start();
+    if (view.runningSince !== view.lastRun?.startedAt) throw error;
+    if (options.failed) return view;
+    await waitForRun(call, view);
+    return start();
+  }
+}
+
+function waitForRun(call: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+  const job = { kind: 'schedule', target: started.name };
+  return withJobProgress('Running', call, job, pollRun(call, started));
+}
+
+async function pollRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+  const { id, name, runningSince } = started;
+  const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout';
+  for (; ; await pause(clock, POLL_MS)) {
+    const view = await retryUntil({ clock, ...STATUS_RETRY, retryOn }, () => api('scheduleInfo', { name }));
+    if (view.id !== id) throw new ArchipelagoError('not-found', `the schedule '${name}' was removed`);
+    if (view.runningSince !== runningSince) return view;
+  }
+}
+
+/** The command reads the file, because the nodes may run on other hosts, and as another user. */
+async function keyOf({ keyFile }: SettingOptions): Promise<{ key?: string }> {
+  if (typeof keyFile !== 'string') return {};
+  const { loadKeyFile } = await import('../../../backup/crypto/key-file.ts');
+  return { key: (await loadKeyFile(keyFile)).content.toString('base64') };
+}

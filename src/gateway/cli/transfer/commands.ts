@@ -1,0 +1,145 @@
+/** `archipelago volume import` and `export`. Their implementations are imported lazily. */
+import { type Command, Option } from 'commander';
+import { IMAGE_FORMATS, type ImageFormat } from '../../../images/formats.ts';
+import { descriptorOf } from '../../../images/locations.ts';
+import { warn } from '../../../terminal/output.ts';
+import { formatSize } from '../../../terminal/sizes.ts';
+import { visible } from '../../../terminal/text.ts';
+import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
+import { addLeaf, type CliSession } from '../leaf.ts';
+import { ACCOUNT_LABEL, labelOption, parseLabels } from '../options/labels.ts';
+import { blockSizeOption, parseBlockSize, parseSize, sizeField } from '../options/sizes.ts';
+import { checkedName, forceNameOption } from '../options/volume-names.ts';
+import type { ProgressForm } from '../progress.ts';
+import { allocatedText } from '../views.ts';
+
+export const progressOption = () =>
+  new Option('--progress <form>', 'print progress on standard error as one JSON line per second').choices(['json']);
+
+export function progressForm({ progress }: { progress?: 'json' }, asJson: boolean): ProgressForm {
+  return progress ?? (asJson ? 'none' : 'bar');
+}
+
+export function addTransferCommands(volume: Command, session: CliSession): void {
+  addImportCommand(volume, session);
+  addExportCommand(volume, session);
+}
+
+function addImportCommand(volume: Command, session: CliSession): void {
+  addLeaf<{
+    format?: ImageFormat | 'auto';
+    allowBacking?: string;
+    progress?: 'json';
+    blockSize?: string;
+    size?: string;
+    label?: string[];
+    force?: true;
+  }>(volume, session, {
+    usage: 'import <source> <name>',
+    hostOnly: true,
+    summary: 'Create a volume from a disk image',
+    details:
+      'The source is a file, a block device, - for standard input, an NBD URI, or an RBD image or snapshot in ' +
+      "QEMU's syntax: rbd:POOL/IMAGE[@SNAPSHOT][:conf=FILE][:id=USER]. A file is decompressed and converted " +
+      'automatically if its extension and content indicate the same format. If they disagree, --format is ' +
+      'required: raw imports the bytes unchanged, and auto detects the format from the content. Zeros are not ' +
+      'stored, and the size is rounded up to a multiple of 512. A failed or interrupted import leaves no volume. ' +
+      'RBD and formats other than raw require the Debian package qemu-utils; RBD also requires qemu-block-extra.',
+    options: [
+      new Option('--format <format>', 'format of the source').choices([...IMAGE_FORMATS, 'auto']),
+      new Option(
+        '--allow-backing <dir>',
+        'allow backing and data files in this directory; without it, an image that refers to other files is rejected',
+      ),
+      blockSizeOption(),
+      new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
+      labelOption(),
+      forceNameOption(),
+      progressOption(),
+    ],
+    examples: [
+      'volume import debian.raw debian',
+      'volume import debian.qcow2 debian',
+      'volume import appliance.ova appliance',
+      'volume import ubuntu-cloudimg.img ubuntu --format qcow2',
+      'volume import overlay.qcow2 disk --allow-backing /srv/images',
+      'curl -sSf https://example.org/debian.raw.xz | archipelago volume import - debian --format xz',
+      'volume import nbd://host/export copy',
+      "volume import 'nbds://host/export?tls-certificates=/etc/pki/nbd' copy",
+      'volume import rbd:vms/disk1@monday disk1',
+    ],
+    async run(call) {
+      const { args, options, client, clock, asJson } = call;
+      const request = {
+        source: args[0]!,
+        name: checkedName(args[1]!),
+        format: options.format ?? null,
+        allowBacking: options.allowBacking ?? null,
+        ...sizeField('blockSize', options.blockSize, parseBlockSize),
+        ...sizeField('size', options.size, parseSize),
+        labels: parseLabels(options),
+        force: options.force,
+      };
+      const { importVolume } = await import('./import.ts');
+      const created = await importVolume(request, {
+        client: await client(),
+        clock,
+        progress: progressForm(options, asJson),
+      });
+      await warnOfUnknownAccounts(call, request.labels?.[ACCOUNT_LABEL]);
+      const allocated = created.allocatedBytes === null ? '' : `, ${allocatedText(created, formatSize)} allocated`;
+      return { json: created, text: `Imported '${visible(created.name)}', ${formatSize(created.size)}${allocated}.` };
+    },
+  });
+}
+
+function addExportCommand(volume: Command, session: CliSession): void {
+  addLeaf<{ format?: 'raw' | 'qcow2'; inPlace?: true; progress?: 'json' }>(volume, session, {
+    usage: 'export <volume> <destination>',
+    hostOnly: true,
+    summary: 'Export a volume or snapshot to a disk image',
+    details:
+      'The destination is a file, a block device, - for standard output, an NBD URI, or a new RBD image in ' +
+      "QEMU's syntax: rbd:POOL/IMAGE[:conf=FILE][:id=USER]. An existing file is replaced atomically when the " +
+      'export is complete. A volume is read through a temporary snapshot, so the image is crash-consistent and ' +
+      'I/O can continue. Files and RBD images are written sparse. qcow2 and RBD require the Debian package ' +
+      'qemu-utils; RBD also requires qemu-block-extra.',
+    options: [
+      new Option('--format <format>', 'format of the destination file (default: raw)').choices(['raw', 'qcow2']),
+      new Option(
+        '--in-place',
+        'overwrite an existing file directly, without needing space for a second copy; ' +
+          'a failure leaves a partial image',
+      ),
+      progressOption(),
+    ],
+    examples: [
+      'volume export disk1 disk1.raw',
+      'volume export disk1 disk1.qcow2 --format qcow2',
+      'volume export disk1 - | zstd > disk1.raw.zst',
+      'volume export disk1 nbd+unix:///copy?socket=/tmp/nbd.sock',
+      'volume export disk1 rbd:vms/disk1:conf=/etc/ceph/ceph.conf',
+    ],
+    async run({ args, options, client, clock, asJson }) {
+      const { exportVolume } = await import('./export.ts');
+      const request = {
+        name: checkedName(args[0]!, 'volume'),
+        destination: args[1]!,
+        format: options.format ?? 'raw',
+        inPlace: options.inPlace === true,
+      };
+      const done = await exportVolume(request, {
+        client: await client(),
+        clock,
+        progress: progressForm(options, asJson),
+      });
+      warn(done.warnings ?? []);
+      // Standard output carries the image, so print no result.
+      if (descriptorOf(done.destination, 1) === 1) return null;
+      return {
+        json: done,
+        text: `Exported '${visible(done.name)}' to ${visible(done.destination)}, ${formatSize(done.size)}.`,
+      };
+    },
+  });
+}

@@ -1,0 +1,194 @@
+/** `volume export`. A volume is read through a temporary snapshot, so I/O can continue during the export. */
+
+import { randomBytes } from 'node:crypto';
+import type { VolumeView } from '../../../api/admin.ts';
+import type { AdminClient, AdminStream } from '../../../api/client/client.ts';
+import { removePermanently } from '../../../api/client/permanent-removal.ts';
+import { damageOfCopy, readDamage, type SnapshotDamage } from '../../../api/client/snapshot-damage.ts';
+import { TransferJob } from '../../../api/client/transfer-job.ts';
+import { onAbort } from '../../../api/jobs/job.ts';
+import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../../base/index.ts';
+import { type CopyProgress, copyImage } from '../../../images/copy.ts';
+import { type DestinationOptions, type ImageDestination, openDestination } from '../../../images/destination.ts';
+import { nbdSource } from '../../../images/endpoints.ts';
+import { NbdClient } from '../../../nbd/client.ts';
+import { interruptible, progressOf } from '../progress.ts';
+import type { TransferContext } from './import.ts';
+
+/** The node detects a disconnect slightly after the client; until then the snapshot is still in use. */
+const REMOVE_TIMEOUT_MS = 10_000;
+const RETRY_MS = 50;
+
+export interface ExportRequest extends Pick<DestinationOptions, 'destination' | 'format' | 'inPlace'> {
+  name: string;
+}
+
+export type ExportResult = VolumeView & { destination: string; warnings?: string[] };
+
+export async function exportVolume(request: ExportRequest, context: TransferContext): Promise<ExportResult> {
+  const { client, clock } = context;
+  const { name, destination } = request;
+  return interruptible('the export', async (signal) => {
+    // Drop the fields that only `volume info` reports: they do not describe the exported image.
+    const info = await client.request('volumeInfo', { name });
+    const { attached: _, hold: __, lostWritesAt: ___, unfencedBytes: ____, ...volume } = info;
+    const isTemporary = volume.kind === 'volume';
+    const session = await (isTemporary ? openSnapshot(name, client) : openJob(volume, client));
+    const { value: snapshot, lost } = session;
+    const job = new TransferJob(client, clock, session);
+    try {
+      // An export may be the rescue of the data, so a failed check must not prevent it.
+      const check = () =>
+        readDamage(client, snapshot.id, signal).catch((error: unknown) => ArchipelagoError.from(error, 'the check'));
+      const before = await check();
+      await copyOut(snapshot, volume.allocatedBytes, request, { ...context, job }, AbortSignal.any([signal, lost]));
+      const warning = describeDamage(volume.name, before, await check());
+      return { ...volume, destination, size: snapshot.size, ...(warning !== null && { warnings: [warning] }) };
+    } catch (error) {
+      if (lost.aborted) throw withIncompleteImage(lost.reason, error);
+      throw error;
+    } finally {
+      job.stop();
+      // Closing the session would remove the snapshot too, but asynchronously.
+      await (isTemporary && !lost.aborted ? removeSnapshot(snapshot.name, client, clock) : Promise.resolve()).finally(
+        session.close,
+      );
+    }
+  });
+}
+
+function describeDamage(name: string, before: SnapshotDamage | Error, after: SnapshotDamage | Error): string | null {
+  if (before instanceof Error) return `'${name}' was not checked for known damage: ${before.message}`;
+  // The export of a snapshot outlasts a restart of the node.
+  const { problem } = after instanceof Error ? before : damageOfCopy(before, after);
+  return problem && `the image of '${name}' was taken of damaged data: ${problem}; see \`archipelago scrub status\``;
+}
+
+/**
+ * Creates a snapshot that lives as long as the connection. Version 0.1.0 lacks this route, so it gets an ordinary
+ * snapshot.
+ */
+async function openSnapshot(volume: string, client: AdminClient): Promise<AdminStream<VolumeView>> {
+  const name = snapshotName(volume);
+  try {
+    return await client.open('beginExport', { body: { volume, name } });
+  } catch (error) {
+    if (ArchipelagoError.from(error, 'the snapshot').code !== 'not-found') throw error;
+    const snapshot = await client.request('snapshotVolume', { name: volume, body: { name } });
+    return withoutSession(snapshot);
+  }
+}
+
+/**
+ * Lists the export of a snapshot as a job. The export needs nothing else from the session, so only a cancellation
+ * stops it: a front keeps its NBD connection across a restart of the node.
+ */
+async function openJob(snapshot: VolumeView, client: AdminClient): Promise<AdminStream<VolumeView>> {
+  // Older nodes refuse the request. Any other cause also fails the next one.
+  const session = await client.open('beginExport', { body: { volume: snapshot.name } }).catch(() => null);
+  if (session === null) return withoutSession(snapshot);
+  const cancelled = new AbortController();
+  const { lost } = session;
+  onAbort(lost, () => lost.reason.code === 'cancelled' && cancelled.abort(lost.reason));
+  return { ...session, value: snapshot, lost: cancelled.signal };
+}
+
+function withoutSession(value: VolumeView): AdminStream<VolumeView> {
+  return { value, jobId: null, lost: new AbortController().signal, close: () => undefined };
+}
+
+/** Returns `reason`, with the note on a partial image that the failure of the copy has. */
+function withIncompleteImage(reason: ArchipelagoError, failure: unknown): ArchipelagoError {
+  return failure instanceof IncompleteImage ? new IncompleteImage(reason, failure.destination) : reason;
+}
+
+class IncompleteImage extends ArchipelagoError {
+  readonly destination: string;
+
+  constructor(cause: ArchipelagoError, destination: string) {
+    const { code, message, hint } = cause;
+    super(code, `${message}; the image at ${destination} is incomplete`, { cause, ...(hint !== null && { hint }) });
+    this.destination = destination;
+  }
+}
+
+async function copyOut(
+  from: VolumeView,
+  allocatedBytes: number | null,
+  { name, ...request }: ExportRequest,
+  { client, clock, progress: form, job }: TransferContext & { job: TransferJob },
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted();
+  await job.report(false);
+  const dataBytes = Math.min(allocatedBytes ?? from.size, from.size);
+  const { uri } = await client.request('volumeUri', { name: from.name });
+  const progress = progressOf(`Exporting ${name}`, clock, form);
+  const onProgress = (copied: CopyProgress) => {
+    progress.update(copied.doneBytes, copied.totalBytes);
+    job.update(copied);
+  };
+  const source = { ...nbdSource(await NbdClient.connect(uri)), dataBytes };
+  try {
+    const sink = await openDestination({ ...request, sizeBytes: from.size, clock });
+    try {
+      try {
+        if ('copyFrom' in sink) await sink.copyFrom(uri, dataBytes, { signal, onProgress });
+        else await copyImage({ source, sink, signal, onProgress });
+      } finally {
+        await sink.close();
+      }
+      await job.report(true);
+      await sink.keep?.();
+    } catch (error) {
+      throw await discardPartialImage(sink, request.destination, error);
+    }
+  } finally {
+    progress.stop();
+    await source.close();
+  }
+}
+
+/** Discards the partial image. If that is not possible, the returned error reports the incomplete destination. */
+async function discardPartialImage(
+  { discard }: ImageDestination,
+  destination: string,
+  error: unknown,
+): Promise<ArchipelagoError> {
+  const failure = ArchipelagoError.from(error, 'the export');
+  try {
+    if (discard !== undefined) {
+      await discard();
+      return failure;
+    }
+  } catch {
+    // The error below reports the partial image.
+  }
+  return new IncompleteImage(failure, destination);
+}
+
+/** Returns NAME@export-xxxxxxxx, truncating NAME at a character boundary if the result would be too long. */
+function snapshotName(name: string): string {
+  const suffix = `@export-${randomBytes(4).toString('hex')}`;
+  let kept = name;
+  while (Buffer.byteLength(kept) + suffix.length > MAX_VOLUME_NAME_BYTES) kept = [...kept].slice(0, -1).join('');
+  return kept + suffix;
+}
+
+async function removeSnapshot(name: string, client: AdminClient, clock: Clock): Promise<void> {
+  try {
+    await retryUntil(
+      { clock, timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn: ({ code }) => code === 'in-use' },
+      () => removePermanently(client.request, name),
+    );
+  } catch (error) {
+    const { code, message } = ArchipelagoError.from(error, 'removing the snapshot');
+    // The operator has protected or changed the snapshot. The node decides about it when the session closes.
+    if (code === 'conflict') return;
+    const hint = `remove it with \`archipelago volume rm '${name}'\``;
+    throw new ArchipelagoError(code, `cannot remove the export's temporary snapshot ${name}: ${message}`, {
+      cause: error,
+      hint,
+    });
+  }
+}

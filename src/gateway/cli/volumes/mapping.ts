@@ -1,0 +1,189 @@
+/** `archipelago volume map`, `unmap` and `mapped`: volumes as block devices and mounts on this host. */
+import { resolve } from 'node:path';
+import { type Command, Option } from 'commander';
+import type { AdminRequest } from '../../../api/client/client.ts';
+import { lazyRequest } from '../../../api/client/lazy-request.ts';
+import { ArchipelagoError, volumeIdIn } from '../../../base/index.ts';
+import { FILE_SYSTEMS, type FileSystemName } from '../../../integrations/host-device/file-system-names.ts';
+import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../../integrations/host-device/host-devices.ts';
+import { type HostDeviceDriver, isOfOtherCluster } from '../../../integrations/host-device/record.ts';
+import { printDiagnostic, type Result, table } from '../../../terminal/output.ts';
+import { visible } from '../../../terminal/text.ts';
+import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
+import { checkedName } from '../options/volume-names.ts';
+
+/** `unmap` and `mapped` also work without a node, so they wait for one only briefly. */
+const LOOKUP_TIMEOUT_MS = 10_000;
+
+interface MapOptions {
+  mount?: string;
+  fs?: FileSystemName;
+  readOnly?: true;
+  driver: 'auto' | HostDeviceDriver;
+}
+
+export function addMappingCommands(volume: Command, session: CliSession): void {
+  addLeaf<MapOptions>(volume, session, {
+    usage: 'map <volume>',
+    hostOnly: true,
+    summary: 'Map a volume to a block device on this host',
+    details:
+      'Prints the device path; mapping again prints the same path. The device survives daemon restarts, ' +
+      "migrations and resizes. --mount also mounts the volume's file system. A blank volume is formatted first; " +
+      'existing data is never overwritten. A writable mount blocks writes from other hosts until the volume is ' +
+      'unmapped.',
+    options: [
+      new Option('--mount <directory>', 'mount the volume on this directory, which must be empty or new'),
+      new Option('--fs <type>', 'file system type (default: the existing one, or ext4 for a blank volume)').choices(
+        FILE_SYSTEMS,
+      ),
+      new Option('--read-only', 'map the volume read-only'),
+      new Option('--driver <name>', "nbd is the kernel's NBD client; fuse uses FUSE and a loop device")
+        .choices(['auto', 'nbd', 'fuse'])
+        .default('auto'),
+    ],
+    examples: [
+      'volume map disk1',
+      'volume map disk1 --mount /srv/disk1',
+      'mkfs.btrfs "$(archipelago volume map disk2)"',
+    ],
+    async run({ args, options, ...call }) {
+      const { mount: path, fs: fileSystem = null, driver: wanted } = options;
+      if (path === undefined && fileSystem !== null)
+        throw new ArchipelagoError('invalid-argument', '--fs requires --mount');
+      const volume = await call.api('volumeInfo', { name: checkedName(args[0]!) });
+      const { id, name } = volume;
+      const readOnly = options.readOnly === true || volume.kind === 'snapshot';
+      const devices = await hostDevices(call, { driver: wanted });
+      if (path === undefined) {
+        const { cleanUpFormatting } = await import('../../../integrations/host-device/formatting.ts');
+        if (!readOnly) await cleanUpFormatting(call.api, devices, volume);
+        const { device, driver } = await devices.attach({ id, name, readOnly });
+        return { json: { name, id, device, driver }, text: device };
+      }
+      const { mountMapped } = await import('../../../integrations/host-device/mounted-volumes.ts');
+      const { device, driver } = await mountMapped(await call.client(), devices, {
+        volume,
+        path: resolve(path),
+        fileSystem,
+        readOnly,
+      });
+      return { json: { name, id, device, driver, mount: resolve(path) }, text: device };
+    },
+  });
+  addLeaf(volume, session, {
+    usage: 'unmap <volume>',
+    hostOnly: true,
+    summary: "Unmap a volume's block device",
+    details:
+      "Accepts the volume's current name, id:N or the device path. Unmounts a file system that `map --mount` " +
+      'mounted, and releases the volume for other hosts. Fails while the device is in use, and succeeds if the ' +
+      'volume is not mapped.',
+    examples: ['volume unmap disk1', 'volume unmap /dev/nbd0'],
+    run: unmap,
+  });
+  addLeaf(volume, session, {
+    usage: 'mapped',
+    hostOnly: true,
+    summary: 'List the volumes mapped on this host',
+    examples: ['volume mapped', 'volume mapped --json'],
+    async run(call) {
+      const withCurrentName = async (mapped: MappedDevice) => {
+        // If no node responds, fall back to the name at the time of mapping.
+        const volume = await findVolumeOf(withLookupTimeout(call), mapped).catch(() => null);
+        const { clusterId: _, ...fields } = mapped;
+        return { ...fields, name: volume?.name ?? mapped.name };
+      };
+      const devices = await Promise.all((await (await hostDevices(call)).list()).map(withCurrentName));
+      return { json: devices, text: deviceTable(devices) };
+    },
+  });
+}
+
+async function unmap(call: CommandContext<object>): Promise<Result> {
+  const { releaseMapped, unmountMapped } = await import('../../../integrations/host-device/mounted-volumes.ts');
+  const devices = await hostDevices({ api: withLookupTimeout(call), clock: call.clock });
+  const wanted = call.args[0]!;
+  const mapped = await devices.list();
+  const target = await identify(withLookupTimeout(call), wanted, mapped);
+  const found = mapped.find(({ id }) => id === target?.id);
+  if (found !== undefined) {
+    await unmountMapped(devices, found);
+    await devices.detach(found.id);
+  }
+  const name = target?.name ?? wanted;
+  if (target !== undefined) {
+    await releaseMapped(devices, target.id, call.clock, found === undefined ? withLookupTimeout(call) : null).catch(
+      (error: unknown) => {
+        const { message } = ArchipelagoError.from(error, 'releasing the volume');
+        const remedy = `run \`archipelago volume unmap id:${target.id}\` again when the node is up`;
+        printDiagnostic(
+          `warning: other hosts may still be unable to mount '${visible(name)}': ${message}; ${remedy}`,
+          'warn',
+        );
+      },
+    );
+  }
+  return {
+    json: { name, id: found?.id ?? null, device: found?.device ?? null },
+    text: found === undefined ? 'The volume was not mapped.' : `Unmapped '${visible(name)}' from ${found.device}.`,
+  };
+}
+
+/**
+ * Resolves a name or device path to a volume. A device record has the name at the time of mapping, which is used only
+ * if no node responds or the volume was removed.
+ */
+async function identify(
+  api: AdminRequest,
+  wanted: string,
+  mapped: readonly MappedDevice[],
+): Promise<{ id: string; name: string } | undefined> {
+  const exact = mapped.find(({ id, device }) => device === wanted || id === String(volumeIdIn(wanted)));
+  if (exact !== undefined || wanted.includes('/')) return exact;
+  const { findVolume } = await import('../../../integrations/host-device/temporary-volumes.ts');
+  const recorded = mapped.filter(({ name }) => name === wanted);
+  try {
+    const volume = await findVolume(api, wanted);
+    const device = mapped.find(({ id }) => id === volume?.id);
+    if (device !== undefined && (await findVolumeOf(api, device)) !== null) return volume!;
+    for (const each of recorded) if ((await findVolumeOf(api, each)) === null) return each;
+    return device === undefined ? (volume ?? undefined) : undefined;
+  } catch (error) {
+    if (recorded.length <= 1) return recorded[0];
+    const message = `several devices were mapped as '${wanted}', and no node is available to resolve the name`;
+    throw new ArchipelagoError('unavailable', message, { cause: error, hint: 'specify the device path instead' });
+  }
+}
+
+/** Returns null if the volume was removed, or if it was one of another cluster. */
+async function findVolumeOf(api: AdminRequest, device: MappedDevice): Promise<{ name: string } | null> {
+  const { findVolume } = await import('../../../integrations/host-device/temporary-volumes.ts');
+  return isOfOtherCluster(device, (await api('identity')).clusterId) ? null : findVolume(api, `id:${device.id}`);
+}
+
+function withLookupTimeout({ client }: Pick<CommandContext<object>, 'client'>): AdminRequest {
+  return lazyRequest(client, { timeoutMs: LOOKUP_TIMEOUT_MS });
+}
+
+/** Imports the device code lazily, so that other commands start faster. */
+async function hostDevices(
+  { api, clock }: Pick<CommandContext<object>, 'api' | 'clock'>,
+  options: Partial<HostDevicesOptions> = {},
+): Promise<HostDevices> {
+  const { openHostDevices } = await import('../../../integrations/host-device/host-devices.ts');
+  return openHostDevices({ api, clock, ...options });
+}
+
+function deviceTable(devices: readonly Omit<MappedDevice, 'clusterId'>[]): string {
+  if (devices.length === 0) return 'No volume is mapped. Map one with `archipelago volume map NAME`.';
+  const rows = devices.map(({ name, device, driver, readOnly, mounts, kept }) => [
+    name,
+    device,
+    driver,
+    readOnly ? 'read' : 'read, write',
+    mounts.join(', ') || '-',
+    kept ? 'yes' : 'NO',
+  ]);
+  return table(['VOLUME', 'DEVICE', 'DRIVER', 'ACCESS', 'MOUNTED', 'KEPT'], rows, [], ['ACCESS', 'DRIVER']);
+}

@@ -1,0 +1,17 @@
+/** Fetches a list of volumes in pages, so that the node gathers the statistics of only one page at a time. */
+import type { VolumeView } from '../../../api/admin.ts';
+import type { AdminRequest } from '../../../api/client/client.ts';
+import type { Input } from '../../../api/handlers.ts';
+
+/** The largest page that a node of any version serves. */
+export const PAGE_VOLUMES = 1000;
+
+export async function listInPages(api: AdminRequest, query: Input<'listVolumes'>['query']): Promise<VolumeView[]> {
+  const volumes: VolumeView[] = [];
+  for (;;) {
+    const after = volumes.at(-1)?.name ?? query?.after;
+    const page = await api('listVolumes', { query: { ...query, limit: PAGE_VOLUMES, after } });
+    volumes.push(...page);
+    if (page.length < PAGE_VOLUMES) return volumes;
+  }
+}

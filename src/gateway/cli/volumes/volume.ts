@@ -1,0 +1,420 @@
+/** `archipelago volume …`, without import and export. */
+
+import { type Command, Option } from 'commander';
+import type { AdminClient } from '../../../api/client/client.ts';
+import { parseArgument } from '../../../api/text/arguments.ts';
+import { parseNewSize } from '../../../api/text/quantities.ts';
+import { ArchipelagoError, requireFeature } from '../../../base/index.ts';
+import { printDiagnostic, warn } from '../../../terminal/output.ts';
+import { appearance, visible } from '../../../terminal/text.ts';
+import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../../nbd/attaching.ts';
+import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
+import { withJobProgress } from '../jobs.ts';
+import { addLeaf, type CliSession } from '../leaf.ts';
+import { ACCOUNT_LABEL, ensureLabels, labelChange, labelOption, parseLabels } from '../options/labels.ts';
+import { repeatable } from '../options/repeated-options.ts';
+import { blockSizeOption, parseBlockSize, parseSize, sizeField, sizeOption } from '../options/sizes.ts';
+import { checkedName, forceNameOption } from '../options/volume-names.ts';
+import { removeEach } from '../removals.ts';
+import {
+  checkReport,
+  cloneLine,
+  disconnectLine,
+  migrationLine,
+  removalLine,
+  resizeLine,
+  volumeLine,
+  volumeSheet,
+} from '../views.ts';
+import { addListCommand } from './list.ts';
+import { addLockCommands } from './locks.ts';
+import { remoteUri, requireTcpUri } from './remote-uri.ts';
+
+/** Timeout of the optional lookup for similar names. */
+const LOOKALIKE_TIMEOUT_MS = 1_000;
+
+interface CreateOptions {
+  label?: string[];
+  ifMissing?: true;
+  force?: true;
+}
+
+const ifMissingOption = () =>
+  new Option('--if-missing', 'succeed if the volume already exists with the same origin and size');
+
+const accountOption = () => new Option('--account <name>', "account that may download the volume's snapshots");
+
+export function addVolumeCommands(volume: Command, session: CliSession): void {
+  addCreateCommand(volume, session);
+  addCloneCommand(volume, session);
+  addSnapshotCommand(volume, session);
+  addListCommand(volume, session);
+  addInspectCommands(volume, session);
+  addModifyCommands(volume, session);
+  addRemoveCommand(volume, session);
+  addServeCommands(volume, session);
+  addLockCommands(volume, session);
+  addDisconnect(volume, session);
+}
+
+function addCreateCommand(volume: Command, session: CliSession): void {
+  addLeaf<{ size: string; blockSize?: string; account?: string } & CreateOptions>(volume, session, {
+    usage: 'create <name>',
+    summary: 'Create an empty volume',
+    details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
+    options: [
+      sizeOption().makeOptionMandatory(),
+      blockSizeOption(),
+      labelOption(),
+      accountOption(),
+      ifMissingOption(),
+      forceNameOption(),
+    ],
+    examples: [
+      'volume create disk1 --size 10G',
+      'volume create db --size 1.5T --label tier=gold --label team=web',
+      'volume create scratch --size 512M --block-size 64K --json',
+    ],
+    async run(call) {
+      const { args, options, api, client, asJson } = call;
+      const body = {
+        name: checkedName(args[0]!),
+        size: parseSize(options.size),
+        ...sizeField('blockSize', options.blockSize, parseBlockSize),
+        labels: parseLabels(options),
+        force: options.force,
+        account: options.account,
+      };
+      const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
+      if (!asJson) await warnOfLookalike(created.name, await client());
+      await warnOfUnknownAccounts(call, options.account ?? body.labels?.[ACCOUNT_LABEL]);
+      return { json: await ensureLabels(api, created, body.labels), text: volumeLine(createdVerb(options), created) };
+    },
+  });
+}
+
+function addCloneCommand(volume: Command, session: CliSession): void {
+  addLeaf<{ size?: string; format?: 'auto' | 'raw'; account?: string } & CreateOptions>(volume, session, {
+    usage: 'clone <snapshot> <name>',
+    summary: 'Create a copy-on-write clone of a snapshot or stored object',
+    details:
+      'No data is copied. If --size is larger than the source, the remainder reads as zeros. To clone an object, ' +
+      'give object:/ACCOUNT/CONTAINER/NAME instead of a snapshot. An object in a format that `volume import` ' +
+      'supports, such as qcow2, is unpacked once, by its first clone; later clones share the result. Without ' +
+      '--account, the clone inherits the account of its source, unless the source is an object that other ' +
+      'accounts can read.',
+    options: [
+      sizeOption(),
+      new Option(
+        '--format <format>',
+        'format of a source object: ' +
+          'raw uses the bytes unchanged, and auto (the default) detects the format from the content',
+      ).choices(['auto', 'raw']),
+      labelOption(),
+      accountOption(),
+      ifMissingOption(),
+      forceNameOption(),
+    ],
+    examples: [
+      'volume clone disk1@clean disk2',
+      'volume clone disk1@clean disk3 --size 20G',
+      'volume clone object:/demo/images/debian.qcow2 vm1',
+      'volume clone object:/public/images/debian.qcow2 vm2 --account demo',
+    ],
+    async run(call) {
+      const { args, options, api, asJson } = call;
+      const file = /^object:(.*)$/s.exec(args[0]!)?.[1];
+      const body = {
+        name: checkedName(args[1]!),
+        ...sizeField('size', options.size, parseSize),
+        force: options.force,
+        account: options.account,
+      };
+      const labels = parseLabels(options);
+      const { format, ifMissing } = options;
+      if (file === undefined && format !== undefined)
+        throw new ArchipelagoError('invalid-argument', '--format applies only to objects, not to snapshots');
+      const created =
+        file === undefined
+          ? await api('cloneSnapshot', { name: checkedName(args[0]!, 'snapshot'), query: { ifMissing }, body })
+          : await withJobProgress(
+              'Cloning',
+              call,
+              { kind: 'clone', target: body.name },
+              api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } }),
+            );
+      if (!asJson) warn(created.warnings);
+      const account = labels?.[ACCOUNT_LABEL];
+      // The node has already warned of an unknown --account.
+      if (options.account === undefined) await warnOfUnknownAccounts(call, account);
+      const clone = {
+        ...(await ensureLabels(api, created, labels)),
+        ...(account !== undefined && { account: account || null, accountInherited: false }),
+      };
+      return { json: clone, text: cloneLine(createdVerb(options), clone) };
+    },
+  });
+}
+
+function addSnapshotCommand(volume: Command, session: CliSession): void {
+  addLeaf<CreateOptions>(volume, session, {
+    usage: 'snapshot <volume> <name>',
+    summary: 'Create a snapshot of a volume',
+    details:
+      'The snapshot is a read-only, crash-consistent, point-in-time image. ' +
+      'No data is copied, and the volume stays online.',
+    options: [
+      labelOption(),
+      new Option('--if-missing', 'succeed if the snapshot already exists for the same volume'),
+      forceNameOption(),
+    ],
+    examples: ['volume snapshot disk1 disk1@clean'],
+    async run(call) {
+      const { args, options, api } = call;
+      const labels = parseLabels(options);
+      const created = await api('snapshotVolume', {
+        name: checkedName(args[0]!, 'volume'),
+        query: { ifMissing: options.ifMissing },
+        body: { name: checkedName(args[1]!), force: options.force },
+      });
+      await warnOfUnknownAccounts(call, labels?.[ACCOUNT_LABEL]);
+      return { json: await ensureLabels(api, created, labels), text: volumeLine(createdVerb(options), created) };
+    },
+  });
+}
+
+/** With --if-missing, the response does not indicate whether the volume already existed. */
+function createdVerb({ ifMissing }: { ifMissing?: true }): string {
+  return ifMissing ? 'Ensured' : 'Created';
+}
+
+/** Warns about a new name that differs from an existing one in its bytes, but looks the same. */
+async function warnOfLookalike(name: string, client: AdminClient): Promise<void> {
+  const volumes = await client
+    .request('listVolumes', { query: { fields: 'name,kind' } }, { timeoutMs: LOOKALIKE_TIMEOUT_MS })
+    .catch((error) => {
+      // The volume already exists: an optional warning must not fail or delay the command.
+      if (error instanceof ArchipelagoError) return [];
+      throw error;
+    });
+  const like = volumes.find((volume) => volume.name !== name && appearance(volume.name) === appearance(name));
+  if (like !== undefined)
+    printDiagnostic(
+      `warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}`,
+      'warn',
+    );
+}
+
+function addInspectCommands(volume: Command, session: CliSession): void {
+  addLeaf(volume, session, {
+    usage: 'info <volume>',
+    summary: 'Show the details of a volume or snapshot',
+    examples: ['volume info disk1', 'volume info disk1@clean --json'],
+    async run({ args, api }) {
+      const view = await api('volumeInfo', { name: checkedName(args[0]!) });
+      return { json: view, text: volumeSheet(view) };
+    },
+  });
+  addLeaf(volume, session, {
+    usage: 'check <volume>',
+    summary: "Verify a volume's block map, and that all its blocks exist",
+    details:
+      'Blocks have no checksums, so corrupted data inside a block is not detected. ' +
+      'Exits with status 1 if the volume is damaged.',
+    examples: ['volume check disk1'],
+    async run(call) {
+      const name = checkedName(call.args[0]!);
+      const job = { kind: 'check', target: name };
+      const report = await withJobProgress('Checking', call, job, call.api('checkVolume', { name }));
+      return { json: report, text: checkReport(report), exitStatus: report.ok ? 0 : 1 };
+    },
+  });
+  addLeaf<{ iAcceptLoss?: true }>(volume, session, {
+    usage: 'accept <volume>',
+    summary: 'Accept a doubtful volume or snapshot after a recovery',
+    details:
+      'A recovery sets the label archipelago/doubtful on volumes and snapshots that it cannot verify, and they ' +
+      'are not served until you accept them as they are. Run `volume check` first.',
+    options: [
+      new Option(
+        '--i-accept-loss',
+        'accept it even if its log is missing or truncated; ' +
+          'garbage collection then deletes the blocks of the lost writes',
+      ),
+    ],
+    examples: ['volume accept found-42', 'volume accept disk1 --i-accept-loss'],
+    async run({ args, options, api }) {
+      const body = { acceptLoss: options.iAcceptLoss === true };
+      const view = await api('acceptVolume', { name: checkedName(args[0]!), body });
+      return { json: view, text: volumeLine('Accepted', view) };
+    },
+  });
+}
+
+function addModifyCommands(volume: Command, session: CliSession): void {
+  addLeaf<{ size: string; shrink?: true; force?: true }>(volume, session, {
+    usage: 'resize <volume>',
+    summary: 'Grow or shrink a volume',
+    details: 'Attached clients see the new size after they reconnect.',
+    options: [
+      sizeOption().makeOptionMandatory(),
+      new Option('--shrink', 'allow a smaller size; data beyond the new end is lost'),
+      new Option('--force', 'shrink even if clients are attached; their I/O beyond the new end fails'),
+    ],
+    examples: ['volume resize disk1 --size 20G', 'volume resize disk1 --size 5G --shrink'],
+    async run({ args, options, api }) {
+      // Older nodes do not accept `force`, and shrink regardless of clients.
+      const body = { size: parseSize(options.size), shrink: options.shrink === true, force: options.force };
+      const name = checkedName(args[0]!);
+      // Only a size with a fraction can be taken for a rounded one.
+      if (options.size.includes('.')) {
+        const current = await api('volumeInfo', { name });
+        body.size = parseArgument('--size', options.size, (text) => parseNewSize(text, current.size));
+      }
+      const view = await api('resizeVolume', { name, body });
+      return { json: view, text: resizeLine(view) };
+    },
+  });
+  addLeaf(volume, session, {
+    usage: 'revert <volume> <snapshot>',
+    summary: 'Roll a volume back to a snapshot',
+    details:
+      'A rollback discards all writes since the snapshot; take another snapshot first to keep them. No data is ' +
+      'copied, and the volume keeps its name, id and labels. It fails while clients are attached, so stop the VM ' +
+      'first.',
+    examples: ['volume revert disk1 disk1@clean'],
+    async run({ args, api }) {
+      const body = { snapshot: checkedName(args[1]!, 'snapshot') };
+      const view = await api('revertVolume', { name: checkedName(args[0]!, 'volume'), body });
+      return { json: view, text: `${volumeLine('Reverted', view).slice(0, -1)}, to '${visible(body.snapshot)}'.` };
+    },
+  });
+  addLeaf<{ force?: true }>(volume, session, {
+    usage: 'rename <volume> <name>',
+    summary: 'Rename a volume or snapshot',
+    details:
+      'While a guest that attached by the old name is running, that name still leads to its volume, and giving it ' +
+      'to another one needs --force.',
+    options: [forceNameOption()],
+    examples: ['volume rename disk1 database'],
+    async run({ args, options, api }) {
+      const name = checkedName(args[0]!, 'volume');
+      const view = await api('renameVolume', { name, body: { name: checkedName(args[1]!), force: options.force } });
+      warn(view.warnings);
+      return { json: view, text: volumeLine('Renamed', view) };
+    },
+  });
+  addLeaf(volume, session, {
+    usage: 'label <volume> <labels...>',
+    summary: 'Set labels with KEY=VALUE, or remove them with KEY-',
+    examples: ['volume label disk1 owner=web tier=fast', 'volume label disk1 tier-'],
+    async run(call) {
+      const { args, rest, api } = call;
+      const labels = Object.fromEntries(rest.map(labelChange));
+      const view = await api('labelVolume', { name: checkedName(args[0]!), body: labels });
+      warn(view.warnings);
+      await warnOfUnknownAccounts(call, labels[ACCOUNT_LABEL] ?? undefined);
+      return { json: view, text: volumeSheet(view) };
+    },
+  });
+}
+
+function addRemoveCommand(volume: Command, session: CliSession): void {
+  addLeaf<{ ifExists?: true; permanent?: true }>(volume, session, {
+    usage: 'rm <volume...>',
+    summary: 'Remove volumes or snapshots that have no attached clients',
+    details: 'If the trash is on, `trash restore` undoes the removal, and the space is freed only after the retention.',
+    options: [new Option('--if-exists', 'succeed if it does not exist'), new Option('--permanent', 'bypass the trash')],
+    examples: ['volume rm disk1', 'volume rm scratch1 scratch2 --permanent'],
+    async run(call) {
+      const { ifExists, permanent } = call.options;
+      for (const name of call.rest) checkedName(name);
+      return removeEach(call, async (name) => {
+        const view = await call.api('removeVolume', { name, query: { ifExists, permanent } });
+        if (!call.asJson) warn(view?.warnings);
+        const text = view === null ? `There is no volume or snapshot '${visible(name)}'.` : removalLine(view);
+        return { json: view, text };
+      });
+    },
+  });
+}
+
+function addServeCommands(volume: Command, session: CliSession): void {
+  addLeaf<{ node?: string; format: AttachFormat; tcp?: true; pinned?: true }>(volume, session, {
+    usage: 'uri <volume>',
+    summary: "Print a volume's NBD URI, or its QEMU, libvirt or Ganeti configuration",
+    details:
+      'Every node serves every volume; without --node, the URI points to the node that handles this command. ' +
+      'With a plain URI QEMU does not reconnect, so the guest gets I/O errors when the node restarts. The other ' +
+      "formats enable reconnection: `qemu` is for -blockdev, `libvirt` for a domain's XML, and `ganeti` " +
+      "for Ganeti's KVM parameters. With ARCHIPELAGO_URL, the URI names the node's TCP address if it has one. " +
+      'With TLS, the QEMU configuration refers to a tls-creds-x509 object with the id tls0.',
+    options: [
+      new Option('--node <name>', 'node that the URI points to'),
+      new Option('--tcp', "use the node's TCP address (nbd.listen), for a client on another host"),
+      new Option(
+        '--pinned',
+        'name the ids of the volume and the cluster, so that the client never reaches another volume',
+      ),
+      new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
+    ],
+    nodeIsParameter: true,
+    examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
+    async run({ args, options, client, clock }) {
+      const input = { name: checkedName(args[0]!), query: { node: options.node, pinned: options.pinned } };
+      const node = await client();
+      // An older node would only report an unknown parameter.
+      if (options.pinned) requireFeature((await node.request('clusterStatus', {})).level, 'clusterDevices', '--pinned');
+      const response = await node.request('volumeUri', input);
+      const view = { ...response, uri: localUriFor(options.format, response.uri, response.commonUri) };
+      const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
+      // Older nodes do not report `readOnly` or `reconnectSeconds`.
+      const isSnapshot = async () => (await node.request('volumeInfo', { name: input.name })).kind === 'snapshot';
+      const readOnly = options.format !== 'uri' && (view.readOnly ?? (await isSnapshot()));
+      const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300, readOnly);
+      return { json: { uri }, text: uri };
+    },
+  });
+  addLeaf<{ to: string }>(volume, session, {
+    usage: 'migrate <volume>',
+    summary: "Move a volume's ownership to another node while I/O continues",
+    options: [new Option('--to <node>', 'node that becomes the owner').makeOptionMandatory()],
+    examples: ['volume migrate disk1 --to n2'],
+    async run({ args, options, api }) {
+      const view = await api('migrateVolume', { name: checkedName(args[0]!), body: { to: options.to } });
+      return { json: view, text: migrationLine(view) };
+    },
+  });
+}
+
+/** Disconnecting also works for clients that are unreachable. */
+function addDisconnect(volume: Command, session: CliSession): void {
+  addLeaf<{ client?: string[] }>(volume, session, {
+    usage: 'disconnect <volume>',
+    summary: 'Disconnect the clients of a volume',
+    details:
+      "Use it when a VM's host has failed: fence the host, disconnect the volume, then start the VM elsewhere. " +
+      'Once the command returns, no write from the closed connections can reach the volume. A client that is ' +
+      'still running and configured to reconnect will attach again.',
+    options: [
+      repeatable(
+        '--client <address>',
+        'disconnect only this client, as shown by `volume info`, or all clients of this host',
+      ),
+    ],
+    examples: ['volume disconnect disk1', 'volume disconnect disk1 --client 10.0.0.7'],
+    async run({ args, options, api }) {
+      const name = checkedName(args[0]!);
+      const [first = null, ...others] = new Set(options.client);
+      const view = await api('disconnectClients', { name, body: { client: first } });
+      for (const client of others) {
+        const { disconnected, clients, unresponsiveNodes } = await api('disconnectClients', { name, body: { client } });
+        view.disconnected += disconnected;
+        view.clients.push(...clients);
+        if (unresponsiveNodes)
+          view.unresponsiveNodes = [...new Set([...(view.unresponsiveNodes ?? []), ...unresponsiveNodes])];
+      }
+      return { json: view, text: disconnectLine(view) };
+    },
+  });
+}

@@ -1,0 +1,73 @@
+/**
+ * The identity of accounts. A name can pass to another tenant, so a backup records a random id for each account,
+ * and a restore compares it. An account gets its id with its first backup, and loses it with a purge or with the
+ * first user after it had none.
+ */
+import { z } from 'zod';
+import { FEATURES } from '../../base/index.ts';
+import { command } from '../command.ts';
+import { refusal } from '../lookup.ts';
+import { checkUserName, quote } from '../names.ts';
+import { accountIdentity, userRecord } from '../records.ts';
+import { checkNewUser, hasUsers } from './users.ts';
+
+const identity = { name: z.string(), accountId: z.string() };
+
+export const accountCommands = {
+  /** An account that has an id keeps it. */
+  identifyAccounts: command(
+    { accounts: z.array(z.strictObject(identity)) },
+    z.null(),
+    (state, { accounts }) => {
+      for (const { name } of accounts) checkUserName('account', name);
+      for (const account of accounts) if (!state.accounts.has(account.name)) state.putAccount(account);
+      return null;
+    },
+    FEATURES.siteBackups,
+  ),
+
+  /** Names the id, so that an entry that commits late spares a later tenant. */
+  forgetAccount: command(
+    identity,
+    z.null(),
+    (state, { name, accountId }) => {
+      if (state.accounts.get(name)?.accountId === accountId) state.removeAccount(name);
+      return null;
+    },
+    FEATURES.siteBackups,
+  ),
+
+  /** Takes a name for a restored account. `replaces` is the id that the proposer found to have no data. */
+  reserveAccount: command(
+    { ...identity, replaces: z.string().nullable() },
+    accountIdentity,
+    (state, { name, accountId, replaces }) => {
+      checkUserName('account', name);
+      const present = state.accounts.get(name);
+      if (present?.accountId === accountId) return present;
+      if (hasUsers(state, name) || present?.reserved || (present?.accountId ?? null) !== replaces)
+        throw otherTenant(name);
+      return state.putAccount({ name, accountId, reserved: true });
+    },
+    FEATURES.siteBackups,
+  ),
+
+  /** Adds the users that are missing, and returns them. The account keeps its id. `isLast` ends its reservation. */
+  addRestoredUsers: command(
+    { ...identity, users: z.array(userRecord), tokenSecret: z.string(), isLast: z.boolean() },
+    z.array(userRecord),
+    (state, { name, accountId, users, tokenSecret, isLast }) => {
+      if (state.accounts.get(name)?.accountId !== accountId || users.some(({ account }) => account !== name))
+        throw otherTenant(name);
+      for (const user of users) checkNewUser(user, tokenSecret);
+      if (users.length === 0) return [];
+      if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
+      if (isLast) state.putAccount({ name, accountId });
+      return users.flatMap((user) => (state.user(user) === undefined ? state.putUser(user) : []));
+    },
+    FEATURES.siteBackups,
+  ),
+};
+
+const otherTenant = (name: string) =>
+  refusal('conflict', `the name of account ${quote(name)} has passed to another tenant`);

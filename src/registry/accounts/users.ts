@@ -1,0 +1,125 @@
+/** Commands for the object gateway's users, each of which belongs to an account, and for cloning into an account. */
+import { z } from 'zod';
+import { FEATURES } from '../../base/index.ts';
+import { command } from '../command.ts';
+import { refusal, update, volumeOf } from '../lookup.ts';
+import { checkUserName, quote } from '../names.ts';
+import { counter, type User, userRecord, volumeRecord } from '../records.ts';
+import type { State } from '../state.ts';
+import { ACCOUNT_LABEL, volumeCommands } from '../volumes/volumes.ts';
+
+const KEY_HASH = /^[!-~]{1,255}$/;
+const HEX_256 = /^[0-9a-f]{64}$/;
+
+const identity = { account: z.string(), name: z.string() };
+
+export const userCommands = {
+  /** `tokenSecret` is used only with the cluster's first user. It signs all tokens from then on. */
+  addUser: command(
+    { user: userRecord, tokenSecret: z.string() },
+    userRecord,
+    (state, { user, tokenSecret }) => {
+      checkNewUser(user, tokenSecret);
+      if (state.user(user) !== undefined) {
+        throw refusal(
+          'exists',
+          `there is a user ${quote(user.name)} in account ${quote(user.account)}`,
+          'give the user a new key, or choose another name',
+        );
+      }
+      // No account has an id below level 5.
+      const account = state.accounts.get(user.account);
+      if (account?.reserved) {
+        const message = `account ${quote(user.account)} was restored from a backup, and has not got its users`;
+        throw refusal('exists', message, 'add --reuse to give its data to the new user');
+      }
+      if (account !== undefined && !hasUsers(state, user.account)) state.removeAccount(user.account);
+      if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
+      return state.putUser(user);
+    },
+    FEATURES.objects,
+  ),
+
+  /** Changes a user's key. Tokens issued before `changedAtMs` become invalid. */
+  changeKey: command(
+    { ...identity, keyHash: z.string(), changedAtMs: counter },
+    userRecord,
+    (state, { account, name, keyHash, changedAtMs }) => {
+      checkKeyHash(keyHash);
+      return state.putUser({ ...userOf(state, { account, name }), keyHash, changedAtMs });
+    },
+    FEATURES.objects,
+  ),
+
+  removeUser: command(identity, userRecord, (state, user) => state.removeUser(userOf(state, user)), FEATURES.objects),
+
+  /** Invalidates all tokens. A cluster that never had a user has no secret, and gets none. */
+  rotateSecret: command(
+    { tokenSecret: z.string() },
+    z.strictObject({ rotated: z.boolean() }),
+    (state, { tokenSecret }) => {
+      checkTokenSecret(tokenSecret);
+      const rotated = state.tokenSecret !== null;
+      if (rotated) state.putTokenSecret(tokenSecret);
+      return { rotated };
+    },
+    FEATURES.secretRotation,
+  ),
+
+  /**
+   * Sets the secret from which S3 keys are derived. Without `replace`, an existing one stays, so two nodes can issue
+   * the cluster's first keys at once. The result has the secret that is in effect.
+   */
+  setS3Secret: command(
+    { secret: z.string(), replace: z.boolean() },
+    z.strictObject({ secret: z.string(), rotated: z.boolean() }),
+    (state, { secret, replace }) => {
+      if (!HEX_256.test(secret)) throw refusal('invalid-argument', 'the secret for S3 is not 64 hexadecimal digits');
+      const previous = state.s3Secret;
+      if (previous !== null && !replace) return { secret: previous, rotated: false };
+      state.putS3Secret(secret);
+      return { secret, rotated: previous !== null };
+    },
+    FEATURES.s3,
+  ),
+
+  /** Like `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */
+  cloneForAccount: command(
+    { ...volumeCommands.clone.fields, account: z.string() },
+    volumeRecord,
+    (state, { account, ...clone }, term) => {
+      checkUserName('account', account);
+      const { id, labels } = volumeCommands.clone.execute(state, clone, term);
+      return update(state, volumeOf(state, id), { labels: { ...labels, [ACCOUNT_LABEL]: account } });
+    },
+    FEATURES.accountClones,
+  ),
+};
+
+export const hasUsers = (state: State, account: string) => state.allUsers().some((user) => user.account === account);
+
+export function checkNewUser(user: User, tokenSecret: string): void {
+  checkUserName('account', user.account);
+  checkUserName('user', user.name);
+  checkKeyHash(user.keyHash);
+  checkTokenSecret(tokenSecret);
+}
+
+function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>): User {
+  const user = state.user({ account, name });
+  if (user !== undefined) return user;
+  throw refusal(
+    'not-found',
+    `there is no user ${quote(name)} in account ${quote(account)}`,
+    'list them with `archipelago account ls`',
+  );
+}
+
+function checkTokenSecret(secret: string): void {
+  if (!HEX_256.test(secret)) throw refusal('invalid-argument', 'the secret for tokens is not 64 hexadecimal digits');
+}
+
+function checkKeyHash(hash: string): void {
+  if (!KEY_HASH.test(hash))
+    throw refusal('invalid-argument', 'the hash of the key is not 1 to 255 visible ASCII characters');
+}

@@ -1,0 +1,65 @@
+/**
+ * Recovery from a stale registry, when no surviving node has a newer one but the store is current. The store may have
+ * volumes that this registry lacks, and later epochs of those that it has. Each incarnation of a cluster therefore
+ * allocates from its own range of numbers.
+ */
+import { type Epoch, FEATURES } from '../../base/index.ts';
+import { command } from '../command.ts';
+import { dropRemovalsBefore } from '../gc/removals.ts';
+import { INCARNATION_RANGE, incarnationOf } from '../incarnations.ts';
+import { refusal } from '../lookup.ts';
+import { withoutOwner } from '../ownership/ownerships.ts';
+import { counter, gcRecord, type VolumeRecord } from '../records.ts';
+
+export { INCARNATION_RANGE, incarnationOf };
+
+/** Keeps all numbers within the safe integer range. */
+const LAST_INCARNATION = Number.MAX_SAFE_INTEGER / INCARNATION_RANGE - 1;
+
+/**
+ * Applies to a volume of an earlier incarnation. Recovery gives it the first epoch of the new one, and each owner or
+ * revert increments that.
+ */
+export function wasOpenedSinceRecovery({ epoch }: VolumeRecord): boolean {
+  return epoch % INCARNATION_RANGE > 0;
+}
+
+export const recoveryCommands = {
+  /**
+   * Starts a new incarnation. It is never proposed: recovery writes it to the surviving node's log before that node
+   * starts. GC is suspended, because it would delete the data of unregistered volumes.
+   */
+  recover: command(
+    { incarnation: counter },
+    gcRecord,
+    (state, { incarnation }) => {
+      if (incarnation > LAST_INCARNATION) throw refusal('invalid-argument', `there is no incarnation ${incarnation}`);
+      const first = incarnation * INCARNATION_RANGE;
+      state.skipNumbersTo(first);
+      for (const { id } of state.indexes.nameOrder.records()) {
+        const volume = state.volume(id);
+        if (volume === undefined || volume.record.kind === 'snapshot') continue;
+        const { record } = withoutOwner(volume.record);
+        // Snapshots missing from this registry may have closed these generations. The next owner, which precedes any
+        // GC, uses none of them.
+        const closed = { ...record, openGenerations: [], reservation: null, ...(record.uploads && { uploads: [] }) };
+        // The volume may have grown since it was shrunk, and then has valid data past that offset.
+        const recovered = {
+          ...closed,
+          zeroFromBytes: null,
+          epoch: Math.max(record.epoch, first) as Epoch,
+          clean: false,
+        };
+        state.putVolume({ record: recovered, acquired: null });
+      }
+      // The scopes of these removals may have members that this registry lacks.
+      dropRemovalsBefore(state, Number.POSITIVE_INFINITY);
+      // The lost registry may have ended a mute. None exists below level 5.
+      for (const { code } of state.mutes()) state.removeMute(code);
+      // It may also have passed the name of an account to another tenant. No account has an id below level 5.
+      for (const name of [...state.accounts.keys()].sort()) state.removeAccount(name);
+      return state.putGc({ ...state.gc(), running: null, suspended: true });
+    },
+    FEATURES.recovery,
+  ),
+};

@@ -1,0 +1,50 @@
+/** What the merges of one volume need to know about the cluster, and what they ask of it. */
+import type { VolumeId } from '../../base/index.ts';
+import type { VolumeContext } from '../context.ts';
+import type { MergePolicy } from '../serving/merge.ts';
+import { type MergeSource, withoutSources } from '../serving/merge-candidates.ts';
+import { BaseUsers, type VolumeRecords } from './base-users.ts';
+
+/** Merges leave a tenth of the store free, or this much if that is less. */
+const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
+/** The share of the headroom that stays free even of merges that free space, in case GC has stopped. */
+const GUEST_SHARE = 1 / 16;
+
+/** Returns null if merging is disabled. `checkpoint` writes a checkpoint of the volume's map. */
+export function createMergePolicy(
+  context: VolumeContext,
+  records: VolumeRecords,
+  id: VolumeId,
+  checkpoint: () => Promise<unknown>,
+): MergePolicy | null {
+  const { mergeRateLimiter: rateLimiter, blockStore, registry } = context;
+  if (rateLimiter === null) return null;
+  const users = new BaseUsers(context, rateLimiter, records, id);
+  // A merge would copy the damage, and drop the reference through which the scrub finds the volume.
+  const isDamaged = (source: MergeSource) => context.isOnDamageRecord?.(source) === true;
+  return {
+    rateLimiter,
+    select: (candidates) => users.findUnshared(withoutSources(candidates, isDamaged)),
+    forgetUser: (log) => users.forget(log),
+    async hasSpaceFor(bytes) {
+      const { usedBytes, availableBytes } = await blockStore.status();
+      if (availableBytes === null) return true;
+      return availableBytes - bytes >= headroomOf(usedBytes + availableBytes);
+    },
+    async scarceSpace() {
+      const { kind, usedBytes, availableBytes } = await blockStore.status();
+      const freeBytes = availableBytes ?? 0;
+      const budgetBytes = (freeBytes - GUEST_SHARE * headroomOf(usedBytes + freeBytes)) / 2;
+      return { budgetBytes, countsHoles: kind === 'rados' };
+    },
+    async releaseBases(isUrgent) {
+      // GC keeps every block object that the journal mentions.
+      await checkpoint();
+      if (isUrgent) await registry.propose<'requestCollection'>({ type: 'requestCollection' });
+    },
+  };
+}
+
+function headroomOf(totalBytes: number): number {
+  return Math.min(totalBytes / 10, MAX_HEADROOM_BYTES);
+}

@@ -1,0 +1,61 @@
+/** The owner's part of a resize. */
+import { ArchipelagoError, withTimeout } from '../../base/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
+import type { VolumeContext } from '../context.ts';
+import { ownFor, refuseClients, waitForDetach } from '../operations.ts';
+import type { Volume } from '../volume.ts';
+
+/** How long the response to a shrink waits for its second phase. */
+const FINISH_WAIT_MS = 3000;
+
+export interface Resize {
+  readonly sizeBytes: number;
+  readonly shrink: boolean;
+  /** If false, a volume with attached clients is not shrunk. Older nodes omit the field, which skips the check. */
+  readonly force?: boolean;
+}
+
+/** `otherClients` counts the clients on other nodes, which report a detach with a short delay. */
+export async function resizeVolume(
+  context: VolumeContext,
+  volume: Volume,
+  resize: Resize,
+  otherClients: () => number,
+): Promise<VolumeRecord> {
+  while (!(await commitSize(context, volume, resize, otherClients))) await volume.shrink.finish();
+  const finished = volume.shrink.finish(Number.POSITIVE_INFINITY);
+  await withTimeout(finished, FINISH_WAIT_MS, context.clock).catch((error: unknown) => {
+    // The new size is in effect, and the second phase is retried in the background.
+    if (!(error instanceof ArchipelagoError)) throw error;
+  });
+  return volume.record;
+}
+
+/** Resolves to false if an earlier shrink must be finished first. */
+function commitSize(
+  context: VolumeContext,
+  volume: Volume,
+  { sizeBytes, shrink, force }: Resize,
+  otherClients: () => number,
+): Promise<boolean> {
+  return volume.exclusively(async () => {
+    const served = await ownFor(context, volume);
+    // Growing over space that a shrink has not dropped yet would expose old data.
+    if (volume.shrink.isPending && sizeBytes > volume.record.sizeBytes) return false;
+    const { id } = volume.record;
+    const { epoch } = served;
+    // An import shrinks the volume that it has created while its own client is attached.
+    const refusesClients = force === false && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
+    if (refusesClients) await waitForDetach(context, () => volume.clients + otherClients());
+    return volume.whileStopped(served, async () => {
+      if (refusesClients)
+        refuseClients(
+          volume.record,
+          volume.clients + otherClients(),
+          'with --force they get errors beyond the new end',
+        );
+      await context.registry.propose<'resize'>({ type: 'resize', id, epoch, sizeBytes, shrink });
+      return true;
+    });
+  });
+}

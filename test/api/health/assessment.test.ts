@@ -1,0 +1,281 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import type { ClusterView, NodeView, ScheduleView, WorkerStatus } from '../../../src/api/admin.ts';
+import { assessHealth } from '../../../src/api/health/assessment.ts';
+import { HEALTH_CODES } from '../../../src/api/health/codes.ts';
+import type { HealthFacts } from '../../../src/api/health/facts.ts';
+import type { NodeProbes } from '../../../src/api/probes.ts';
+import { clusterOf, HEALTHY, PROBES } from '../../support/health-facts.ts';
+
+const day = (days: number) => new Date(HEALTHY.nowMs + days * 86_400_000).toISOString();
+const ERROR = { code: 'io-error', message: 'the disk has failed', hint: null } as const;
+const TENANT_ERROR = { ...ERROR, message: 'cannot read /acme/secret/plan' };
+const DOWN = { up: false };
+const AWAY = { up: false, drained: 'maintenance' } as const;
+const HUNG = { gateway: { ...PROBES.gateway, state: 'hung', servingProcesses: 0 } } as const;
+
+const view = (change: Partial<ClusterView>, members?: Partial<NodeView>[]) => ({
+  cluster: { ...clusterOf(members), ...change },
+});
+const nodes = (...members: Partial<NodeView>[]) => view({}, members);
+const store = (change: Partial<ClusterView['store']>) => view({ store: { ...HEALTHY.cluster.store, ...change } });
+const probes = (...changes: Partial<NodeProbes>[]) =>
+  nodes(...changes.map((each) => ({ probes: { ...PROBES, ...each } })));
+const certificate = (expiresAt: string | null, more = {}) =>
+  probes({ certificates: [{ listener: 'nbd', kind: 'certificate', file: '/etc/a.pem', expiresAt, ...more }] });
+const cut = (control: string[], data: string[] = []) => ({ linksDown: { control, data } });
+const logDisk = (state: NodeProbes['logDisk']['state'], holdsStore = false) => ({ logDisk: { state, holdsStore } });
+const fullStore = (change: Partial<NodeProbes>) =>
+  view({ store: { ...HEALTHY.cluster.store, availableBytes: 0 } }, [{ probes: { ...PROBES, ...change } }]);
+const failedIo = (...names: string[]) => ({
+  ioErrors: names.map((name) => ({ kind: 'volume' as const, name, code: 'corrupt' })),
+});
+const NOT_READY = { gateway: { ...PROBES.gateway, notReady: 'the node has no lease' } };
+const failed = (failures: number, requests: number) => ({
+  gateway: { ...PROBES.gateway, lastMinute: { requests, failures } },
+});
+const clocks = (...offsetsMs: number[]) => ({
+  clocks: offsetsMs.map((clockOffsetMs, at) => ({ name: `n${at + 1}`, clockOffsetMs, roundTripMs: 100 })),
+});
+const summary = (change: object) => ({ summary: { ...HEALTHY.summary, ...change } });
+
+function schedule(change: Partial<ScheduleView>, run = {}) {
+  const lastRun = { ok: true, succeeded: 2, failed: 0, failures: [], ...run };
+  return { schedules: [{ id: '1', name: 'nightly', lastSuccessAt: day(-3), lastRun, ...change } as ScheduleView] };
+}
+
+function worker(change: Partial<WorkerStatus>) {
+  const status = { name: 'seals', lastError: { ...ERROR, at: day(0) }, ...change } as WorkerStatus;
+  return { leader: { gcIntervalMs: 1, workers: [status] } };
+}
+
+function scrub(change: object) {
+  const counts = { run: 1, objects: 1, snapshots: 0, unhashedSnapshots: 0, bytes: 1, damagedCount: 0 };
+  const running = { ...counts, startedAt: day(0), ok: true, damaged: [], periodic: true, error: null, ...change };
+  return { scrub: { running, last: null } };
+}
+
+const assess = (change: Partial<HealthFacts>) => assessHealth({ ...HEALTHY, ...change });
+
+/** The findings in their order, a part of their messages, and the facts. */
+const FAULTS: [string, string, Partial<HealthFacts>][] = [
+  ['critical node-starting', "leader's log", view({ quorum: false }, [{ role: 'learner' }])],
+  [
+    'critical no-quorum, warning node-down, warning check-failed',
+    '1 of 3 voters',
+    view({ quorum: false, objectIndex: { state: 'no-owner', node: 'n1' } }, [{ lease: false }, DOWN, DOWN]),
+  ],
+  ['critical no-leader, warning check-failed', 'Client I/O is blocked', view({ quorum: false, level: 3 })],
+  ['critical no-leader, warning check-failed', 'does not respond', { isLagging: true }],
+  ['critical store-unresponsive', 'on node n2', probes({}, { store: { ...PROBES.store, state: 'unresponsive' } })],
+  [
+    'critical store-unresponsive, note check-unsupported',
+    'unresponsive.',
+    view({ store: { ...HEALTHY.cluster.store, silent: true } }, [{ version: '0.4.0' }]),
+  ],
+  ['critical store-failing', 'Cause: EIO.', probes({ store: { ...PROBES.store, state: 'failing', error: 'EIO' } })],
+  ['critical store-full', 'is full', store({ availableBytes: 0 })],
+  ['warning store-nearly-full', '14% is free', store({ usedBytes: 86, availableBytes: 14 })],
+  ['critical store-nearly-full', '3% is free', store({ usedBytes: 97, availableBytes: 3 })],
+  [
+    'warning store-nearly-full',
+    "'blocks' has used 60% of its quota max_bytes, 45% for holes",
+    store({
+      quotas: [
+        { pool: 'maps', setting: 'max_bytes', limit: 100, used: 80, holeBytes: 10 },
+        { pool: 'blocks', setting: 'max_bytes', limit: 100, used: 60, holeBytes: 45 },
+      ],
+    }),
+  ],
+  [
+    'critical store-nearly-full',
+    "'maps' has used 96% of its quota max_objects.",
+    store({ quotas: [{ pool: 'maps', setting: 'max_objects', limit: 100, used: 96, holeBytes: 0 }] }),
+  ],
+  ['note store-space-unknown', 'manager', store({ kind: 'rados', availableBytes: null })],
+  [
+    'critical data-damaged',
+    '1 damaged item, in account acme',
+    scrub({ damagedCount: 1, damaged: [{ kind: 'version', name: '/acme/secret/plan', problem: 'x' }] }),
+  ],
+  [
+    'critical data-damaged',
+    '1 block is',
+    { scrub: { ...HEALTHY.scrub, damagedBlocks: [{ generation: 1, index: 0, sha256: null }] } },
+  ],
+  ['warning osd-down', 'osd.0 and osd.7 as down', store({ kind: 'rados', downOsds: [0, 7] })],
+  ['critical writes-lost', 'last day', summary({ lostWritesAt: day(-0.9) })],
+  ['warning node-down', 'n3 is down or unreachable. The next failure', nodes({}, {}, DOWN)],
+  ['warning node-down, note node-maintenance', 'The next failure', nodes({}, {}, AWAY)],
+  ['warning node-down, note node-maintenance', 'Nodes n4 and n5 are down', nodes({}, {}, {}, DOWN, AWAY)],
+  ['note node-maintenance', 'n5', nodes({}, {}, {}, {}, AWAY)],
+  ['note node-maintenance', 'n2', nodes({}, { ...AWAY, role: 'learner' })],
+  ['note node-drained', 'n2', nodes({}, { drained: 'until-restart' })],
+  ['critical data-process-failing', 'n1 (crashing', probes({ dataProcess: { state: 'crash-looping' } })],
+  ['warning link-down', 'other: n2 to n3 (control). Commands', probes({}, cut(['n3']), cut(['n2']))],
+  ['critical link-down', 'n1 to n2 (data)', probes({}, cut([], ['n1']))],
+  [
+    'warning link-down, warning versions-mixed, note check-unsupported',
+    'n1 to n2',
+    nodes({ probes: { ...PROBES, ...cut(['n2']) } }, { version: '0.4.0' }),
+  ],
+  ['warning node-down', 'n3', nodes({ probes: { ...PROBES, ...cut(['n3'], ['n3']) } }, {}, DOWN)],
+  ['critical data-process-failing', 'n2', probes(cut([], ['n2']), { dataProcess: { state: 'hung' } })],
+  ['warning link-flapping', 'n1 to n2 (data)', probes({}, { linksFlapping: { control: [], data: ['n1'] } })],
+  ['warning log-disk-failing', 'n2 (full)', probes({}, logDisk('full'), {})],
+  ['critical log-disk-failing', 'quorum', probes({}, logDisk('failing', true), logDisk('unresponsive'))],
+  ['critical store-full', 'Writes', fullStore(logDisk('full', true))],
+  ['critical store-full, critical log-disk-failing', 'Writes', fullStore(logDisk('full'))],
+  [
+    'critical store-unresponsive',
+    'n1',
+    probes({ ...logDisk('unresponsive', true), store: { ...PROBES.store, state: 'unresponsive' } }),
+  ],
+  ['critical io-errors', 'on volume a (corrupt) and volume b (corrupt).', probes(failedIo('a'), failedIo('a', 'b'))],
+  ['critical attach-failing', 'n2 could not attach volume a', probes({}, { attachErrors: failedIo('a').ioErrors })],
+  ['critical front-failing', 'n1 (not running)', probes({ front: { ...PROBES.front, state: 'absent' } })],
+  ['warning front-outdated', 'n1', probes({ front: { state: 'serving', version: null, outdated: true } })],
+  ['warning node-no-lease', 'n2 has', nodes({}, { lease: false })],
+  ['warning client-limit', 'n1', nodes({ clients: { attached: 9, limit: 9 } })],
+  [
+    'critical object-index-failing',
+    'damaged on node n2',
+    view({ objectIndex: { state: 'damaged', node: 'n2', error: TENANT_ERROR.message } }),
+  ],
+  ['critical object-index-failing', 'doubtful', { isIndexDoubtful: true }],
+  ['warning gateway-failing', 'n2 (unresponsive)', probes({}, HUNG)],
+  ['critical gateway-failing', 'No gateway', probes(HUNG, HUNG)],
+  ['warning gateway-not-ready', 'node n2. Its requests fail. Cause: the node has no lease', probes({}, NOT_READY)],
+  ['critical gateway-failing, critical gateway-not-ready', 'No gateway', probes(HUNG, NOT_READY)],
+  ['warning gateway-errors', 'node n2 (90%)', probes(failed(0, 100), failed(9, 10))],
+  ['critical gateway-errors', 'n1 (50%)', probes(failed(5, 10))],
+  ['warning clock-skew', 'node n1 is 3600 s ahead.', clocks(0, -3_600_000, -3_600_020)],
+  ['critical certificate-expired', 'nbd on n1', certificate(day(0))],
+  ['warning certificate-expiring', '2026-02-13', certificate(day(13))],
+  ['warning certificate-unusable', 'no key', certificate(day(99), { error: 'no key' })],
+  ['critical certificate-unusable', 'no key', certificate(null, { error: 'no key' })],
+  ['warning restore-unconfirmed', 'paused', { isRestoreUnconfirmed: true }],
+  [
+    'warning recovery-unfinished',
+    'suspended',
+    { ...summary({ gcSuspended: true }), ...worker({ failing: true, awaitsAdoption: true }) },
+  ],
+  [
+    'warning volumes-doubtful',
+    '3 doubtful volumes are not served: db and 2 more',
+    { ...summary({ doubtful: 3 }), volumes: { doubtful: [{ name: 'db' }], doubtfulIds: [], lostWrites: [] } },
+  ],
+  [
+    'warning schedule-failing',
+    'nightly (1 of 3 volumes). Cause: the disk',
+    schedule({}, { ok: false, failed: 1, failures: [{ volume: 'db', error: ERROR }] }),
+  ],
+  ['critical schedule-overdue', 'nightly', schedule({ overdue: true })],
+  ['warning schedule-empty', 'nightly', schedule({}, { succeeded: 0 })],
+  ['warning schedule-paused', 'nightly', schedule({ paused: true })],
+  [
+    'warning backup-damaged',
+    'volume db: 2 in s3://offsite',
+    schedule({ target: 's3://offsite' }, { verification: { damagedBackups: 2, damagedVolumes: ['db'] } }),
+  ],
+  ['warning backup-waiting', 'Cause: HTTP 503', worker({ waiting: [{ name: 'nightly', error: 'HTTP 503' }] })],
+  ['note schedule-not-pruning', 'nightly', schedule({ pruningSuspended: true })],
+  [
+    'warning gc-failing',
+    'the disk',
+    { gc: { last: { error: ERROR }, pending: false }, ...worker({ name: 'gc', failing: true }) },
+  ],
+  ['note gc-disabled', 'n1.', { leader: { gcIntervalMs: 0, workers: [] } }],
+  [
+    'warning recovery-unfinished, note gc-disabled',
+    'suspended',
+    { ...summary({ gcSuspended: true }), leader: { gcIntervalMs: 0, workers: [] }, gc: { last: null, pending: true } },
+  ],
+  ['warning gc-disabled', 'awaits', { leader: { gcIntervalMs: 0, workers: [] }, gc: { last: null, pending: true } }],
+  ['warning scrub-stalled', 'io-error', scrub({ error: TENANT_ERROR })],
+  [
+    'warning index-maintenance-failing',
+    'task expiry (corrupt). It skips records of account acme',
+    view({ objectIndex: { state: 'serving', node: 'n1' } }, [
+      {
+        probes: {
+          ...PROBES,
+          objectIndex: {
+            state: 'serving',
+            failingTasks: [{ name: 'expiry', code: 'corrupt', skipped: 1, accounts: ['acme'] }],
+          },
+        },
+      },
+    ]),
+  ],
+  ['warning registry-backup-stale', 'behind', store({ copyBehindMs: 60_001 })],
+  ['warning worker-failing', 'seals is failing repeatedly. Cause: the disk', worker({ failing: true })],
+  [
+    'warning worker-failing',
+    'io-error',
+    worker({ name: 'scrub', failing: true, lastError: { ...TENANT_ERROR, at: '' } }),
+  ],
+  ['warning worker-stalled', 'seals', worker({ stalled: true })],
+  ['warning zone-majority', '2 of 3', nodes({ zone: 'a' }, { zone: 'a' }, { zone: 'b' })],
+  [
+    'warning versions-mixed, note check-unsupported',
+    '0.4.0 on n1; 0.5.0 on n2',
+    { ...nodes({ version: '0.4.0' }, {}), leader: { gcIntervalMs: 1 } },
+  ],
+  ['warning upgrade-unfinished', 'level is 4', view({ level: 4 })],
+  ['warning check-failed', 'node n2', nodes({}, { slow: true, lease: false })],
+  ['warning check-failed', 'leader workers', { leader: { gcIntervalMs: 1 } }],
+  ['warning check-failed, note check-unsupported', 'checked: scrub.', { scrub: 'failed', schedules: 'unsupported' }],
+];
+
+it.each(FAULTS)('reports %s: %s', (expected, text, facts) => {
+  const { status, findings } = assess(facts);
+  expect(findings.map(({ severity, code }) => `${severity} ${code}`).join(', ')).toBe(expected);
+  expect(status).toBe(expected.split(' ')[0]!.replace('note', 'ok'));
+  expect(findings[0]!.message).toContain(text);
+  expect(JSON.stringify(findings)).not.toMatch(/secret|undefined|null/);
+});
+
+it.each<[string, Partial<HealthFacts>]>([
+  ['three nodes', {}],
+  ['one node', nodes({})],
+  ['few or rare server errors', probes(failed(4, 4), failed(49, 1000))],
+  ['a clock offset within the error of its measurement', clocks(0, 0, 1100)],
+  ['one late heartbeat', { ...nodes({}, { lease: false }), liveNodes: new Set(['n1', 'n2']) }],
+  ['one slow call to the store', store({ silent: true })],
+  ['free space that only other nodes have measured', store({ location: '', availableBytes: null })],
+  ['writes that were lost over a day ago', summary({ lostWritesAt: day(-1.1) })],
+  ['a certificate with 15 days left', certificate(day(15))],
+  ['a revocation list with a day left', certificate(day(1), { kind: 'crl' })],
+  ['a frequent schedule that is seconds late', schedule({ overdue: true, lastSuccessAt: day(-0.0001) })],
+  ['a cancelled GC cycle', { gc: { last: { error: { ...ERROR, code: 'cancelled' } }, pending: true } }],
+  ['one error of a worker', worker({ consecutiveErrors: 1 })],
+])('reports nothing for %s', (_, facts) => {
+  expect(assess(facts)).toEqual({ status: 'ok', checkedAt: day(0), findings: [] });
+});
+
+it.each([
+  ['data process', probes({ dataProcess: { ...PROBES.dataProcess, state: 'crash-looping' } })],
+  ['object index', view({ objectIndex: { state: 'hung', node: 'n1' } })],
+])('advises no restart on a swapped store for a failing %s', (_, facts) => {
+  expect(JSON.stringify(assess(facts).findings)).toContain('only if its original store is in place');
+});
+
+it('bounds the size of a finding', () => {
+  const [finding] = assess(nodes(...Array.from({ length: 1005 }, (_, place) => ({ up: place < 5 })))).findings;
+  expect(finding).toMatchObject({ count: 1000, message: expect.stringContaining('n10 and 995 more are down') });
+  expect(finding!.affected).toHaveLength(20);
+});
+
+it('has a case for each code and each of its severities', () => {
+  const declared = Object.entries(HEALTH_CODES).flatMap(([code, { severities }]) =>
+    severities.map((severity) => `${severity} ${code}`),
+  );
+  expect(new Set(FAULTS.flatMap(([expected]) => expected.split(', ')))).toEqual(new Set(declared));
+});
+
+it('the reference lists each code with its severities, its condition and how it clears', () => {
+  const page = readFileSync(new URL('../../../docs/reference/health.md', import.meta.url), 'utf8');
+  const rows = Array.from(page.matchAll(/^\| `([a-z-]+)` \| ([a-z, ]+) \| .+ \| .+ \|$/gm), (row) => row.slice(1));
+  expect(rows).toEqual(Object.entries(HEALTH_CODES).map(([code, { severities }]) => [code, severities.join(', ')]));
+});
