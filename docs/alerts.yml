@@ -321,7 +321,7 @@ groups:
         annotations:
           summary: The last success of the schedule {{ $labels.schedule }} in {{ $labels.job }} is too old
           description: Two runs have been due since. The command `archipelago schedule ls` shows the cause.
-          runbook: docs/reference/schedules.md#schedule-states
+          runbook: docs/reference/backups.md#schedule-states
 
       - alert: ArchipelagoScheduleFails
         expr: >-
@@ -335,7 +335,7 @@ groups:
         annotations:
           summary: The last run of the schedule {{ $labels.schedule }} in {{ $labels.job }} failed or found no volume
           description: The command `archipelago schedule ls` shows the cause.
-          runbook: docs/reference/schedules.md#schedule-states
+          runbook: docs/reference/backups.md#schedule-states
 
       - alert: ArchipelagoTwoVersions
         expr: |

@@ -1,4 +1,4 @@
-/** Describes the registry for the catalog of a run. docs/reference/site-backups.md lists what is left out. */
+/** Describes the registry for the catalog of a run. docs/reference/backups.md lists what is left out. */
 
 import { MAX_SITE_BATCH, type SiteState } from '../../api/backups/site-state.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';

@@ -19,7 +19,7 @@ async function loseChunk({ target, files, chunks }: Awaited<ReturnType<typeof tw
 }
 
 it('documents for each kind of index record whether a backup has it', () => {
-  const lines = readFileSync('docs/reference/object-backups.md', 'utf8').split('\n');
+  const lines = readFileSync('docs/reference/backup-format.md', 'utf8').split('\n');
   const cells = lines
     .filter((line) => /^\| (Stored|Rebuilt|Left out) /.test(line))
     .map((line) => line.split(' | ')[1]!);

@@ -16,7 +16,7 @@ import { backupsAt } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 
-const REFERENCE = readFileSync(join(ROOT, 'docs/reference/backup-connections.md'), 'utf8');
+const REFERENCE = readFileSync(join(ROOT, 'docs/reference/backups.md'), 'utf8');
 const [POLICY, LIFECYCLE] = Array.from(REFERENCE.matchAll(/```json\n(.*?)```/gs), (match) => match[1]!);
 const Bucket = 'backups';
 const TARGET = 's3://backups/site';
