@@ -281,7 +281,7 @@ it('has every route and its role in docs/reference/routes.md', () => {
   const text = [
     '# Routes and roles\n',
     'Each [role](../guides/security.md#tokens-and-roles) includes the ones before it. `HEAD` needs the role of `GET`.',
-    'Some [parameters](security.md#operators-and-tenants) of volume operations need the role admin.',
+    'Some [parameters](security.md#roles-and-tenants) of volume operations need the role admin.',
     ...sections,
   ].join('\n');
   // To regenerate the document: UPDATE_DOCS=1 npm test -- admin/roles
