@@ -1,6 +1,12 @@
 /**
- * Restores the rows of a backup in batches. The client sends a batch to `plan`, fetches the data that the cluster
- * lacks, and sends that to `write`. It may plan the next batch meanwhile.
+ * Restores the rows of a backup in batches.
+ *
+ * Invariant: a version enters the index with all its data or not at all, and a bucket gets its shares only after all
+ * its versions are settled. A version can span batches, so its blocks stay protected from GC while its draft is open.
+ * A copy of a snapshot has no data here, so it and the shares of its bucket wait until that snapshot is restored.
+ *
+ * The client sends a batch to `plan`, fetches the data that the cluster lacks, and sends that to `write`. It may plan
+ * the next batch meanwhile.
  */
 import { assert, forEachBounded, type Generation, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';

@@ -1,6 +1,9 @@
 /**
- * Repeats of a failed backup run. A repeat reopens the run under the same start time, so it skips the volumes that have
- * their backup, and retention counts it once.
+ * Repeats of a failed backup run.
+ *
+ * Invariant: a repeat is the same run, under the same start time. It therefore skips the volumes that have their
+ * backup, and retention counts it once. It also gives new data that date, so it is planned only within the period of
+ * the run, before the next match of the schedule.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
