@@ -1,4 +1,4 @@
-/** The import rules of docs/design/architecture.md. Tests, benchmarks and the chaos harness may import any file. */
+/** The import rules of docs/design/architecture.md. */
 
 const STORAGE = ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects'];
 const CLIENTS = ['images', 'backup', 'integrations', 'object-client'];
@@ -108,6 +108,13 @@ export default {
       severity: 'error',
       from: { path: '^src/' },
       to: { path: '^(test|bench|chaos|scripts|bin)/' },
+    },
+    {
+      name: 'harnesses-stand-alone',
+      comment: 'Tests build on the harnesses and benchmarks, never the reverse. Shared fixtures are in chaos/fixtures.',
+      severity: 'error',
+      from: { path: '^(chaos|bench)/' },
+      to: { path: ['^test/', '^bench/', '(^|/)node_modules/vitest/'], pathNot: '^$1/' },
     },
     {
       name: 'core-is-pure',

@@ -12,8 +12,10 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
 import { HttpLink } from '../chaos/process/http-link.ts';
 import { startMinio } from '../chaos/process/minio.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import { AdminClient } from '../src/api/client/client.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
@@ -24,7 +26,7 @@ import { measureChunks, measureIndex, measureMetadata } from './support/backup/u
 import { figure, note } from './support/figures.ts';
 import { peakRssMib } from './support/memory.ts';
 import { withNbd } from './support/nbd.ts';
-import { type BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
 const SMALL_BYTES = 64 * 1024;
@@ -34,7 +36,7 @@ const LARGE_VOLUMES = 12;
 const CLOUD = { volumes: 2700, chunks: 1e7, changed: 0.02, backups: 15, share: 1 / 29 };
 
 interface Site {
-  readonly cluster: BenchCluster;
+  readonly cluster: Cluster;
   readonly link: HttpLink;
   readonly api: AdminClient['request'];
   readonly results: BenchResult[];
@@ -103,7 +105,7 @@ async function createSchedule({ api }: Site, name: string, count: number, size: 
 
 function fill({ cluster }: Site, name: string, count: number, bytes: number): Promise<void> {
   return forEachBounded(Array(count).keys(), 24, (place) =>
-    withNbd(cluster.uri(place % NODES, name + place), async (disk) => {
+    withNbd(cluster.uri(name + place, cluster.names[place % NODES]!), async (disk) => {
       for (let offset = 0; offset < bytes; offset += MIB) await disk.write(offset, randomBytes(Math.min(bytes, MIB)));
       await disk.flush();
     }),
@@ -114,7 +116,7 @@ async function measureRun({ cluster, link, api, results }: Site, name: string, t
   const [requests, phases] = [new Map<string, number>(), new Map<string, number>()];
   const add = (sums: Map<string, number>, key: string, value: number) => sums.set(key, (sums.get(key) ?? 0) + value);
   link.onRequest = (method, path) => add(requests, path.includes('list-type') ? 'LIST' : method, 1);
-  const pids = () => cluster.nodes.flatMap((node) => groupMembers(cluster.processOf(node.name)));
+  const pids = () => cluster.nodes.flatMap((node) => groupMembers(cluster.daemon(node.name)));
   const daemons = pids();
   let workers: number[] = [];
   let workerMib = 0;

@@ -19,27 +19,21 @@ import { connect } from 'node:net';
 import { join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
 import { type AtEnd, Ending } from '../chaos/process/ending.ts';
 import { HttpLink } from '../chaos/process/http-link.ts';
 import { startMinio } from '../chaos/process/minio.ts';
-import { LAUNCHER } from '../chaos/process/programs.ts';
+import { run as execute, LAUNCHER } from '../chaos/process/programs.ts';
 import { GUEST_PACKAGES, type LinuxImage, prepareLinux } from '../chaos/process/qemu/linux.ts';
 import { GuestShell } from '../chaos/process/qemu/shell.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import type { CreatedBackup } from '../src/api/backups/views.ts';
 import { sha256 } from '../src/backup/target/format.ts';
 import { unixNbdUri } from '../src/nbd/uri.ts';
 import type { BenchResult } from './main.ts';
 import { timed, useServer } from './support/backup/setup.ts';
 import { figure, note } from './support/figures.ts';
-import {
-  type BenchCluster,
-  run as execute,
-  inDirectory,
-  sleep,
-  startServer,
-  stopServer,
-  withCluster,
-} from './support/processes.ts';
+import { inDirectory, startServer, stopServer, withCluster } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
 const FILE_MIB = 16;
@@ -47,7 +41,7 @@ const TARGET = 's3://backups/ours';
 
 interface Setup {
   readonly directory: string;
-  readonly cluster: BenchCluster;
+  readonly cluster: Cluster;
   readonly link: HttpLink;
   readonly linux: LinuxImage;
   readonly atEnd: AtEnd;
@@ -75,8 +69,8 @@ async function measure(setup: Setup, dataMib: number): Promise<BenchResult[]> {
   const image = await createImage(directory, dataMib);
   const [localBoot] = await timed(() => boot(setup, 'local', image));
   writeFileSync(keyFile, randomBytes(32), { mode: 0o600 });
-  const backup = (...args: string[]) => cluster.cli(0, 'backup', ...args, '--key-file', keyFile);
-  await cluster.cli(0, 'volume', 'import', image, 'disk');
+  const backup = (...args: string[]) => cluster.jsonVia('n1', 'backup', ...args, '--key-file', keyFile);
+  await cluster.jsonVia('n1', 'volume', 'import', image, 'disk');
   await execute('truncate', ['--size', '0', image]);
   await backup('init', TARGET);
   const { id, size, dataBytes } = (await backup('create', 'disk', '--to', TARGET)) as CreatedBackup;
@@ -111,9 +105,9 @@ async function measure(setup: Setup, dataMib: number): Promise<BenchResult[]> {
     figure('boot, compared with a local one', start + servedBoot, localBoot, 's', null),
     figure('added boot time, compared with a full restore', delay, restore, 's', { of: 'ratio', limit: 0.2 }),
   );
-  await cluster.cli(0, 'volume', 'create', 'moved', '--size', String(size));
+  await cluster.jsonVia('n1', 'volume', 'create', 'moved', '--size', String(size));
   const [move, writes] = await whileWriting(guest, () => mirror(setup).then(() => stopServer(server)));
-  const numbers = (await readFile(directory, cluster.uri(0, 'moved'), '/log')).match(/\d+/g)?.map(Number);
+  const numbers = (await readFile(directory, cluster.uri('moved', 'n1'), '/log')).match(/\d+/g)?.map(Number);
   assert.deepEqual(
     numbers,
     Array.from({ length: writes }, (_, number) => number),

@@ -19,7 +19,9 @@ import { mkdirSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
 import { type Minio, startMinio } from '../chaos/process/minio.ts';
+import { run as execute } from '../chaos/process/programs.ts';
 import type { CreatedBackup } from '../src/api/backups/views.ts';
 import { chunkKey } from '../src/backup/chunks/chunks.ts';
 import { listCopies } from '../src/backup/chunks/listing.ts';
@@ -30,7 +32,7 @@ import type { BenchResult } from './main.ts';
 import { timed, useServer } from './support/backup/setup.ts';
 import { figure, note } from './support/figures.ts';
 import { BLOCK_BYTES, withNbd } from './support/nbd.ts';
-import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
 const PAGE_BYTES = 4096;
@@ -90,18 +92,18 @@ async function createBucket(minio: Minio) {
 }
 
 /** Returns the ids of the first and the last backup, whose images are `0.raw` and `1.raw`. */
-async function backUp(cluster: BenchCluster, setup: Setup, results: BenchResult[]): Promise<string[]> {
+async function backUp(cluster: Cluster, setup: Setup, results: BenchResult[]): Promise<string[]> {
   const { kind, directory, sizeBytes, dataBytes } = setup;
   const image = join(directory, '1.raw');
   const round = async (offsets: readonly number[], lengthBytes = BLOCK_BYTES) => {
     await writeBoth(cluster, image, offsets, lengthBytes);
-    const [ours, backup] = await timed(() => cluster.cli(0, 'backup', 'create', 'disk', '--to', setup.target));
+    const [ours, backup] = await timed(() => cluster.jsonVia('n1', 'backup', 'create', 'disk', '--to', setup.target));
     const [peer] = await timed(() => restic(setup, 'backup', image));
     return { ours, peer, ...(backup as CreatedBackup) };
   };
   await restic(setup, 'init');
   await execute('truncate', ['--size', String(sizeBytes), image]);
-  await cluster.cli(0, 'volume', 'create', 'disk', '--size', String(sizeBytes));
+  await cluster.jsonVia('n1', 'volume', 'create', 'disk', '--size', String(sizeBytes));
   const offsets = Array.from(
     { length: dataBytes / BLOCK_BYTES },
     (_, place) => Math.floor((place * sizeBytes) / dataBytes) * BLOCK_BYTES,
@@ -125,12 +127,13 @@ async function backUp(cluster: BenchCluster, setup: Setup, results: BenchResult[
   return [first.id, third.id];
 }
 
-async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string[], results: BenchResult[]) {
-  const restoreAs = (id: string, name: string) => cluster.cli(0, 'backup', 'restore', id, name, '--from', setup.target);
+async function restore(cluster: Cluster, setup: Setup, ids: readonly string[], results: BenchResult[]) {
+  const restoreAs = (id: string, name: string) =>
+    cluster.jsonVia('n1', 'backup', 'restore', id, name, '--from', setup.target);
   for (const [place, id] of ids.entries()) {
     const [seconds] = await timed(() => restoreAs(id, id));
     const image = join(setup.directory, `${place}.raw`);
-    await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(0, id)]);
+    await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(id, 'n1')]);
     results.push(
       figure(
         `${setup.kind}: restore of the ${place === 0 ? 'first' : 'last'} backup, identical`,
@@ -151,15 +154,15 @@ async function restore(cluster: BenchCluster, setup: Setup, ids: readonly string
   note(`${setup.kind}: a restore with a damaged chunk failed, and named it`);
 }
 
-async function encrypt(cluster: BenchCluster, setup: Setup, results: BenchResult[]): Promise<void> {
+async function encrypt(cluster: Cluster, setup: Setup, results: BenchResult[]): Promise<void> {
   const { directory, target } = setup;
   const [image, keyFile, sizeBytes] = [join(directory, 'disk.raw'), join(directory, 'key'), setup.dataBytes / 2];
   const title = `${setup.kind}, encrypted`;
   const backup = (...args: string[]) =>
-    timed(() => cluster.cli(0, 'backup', ...args, '--key-file', keyFile) as Promise<CreatedBackup>);
+    timed(() => cluster.jsonVia('n1', 'backup', ...args, '--key-file', keyFile) as Promise<CreatedBackup>);
   await Promise.all([writeFile(image, ''), writeFile(keyFile, randomBytes(32))]);
   await Promise.all([restic(setup, 'init'), backup('init', target)]);
-  await cluster.cli(0, 'volume', 'create', 'disk', '--size', String(sizeBytes));
+  await cluster.jsonVia('n1', 'volume', 'create', 'disk', '--size', String(sizeBytes));
   const blocks = Array.from({ length: sizeBytes / BLOCK_BYTES }, (_, place) => place * BLOCK_BYTES);
   await writeBoth(cluster, image, blocks, BLOCK_BYTES);
 
@@ -169,7 +172,7 @@ async function encrypt(cluster: BenchCluster, setup: Setup, results: BenchResult
   const [restored] = await backup('restore', id, 'copy', '--from', target);
   const [peerRestored] = await timed(() => restic(setup, 'restore', 'latest', '--target', join(directory, 'copy')));
   const [peerSync] = await timed(() => execute('sync', [join(directory, 'copy', image)]));
-  await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri(0, 'copy')]);
+  await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri('copy', 'n1')]);
   results.push(figure(`${title}: restore, identical`, restored, peerRestored + peerSync, 's', AS_FAST));
   note(`${title}: our restore is durable, so that of restic includes a sync of ${peerSync.toFixed(2)} s`);
 
@@ -199,9 +202,9 @@ function restic({ repository, directory }: Setup, ...args: string[]): Promise<st
 }
 
 /** Writes the same random data to the volume and to its image file. */
-async function writeBoth(cluster: BenchCluster, image: string, offsets: readonly number[], lengthBytes: number) {
+async function writeBoth(cluster: Cluster, image: string, offsets: readonly number[], lengthBytes: number) {
   const file = await open(image, 'r+');
-  await withNbd(cluster.uri(0, 'disk'), async (disk) => {
+  await withNbd(cluster.uri('disk', 'n1'), async (disk) => {
     for (const offset of offsets) {
       const data = randomBytes(lengthBytes);
       await Promise.all([disk.write(offset, data), file.write(data, 0, data.length, offset)]);

@@ -6,9 +6,10 @@
  * The maps are real and in the memory store; only the blocks near the writes have objects. Merging is off: its
  * rate-limited scan reads one page for 1,024 blocks whenever a volume is opened.
  */
+
+import { HotVolume, range } from '../chaos/fixtures/hot-volume.ts';
 import { Prng } from '../src/base/index.ts';
 import { REGION_BLOCKS } from '../src/volume/serving/hot-set.ts';
-import { HotVolume, range } from '../test/volume/serving/hot-set-support.ts';
 import type { BenchResult } from './main.ts';
 import { figure, note } from './support/figures.ts';
 

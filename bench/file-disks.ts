@@ -12,12 +12,14 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
+import { run as execute } from '../chaos/process/programs.ts';
 import { prepareLinux } from '../chaos/process/qemu/linux.ts';
 import { allocatedBytes } from '../chaos/process/store-files.ts';
 import type { BenchResult } from './main.ts';
 import { type Bar, figure } from './support/figures.ts';
 import { writeImage } from './support/image.ts';
-import { type BenchCluster, run as execute, inDirectory, median, withCluster } from './support/processes.ts';
+import { inDirectory, median, withCluster } from './support/processes.ts';
 
 const FILE = '/demo/images/image.raw';
 const CLONE_MS: Bar = { of: 'ours', limit: 100 };
@@ -34,13 +36,13 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     writeImage(image, Number(values.size), Number(values.size));
     return withCluster(directory, async (cluster) => {
       await upload(cluster, image);
-      const byCommand = (name: string) => timed(() => cluster.cli(0, 'volume', 'clone', `object:${FILE}`, name));
+      const byCommand = (name: string) => timed(() => cluster.jsonVia('n1', 'volume', 'clone', `object:${FILE}`, name));
       const first = await byCommand('vm');
       const store = join(cluster.directory, 'store');
       const before = allocatedBytes(store);
       const count = Number(values.clones);
       const numbers = Array.from({ length: count }, (_, number) => number);
-      const admin = cluster.admin(0);
+      const admin = cluster.admin('n1');
       const [asked, commands, peers]: [number[], number[], number[]] = [[], [], []];
       for (const number of numbers) {
         asked.push(await timed(() => admin.call('POST', '/v1/files/clone', { name: `vm${number}`, file: FILE })));
@@ -70,8 +72,11 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
 }
 
-async function upload(cluster: BenchCluster, image: string): Promise<void> {
-  const { key, authUrl } = (await cluster.cli(0, 'account', 'create', 'demo')) as { key: string; authUrl: string };
+async function upload(cluster: Cluster, image: string): Promise<void> {
+  const { key, authUrl } = (await cluster.jsonVia('n1', 'account', 'create', 'demo')) as {
+    key: string;
+    authUrl: string;
+  };
   await execute('swift', [
     '-q',
     '--auth',
@@ -89,12 +94,12 @@ async function upload(cluster: BenchCluster, image: string): Promise<void> {
 }
 
 /** Returns the seconds until the VM prints its first line. */
-async function firstLine(directory: string, cluster: BenchCluster): Promise<number> {
+async function firstLine(directory: string, cluster: Cluster): Promise<number> {
   const packages = join(directory, 'linux');
   mkdirSync(packages);
   const { kernel, bareInitrd } = prepareLinux(packages);
   const beganMs = performance.now();
-  await cluster.cli(0, 'volume', 'clone', `object:${FILE}`, 'machine');
+  await cluster.jsonVia('n1', 'volume', 'clone', `object:${FILE}`, 'machine');
   const machine = spawn(
     'qemu-system-x86_64',
     [
@@ -107,7 +112,7 @@ async function firstLine(directory: string, cluster: BenchCluster): Promise<numb
         '-append',
         'console=ttyS0 quiet panic=-1 no_timer_check acpi=off noapic pci=conf1',
       ],
-      ...['-drive', `if=virtio,format=raw,file=${cluster.uri(0, 'machine')}`],
+      ...['-drive', `if=virtio,format=raw,file=${cluster.uri('machine', 'n1')}`],
     ],
     { stdio: ['pipe', 'pipe', 'inherit'] },
   );

@@ -7,9 +7,10 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { run as runProgram } from '../chaos/process/programs.ts';
 import type { BenchResult } from './main.ts';
 import { type Bar, figure, percentile } from './support/figures.ts';
-import { inDirectory, run as runProgram, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const DISK = 'disk';
 /** The target on an idle machine. */
@@ -22,15 +23,15 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       process.env['ARCHIPELAGO_MAPPED'] = join(directory, 'mapped');
       process.env['VOL_NAME'] = DISK;
       mkdirSync(join(directory, 'mapped'));
-      await cluster.cli(0, 'volume', 'create', DISK, '--size', '1G');
-      await cluster.cli(0, 'ganeti', 'install', '--dir', directory);
+      await cluster.jsonVia('n1', 'volume', 'create', DISK, '--size', '1G');
+      await cluster.jsonVia('n1', 'ganeti', 'install', '--dir', directory);
       const attach = join(directory, 'archipelago/attach');
       try {
         await runProgram(attach, []);
         const [attached, printed, empty]: number[][] = [[], [], []];
         for (let left = Number(values.runs); left > 0; left--) {
           attached!.push(await timed(() => runProgram(attach, [])));
-          printed!.push(await timed(() => cluster.cli(0, 'volume', 'uri', DISK)));
+          printed!.push(await timed(() => cluster.jsonVia('n1', 'volume', 'uri', DISK)));
           empty!.push(await timed(() => runProgram('/usr/bin/python3', ['-IS', '-c', ''])));
         }
         const median = (values: number[]) => percentile(values, 50);

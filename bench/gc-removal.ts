@@ -4,9 +4,10 @@
  * Counts the store operations with which GC collects one removed volume of 100 blocks, in stores whose other maps name
  * 10^4 and 10^7 blocks. The maps and the registry are real and in memory; the other block objects are not created.
  */
+
+import { NOON } from '../chaos/fixtures/registry.ts';
+import { ScopedFixture } from '../chaos/fixtures/scoped-gc.ts';
 import { MapBuilder } from '../src/mapper/index.ts';
-import { ScopedFixture } from '../test/mapper/gc/scoped-fixture.ts';
-import { NOON } from '../test/registry/harness.ts';
 import type { BenchResult } from './main.ts';
 import { figure } from './support/figures.ts';
 

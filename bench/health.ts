@@ -4,12 +4,13 @@
  * It runs in one process, with the statuses of 100 nodes and 256 schedules. The calls to other nodes are not included.
  * The results are the mean CPU time of the main thread. The very first run also parses the cron expressions.
  */
+
+import { clusterOf, HEALTHY } from '../chaos/fixtures/health-facts.ts';
 import { findProblems } from '../src/api/health/assessment.ts';
 import { decodeResult, encodeCommand } from '../src/registry/codec.ts';
 import { type Command, type CommandValues, DOUBT_LABEL, LATEST_LEVEL, Registry } from '../src/registry/index.ts';
 import { assessWithMutes, muteOf } from '../src/services/health/mutes.ts';
 import { registryFacts } from '../src/services/health/registry-facts.ts';
-import { clusterOf, HEALTHY } from '../test/support/health-facts.ts';
 import type { BenchResult } from './main.ts';
 import { figure, note } from './support/figures.ts';
 

@@ -4,17 +4,19 @@
  * `ours` is the measurement, and `peer` its upper limit. Argument: `--seconds N` (default 60).
  */
 import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { Cluster, type NodeEntry } from '../chaos/process/cluster.ts';
+import { run as execute } from '../chaos/process/programs.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import type { BenchResult } from './main.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { pssMib } from './support/memory.ts';
-import { BenchCluster, type ClusterNode, run as execute, inDirectory, sleep } from './support/processes.ts';
+import { inDirectory } from './support/processes.ts';
 
 const BARS = { pssMib: 200, cpuPercent: 2, startSeconds: 5 };
 
 /** Returns the processes of a node. Its control process is their process group leader. */
-function pidsOf(node: ClusterNode): number[] {
+function pidsOf(node: NodeEntry): number[] {
   const pids: number[] = [];
   for (const file of globSync('/proc/[0-9]*/stat')) {
     try {
@@ -34,10 +36,10 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const { values } = parseArgs({ args: [...args], options: { seconds: { type: 'string', default: '60' } } });
   const seconds = Number(values.seconds);
   return inDirectory(async (directory) => {
-    const cluster = new BenchCluster(join(directory, 'data'));
+    const cluster = new Cluster(directory);
     const began = performance.now();
     await cluster.up();
-    await execute('qemu-io', ['-f', 'raw', '-r', '-c', 'read 0 4k', cluster.uri(0, 'first')]);
+    await execute('qemu-io', ['-f', 'raw', '-r', '-c', 'read 0 4k', cluster.uri('first', 'n1')]);
     const startSeconds = (performance.now() - began) / 1000;
     try {
       await sleep(5000);

@@ -9,16 +9,18 @@
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
+import { run as execute } from '../chaos/process/programs.ts';
 import type { BenchResult } from './main.ts';
 import { figure, middlePair, note, type Pair } from './support/figures.ts';
 import { writeImage } from './support/image.ts';
-import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const MAX_RATIO = 1.1;
 const FORMATS = ['raw', 'qcow2'] as const;
 
 interface Scene {
-  readonly cluster: BenchCluster;
+  readonly cluster: Cluster;
   readonly directory: string;
 }
 
@@ -70,9 +72,16 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
 
 async function imports({ cluster, directory }: Scene, format: string, round: number): Promise<Pair> {
   const image = join(directory, `image.${format}`);
-  await cluster.cli(0, 'volume', 'create', 'peer', '--size', String(statSync(join(directory, 'image.raw')).size));
+  await cluster.jsonVia(
+    'n1',
+    'volume',
+    'create',
+    'peer',
+    '--size',
+    String(statSync(join(directory, 'image.raw')).size),
+  );
   const pair = await inTurn(round, {
-    ours: () => cluster.cli(0, 'volume', 'import', image, 'ours'),
+    ours: () => cluster.jsonVia('n1', 'volume', 'import', image, 'ours'),
     peer: () =>
       execute('qemu-img', [
         'convert',
@@ -84,18 +93,18 @@ async function imports({ cluster, directory }: Scene, format: string, round: num
         '-O',
         'raw',
         image,
-        cluster.uri(0, 'peer'),
+        cluster.uri('peer', 'n1'),
       ]),
   });
-  for (const name of ['ours', 'peer']) await cluster.cli(0, 'volume', 'rm', name);
+  for (const name of ['ours', 'peer']) await cluster.jsonVia('n1', 'volume', 'rm', name);
   return pair;
 }
 
 async function exports({ cluster, directory }: Scene, format: string, round: number): Promise<Pair> {
-  await cluster.cli(0, 'volume', 'import', join(directory, 'image.raw'), 'source');
+  await cluster.jsonVia('n1', 'volume', 'import', join(directory, 'image.raw'), 'source');
   const file = (who: string) => join(directory, `${who}.${format}`);
   const pair = await inTurn(round, {
-    ours: () => cluster.cli(0, 'volume', 'export', 'source', file('ours'), '--format', format),
+    ours: () => cluster.jsonVia('n1', 'volume', 'export', 'source', file('ours'), '--format', format),
     peer: () =>
       execute('qemu-img', [
         'convert',
@@ -105,13 +114,13 @@ async function exports({ cluster, directory }: Scene, format: string, round: num
         'raw',
         '-O',
         format,
-        cluster.uri(0, 'source'),
+        cluster.uri('source', 'n1'),
         file('peer'),
       ]),
   });
   await execute('qemu-img', ['compare', '-f', format, '-F', 'raw', file('ours'), join(directory, 'image.raw')]);
   for (const who of ['ours', 'peer']) rmSync(file(who));
-  await cluster.cli(0, 'volume', 'rm', 'source');
+  await cluster.jsonVia('n1', 'volume', 'rm', 'source');
   return pair;
 }
 

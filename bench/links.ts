@@ -3,15 +3,17 @@
  *
  * `ours` is the figure with 16 daemons, and `peer` with 8. Arguments: `--seconds N` (default 10), `--nodes N` (above 8).
  */
-import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { Cluster } from '../chaos/process/cluster.ts';
+import { run as execute } from '../chaos/process/programs.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import type { ClusterView } from '../src/api/admin.ts';
 import { retryUntil } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import { DEFAULT_TIMING } from '../src/net/index.ts';
 import type { BenchResult } from './main.ts';
 import { interruptible } from './support/interruptible.ts';
-import { BenchCluster, run as execute, inDirectory, sleep } from './support/processes.ts';
+import { inDirectory } from './support/processes.ts';
 
 const VOTERS = 7;
 
@@ -23,17 +25,17 @@ async function countTraffic(pids: readonly number[]): Promise<{ connections: num
   return { connections: own.length, packets: counts.reduce((sum, [, count]) => sum + Number(count), 0) };
 }
 
-async function grow(cluster: BenchCluster, size: number): Promise<void> {
+async function grow(cluster: Cluster, size: number): Promise<void> {
   for (let count = cluster.nodes.length; count < size; count++) {
-    const { token } = (await cluster.admin(0).call('POST', '/v1/invitations', {})) as { token: string };
-    await cluster.join(token, `n${count + 1}`);
+    const { token } = (await cluster.admin('n1').call('POST', '/v1/invitations', {})) as { token: string };
+    await cluster.json('cluster', 'join', token, '--name', `n${count + 1}`, '--data', cluster.directory);
   }
-  await cluster.up(null);
+  await cluster.up();
 }
 
-async function measure(cluster: BenchCluster, seconds: number): Promise<{ connections: number; packets: number }> {
+async function measure(cluster: Cluster, seconds: number): Promise<{ connections: number; packets: number }> {
   const pids = await retryUntil({ clock: systemClock, timeoutMs: 120_000, intervalMs: 1000 }, async () => {
-    const { nodes } = (await cluster.cli(0, 'cluster', 'status')) as ClusterView;
+    const { nodes } = (await cluster.jsonVia('n1', 'cluster', 'status')) as ClusterView;
     const isSettled =
       nodes.every(({ lease }) => lease) && nodes.filter(({ role }) => role === 'voter').length === VOTERS;
     return isSettled && nodes.find(({ role }) => role === 'learner')?.pids;
@@ -56,8 +58,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const options = { seconds: { type: 'string', default: '10' }, nodes: { type: 'string', default: '16' } } as const;
   const { values } = parseArgs({ args: [...args], options });
   const compare = async (directory: string, signal: AbortSignal) => {
-    const cluster = new BenchCluster(join(directory, 'data'));
-    await cluster.up(VOTERS);
+    const cluster = new Cluster(directory);
+    await cluster.up('--nodes', String(VOTERS));
     try {
       const measureWith = async (size: number) => {
         signal.throwIfAborted();
@@ -74,7 +76,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
         unit: figure === 'packets' ? 'packets/s' : 'connections',
       }));
     } finally {
-      await cluster.kill();
+      await cluster.endEverything();
     }
   };
   return interruptible(({ signal }) => inDirectory((directory) => compare(directory, signal)));

@@ -9,6 +9,9 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
+import { run as execute } from '../chaos/process/programs.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import type { ClusterView } from '../src/api/admin.ts';
 import { retryUntil } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
@@ -17,7 +20,7 @@ import type { BenchResult } from './main.ts';
 import type { Order } from './members/process.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { interruptible } from './support/interruptible.ts';
-import { type BenchCluster, run as execute, inDirectory, sleep, stopServer, withCluster } from './support/processes.ts';
+import { inDirectory, stopServer, withCluster } from './support/processes.ts';
 
 const DAEMONS = 3;
 const PROCESSES = 2;
@@ -44,7 +47,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   return interruptible(({ atEnd, signal }) => {
     for (const child of children) atEnd(() => stopServer(child));
     const interrupted = once(signal, 'abort').then(() => Promise.reject(signal.reason));
-    const body = (cluster: BenchCluster) =>
+    const body = (cluster: Cluster) =>
       joinAndMeasure(cluster, children, {
         numbers,
         seconds: Number(values.seconds),
@@ -54,7 +57,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
 }
 
-async function joinAndMeasure(cluster: BenchCluster, children: ChildProcess[], { numbers, seconds, parallel }: Plan) {
+async function joinAndMeasure(cluster: Cluster, children: ChildProcess[], { numbers, seconds, parallel }: Plan) {
   const orderAll = (order: (place: number) => Order) =>
     Promise.all(children.map((child, place) => send(child, order(place))));
   const configFile = nodePaths(cluster.directory, cluster.nodes[0]!.name).config;
@@ -73,30 +76,29 @@ async function joinAndMeasure(cluster: BenchCluster, children: ChildProcess[], {
 }
 
 /** Kills the leader and starts it again, so that all members change their leader and then dial one voter at once. */
-async function restartLeader(cluster: BenchCluster): Promise<BenchResult> {
-  const status = async (node: number) => (await cluster.admin(node).call('GET', '/v1/cluster')) as ClusterView;
-  const { leader, nodes } = await status(0);
-  const place = cluster.nodes.findIndex(({ name }) => name === leader);
+async function restartLeader(cluster: Cluster): Promise<BenchResult> {
+  const status = async (node: string) => (await cluster.admin(node).call('GET', '/v1/cluster')) as ClusterView;
+  const { leader, nodes } = await status('n1');
   cluster.signal(leader!, 'SIGKILL');
   await sleep(SETTLE_MS);
   const began = performance.now();
-  await cluster.up(null);
+  await cluster.up();
   const hasRecovered = await retryUntil({ clock: systemClock, timeoutMs: RECOVERY_MS, intervalMs: 500 }, async () => {
     const metrics = await execute('curl', [
       '-s',
       '--unix-socket',
-      cluster.nodes[place]!.adminSocket,
+      cluster.node(leader!).adminSocket,
       'localhost/metrics',
     ]);
     const links = metrics.match(/^archipelago_link_up.*"control".* 1$/gm)?.length;
-    return links === nodes.length - 1 && (await status(place)).nodes.every(({ lease }) => lease);
+    return links === nodes.length - 1 && (await status(leader!)).nodes.every(({ lease }) => lease);
   });
   if (!hasRecovered) throw new Error(`the members have not reconnected to ${leader}`);
   return result('a killed leader has all links again after', (performance.now() - began) / 1000, null, 's');
 }
 
-async function measure(cluster: BenchCluster, seconds: number): Promise<BenchResult[]> {
-  const status = async () => (await cluster.cli(0, 'cluster', 'status')) as ClusterView;
+async function measure(cluster: Cluster, seconds: number): Promise<BenchResult[]> {
+  const status = async () => (await cluster.jsonVia('n1', 'cluster', 'status')) as ClusterView;
   const { leader, term } = await status();
   const controlSeconds = () => cluster.nodes.map(({ pid }) => cpuSeconds(pid));
   const [before, began] = [controlSeconds(), performance.now()];

@@ -15,6 +15,8 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { appendFileSync, globSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { Cluster } from '../chaos/process/cluster.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { IndexClient } from '../src/cluster/index-client.ts';
 import { FILES_SOCKET } from '../src/cluster/objects-methods.ts';
@@ -31,7 +33,7 @@ import { ObjectClient } from './support/objects/client.ts';
 import { fillIndex, nameAt } from './support/objects/fill.ts';
 import { copier } from './support/objects/growth.ts';
 import { ACCOUNT, USER } from './support/objects/peers.ts';
-import { BenchCluster, inDirectory, sleep } from './support/processes.ts';
+import { inDirectory } from './support/processes.ts';
 
 const TEMPLATE = { account: ACCOUNT, container: 'small', name: 'source' };
 const CONTAINER = 'photos';
@@ -78,8 +80,8 @@ async function compareRequests(large: FilledNode, small: FilledNode): Promise<Be
 
 function withIndex<Result>(count: number, measure: (node: FilledNode) => Promise<Result>): Promise<Result> {
   return inDirectory(async (directory) => {
-    const node = new FilledNode(new BenchCluster(join(directory, 'data')));
-    await node.cluster.up(1);
+    const node = new FilledNode(new Cluster(directory));
+    await node.cluster.up('--nodes', '1');
     try {
       note(`${count} names: filled in ${(await seconds(() => node.fill(count))).toFixed(0)} s`);
       return await measure(node);
@@ -115,9 +117,9 @@ async function measureMaintenance(node: FilledNode): Promise<BenchResult[]> {
   process.kill(node.indexPid(), 'SIGKILL');
   const results = [figure('first PUT after the index process was killed', await seconds(node.put), null, 's', null)];
   const [gc, check] = await Promise.all([
-    seconds(() => cluster.cli(0, 'gc', 'run')),
+    seconds(() => cluster.jsonVia('n1', 'gc', 'run')),
     // The command fails unless the index is sound.
-    seconds(() => cluster.cli(0, 'objects', 'check')),
+    seconds(() => cluster.jsonVia('n1', 'objects', 'check')),
     repeat(PUTS, () => node.put()),
   ]);
   return [
@@ -129,14 +131,14 @@ async function measureMaintenance(node: FilledNode): Promise<BenchResult[]> {
 }
 
 class FilledNode {
-  readonly cluster: BenchCluster;
+  readonly cluster: Cluster;
   readonly client = new ObjectClient(PARALLEL);
   private readonly paths: ReturnType<typeof nodePaths>;
   private readonly index: IndexClient;
   private readonly copy: ReturnType<typeof copier>;
   private added = 0;
 
-  constructor(cluster: BenchCluster) {
+  constructor(cluster: Cluster) {
     this.cluster = cluster;
     this.paths = nodePaths(cluster.directory, 'n1');
     this.index = new IndexClient(join(this.paths.directory, FILES_SOCKET), systemClock);
@@ -145,16 +147,19 @@ class FilledNode {
 
   async fill(count: number): Promise<void> {
     const { cluster, client } = this;
-    const { key, authUrl } = (await cluster.cli(0, 'account', 'create', ACCOUNT)) as { key: string; authUrl: string };
+    const { key, authUrl } = (await cluster.jsonVia('n1', 'account', 'create', ACCOUNT)) as {
+      key: string;
+      authUrl: string;
+    };
     await client.signInWhenUp(authUrl, USER, key);
     for (const container of [TEMPLATE.container, CONTAINER]) await client.ask('PUT', container, new Uint8Array());
     await client.ask('PUT', `${TEMPLATE.container}/${TEMPLATE.name}`, randomBytes(4096));
     // This writes a checkpoint.
-    await cluster.cli(0, 'gc', 'run', '--now');
+    await cluster.jsonVia('n1', 'gc', 'run', '--now');
     await cluster.down();
     appendFileSync(this.paths.config, '\n[gc]\nintervalMs = 0\nmaxOperationsPerSecond = 1000000\n');
     await fillIndex(loadConfig(this.paths.config), { template: TEMPLATE, container: CONTAINER, count });
-    await cluster.up(1);
+    await cluster.up('--nodes', '1');
     await client.signInWhenUp(authUrl, USER, key);
   }
 
@@ -195,7 +200,7 @@ class FilledNode {
   }
 
   async cpuMs(work: () => Promise<unknown>): Promise<number> {
-    const pids = groupMembers(this.cluster.processOf('n1'));
+    const pids = groupMembers(this.cluster.daemon('n1'));
     const usedSeconds = () => pids.reduce((sum, pid) => sum + cpuSeconds(pid), 0);
     const before = usedSeconds();
     await work();

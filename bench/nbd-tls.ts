@@ -11,12 +11,13 @@ import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { prepareCluster } from '../chaos/process/cluster.ts';
+import { configureTls } from '../chaos/process/nbd-tls.ts';
+import { run as execute } from '../chaos/process/programs.ts';
 import { loadConfig } from '../src/daemon/config.ts';
-import { configureTls } from '../test/e2e/support/nbd-tls.ts';
 import type { BenchResult } from './main.ts';
 import { figure, middlePair, type Pair } from './support/figures.ts';
 import { interruptible } from './support/interruptible.ts';
-import { run as execute, startServer, stopServer } from './support/processes.ts';
+import { startServer, stopServer } from './support/processes.ts';
 
 const PEER_PORT = 19_988;
 

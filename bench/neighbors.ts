@@ -19,6 +19,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { Cluster } from '../chaos/process/cluster.ts';
 import { type S3Access, startMinio } from '../chaos/process/minio.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import type { BenchResult } from './main.ts';
@@ -30,7 +31,6 @@ import { figure, note, percentile } from './support/figures.ts';
 import { interruptible, type Undoing } from './support/interruptible.ts';
 import { ObjectClient } from './support/objects/client.ts';
 import { S3Client } from './support/objects/s3-client.ts';
-import { BenchCluster } from './support/processes.ts';
 
 const [FEW, MANY] = [2, 256];
 const WARM_UP_SECONDS = 1;
@@ -104,14 +104,18 @@ function findRows(name: string): string[] {
 async function startNode(directory: string, settings: Settings, { atEnd, signal }: Undoing): Promise<System> {
   const { rows, checkout } = settings;
   const turnFile = join(directory, 'turns');
-  const cluster = new BenchCluster(join(directory, 'data'), checkout && resolve(checkout, 'bin/archipelago.js'));
+  const cluster = new Cluster(directory, checkout && resolve(checkout, 'bin/archipelago.js'));
   const probe = import.meta.resolve('./neighbors/turn-probe.ts');
   process.env[TURN_FILE_VARIABLE] = turnFile;
   process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --import=${probe}`;
-  await cluster.up(1);
-  atEnd(() => cluster.kill());
-  const admin = cluster.admin(0);
-  const noisy = (await cluster.cli(0, 'account', 'create', 'noisy')) as { s3: S3Access; key: string; authUrl: string };
+  await cluster.up('--nodes', '1');
+  atEnd(() => cluster.endEverything());
+  const admin = cluster.admin('n1');
+  const noisy = (await cluster.jsonVia('n1', 'account', 'create', 'noisy')) as {
+    s3: S3Access;
+    key: string;
+    authUrl: string;
+  };
   const addAccount = async (account: string): Promise<S3Access> => {
     const { s3 } = await admin.request('addUser', { body: { account, user: 'admin' } });
     return { ...s3!, endpoint: noisy.s3.endpoint };
@@ -124,12 +128,12 @@ async function startNode(directory: string, settings: Settings, { atEnd, signal 
   const [s3, swift] = [new S3Client(noisy.s3, signal), new ObjectClient(MANY)];
   for (const client of [s3, swift]) atEnd(() => client.close());
   await swift.signIn(noisy.authUrl, 'noisy:admin', noisy.key);
-  const disks = new NoisyDisks(admin, (volume) => cluster.uri(0, volume));
+  const disks = new NoisyDisks(admin, (volume) => cluster.uri(volume, 'n1'));
   atEnd(() => disks.closeClones());
   if (rows.some((row) => !(row in VOLUME_LOADS))) await fillBuckets(s3, settings);
   if (rows.some((row) => row in VOLUME_LOADS)) await disks.createImage(settings.blocks);
   await admin.request('createVolume', { body: { name: 'quiet', size: 1 << 30 } });
-  const measureQuiet = await startQuiet({ s3: await addAccount('quiet'), uri: cluster.uri(0, 'quiet') }, atEnd);
+  const measureQuiet = await startQuiet({ s3: await addAccount('quiet'), uri: cluster.uri('quiet', 'n1') }, atEnd);
   const prepare = async (row: string) => {
     await disks.closeClones();
     return S3_LOADS[row]?.(s3, settings) ?? SWIFT_LOADS[row]?.(swift, settings) ?? VOLUME_LOADS[row]!(disks);

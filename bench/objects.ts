@@ -27,8 +27,10 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { parse, stringify } from 'smol-toml';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
+import { Cluster } from '../chaos/process/cluster.ts';
 import type { AtEnd } from '../chaos/process/ending.ts';
 import { type S3Access, startMinio } from '../chaos/process/minio.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import { forEachBounded } from '../src/base/index.ts';
 import { nodePaths } from '../src/daemon/layout.ts';
 import { groupMembers } from '../src/daemon/processes.ts';
@@ -45,7 +47,7 @@ import { ACCOUNT, type Door, startRadosgw, startSwift, USER } from './support/ob
 import { S3Client } from './support/objects/s3-client.ts';
 import { requireS3Peers, type S3Server, startGarage, whenUp } from './support/objects/s3-peers.ts';
 import { uploadMemory } from './support/objects/upload-memory.ts';
-import { BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const SMALL_BYTES = 4096;
 const LARGE_BODIES = new Bodies(64 << 20);
@@ -239,9 +241,9 @@ async function startS3OnCeph(directory: string, processes: number, atEnd: AtEnd)
 }
 
 async function startS3Node(directory: string, processes: number, atEnd: AtEnd, confFile?: string): Promise<S3Server> {
-  const cluster = new BenchCluster(join(directory, 'data'));
-  await cluster.up(1, confFile === undefined ? [] : ['--store', 'rados', '--ceph-conf', confFile]);
-  atEnd(() => cluster.kill());
+  const cluster = new Cluster(directory);
+  await cluster.up('--nodes', '1', ...(confFile === undefined ? [] : ['--store', 'rados', '--ceph-conf', confFile]));
+  atEnd(() => cluster.endEverything());
   const { name } = cluster.nodes[0]!;
   if (processes > 1 || confFile !== undefined) {
     const file = nodePaths(cluster.directory, name).config;
@@ -250,15 +252,15 @@ async function startS3Node(directory: string, processes: number, atEnd: AtEnd, c
     if (confFile !== undefined) Object.assign(config['store']!, { cacheBytes: 0 });
     await cluster.down();
     writeFileSync(file, stringify(config));
-    await cluster.up(1);
+    await cluster.up('--nodes', '1');
   }
-  const { s3 } = (await cluster.cli(0, 'account', 'create', ACCOUNT)) as { s3: S3Access };
-  return { name: 'Archipelago', ...s3, pids: () => groupMembers(cluster.processOf(name)) };
+  const { s3 } = (await cluster.jsonVia('n1', 'account', 'create', ACCOUNT)) as { s3: S3Access };
+  return { name: 'Archipelago', ...s3, pids: () => groupMembers(cluster.daemon(name)) };
 }
 
 type CompareAll = (doors: readonly [Door, Door], bars: (each: Case) => Bars) => Promise<BenchResult[]>;
 
-async function measureGrowth(cluster: BenchCluster): Promise<BenchResult[]> {
+async function measureGrowth(cluster: Cluster): Promise<BenchResult[]> {
   const door = await doorOf(cluster);
   const ours = await prepareSwift(door);
   const results = await growth({ cluster, account: ACCOUNT, user: USER, ...door, ...ours });
@@ -266,11 +268,7 @@ async function measureGrowth(cluster: BenchCluster): Promise<BenchResult[]> {
   return results;
 }
 
-async function measureDisks(
-  cluster: BenchCluster,
-  other: BenchCluster,
-  { seconds, turns }: Settings,
-): Promise<BenchResult[]> {
+async function measureDisks(cluster: Cluster, other: Cluster, { seconds, turns }: Settings): Promise<BenchResult[]> {
   const doors = [await doorOf(cluster), await doorOf(other)] as const;
   for (const { client } of await Promise.all(doors.map(prepareSwift))) client.close();
   return disks(cluster, ...doors, seconds, turns);
@@ -288,12 +286,12 @@ function besideVersion(directory: string, folder: string, compareAll: CompareAll
 function withTwoClusters(
   directory: string,
   launcher: string | undefined,
-  body: (first: BenchCluster, second: BenchCluster) => Promise<BenchResult[]>,
+  body: (first: Cluster, second: Cluster) => Promise<BenchResult[]>,
 ): Promise<BenchResult[]> {
   return withCluster(directory, async (first) => {
-    const second = new BenchCluster(join(directory, 'other'), launcher);
+    const second = new Cluster(join(directory, 'other'), launcher);
     await second.up();
-    return body(first, second).finally(() => second.kill());
+    return body(first, second).finally(() => second.endEverything());
   });
 }
 
@@ -311,7 +309,7 @@ async function besideRadosgw(directory: string, compareAll: CompareAll): Promise
     const { confFile, osdPids, monitorPid } = await startCeph({ directory: ceph, osds: 1 });
     const gateway = await startRadosgw(confFile);
     const withCeph = (door: Door): Door => ({ ...door, pids: () => [...door.pids(), ...osdPids, monitorPid] });
-    const compared = async (cluster: BenchCluster) =>
+    const compared = async (cluster: Cluster) =>
       compareAll([withCeph(await doorOf(cluster)), withCeph(gateway)], ({ besideRadosgw: rate }) => ({ rate }));
     return await withCluster(directory, compared, ['--store', 'rados', '--ceph-conf', confFile]).finally(gateway.stop);
   } finally {
@@ -323,9 +321,12 @@ function usedSeconds(pids: Door['pids']): number {
   return pids().reduce((sum, pid) => sum + cpuSeconds(pid), 0);
 }
 
-async function doorOf(cluster: BenchCluster): Promise<Door> {
-  const { key, authUrl } = (await cluster.cli(0, 'account', 'create', ACCOUNT)) as { key: string; authUrl: string };
-  return { key, authUrl, pids: () => cluster.nodes.flatMap(({ name }) => groupMembers(cluster.processOf(name))) };
+async function doorOf(cluster: Cluster): Promise<Door> {
+  const { key, authUrl } = (await cluster.jsonVia('n1', 'account', 'create', ACCOUNT)) as {
+    key: string;
+    authUrl: string;
+  };
+  return { key, authUrl, pids: () => cluster.nodes.flatMap(({ name }) => groupMembers(cluster.daemon(name))) };
 }
 
 async function prepareSwift({ authUrl, key, pids }: Door): Promise<System<ObjectClient>> {

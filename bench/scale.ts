@@ -13,7 +13,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
 import { volumePath } from '../chaos/process/raw-admin.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import { nodePaths } from '../src/daemon/layout.ts';
 import { groupMembers, readPidFile } from '../src/daemon/processes.ts';
 import { DATA_PID_FILE } from '../src/daemon/start-checks.ts';
@@ -24,7 +26,7 @@ import { saturate } from './scale/saturation.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { figure, note, percentile } from './support/figures.ts';
 import { pssMib } from './support/memory.ts';
-import { type BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const ATTACHING = 64;
 /** The volume counts of the first measurements. */
@@ -49,17 +51,17 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   );
 }
 
-async function measure(cluster: BenchCluster, count: number, disks: number, restMs: number): Promise<BenchResult[]> {
+async function measure(cluster: Cluster, count: number, disks: number, restMs: number): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   const tell = (name: string, value: number, unit: string, limit?: number) =>
     results.push(figure(name, value, null, unit, limit === undefined ? null : { of: 'ours', limit }));
   const pids = () =>
-    cluster.nodes.filter((_, place) => hosts[place]?.isUp).flatMap(({ name }) => groupMembers(cluster.processOf(name)));
+    cluster.nodes.filter((_, place) => hosts[place]?.isUp).flatMap(({ name }) => groupMembers(cluster.daemon(name)));
   const cpuMs = () => pids().reduce((sum, pid) => sum + cpuSeconds(pid) * 1000, 0);
   const memoryKib = () => pids().reduce((sum, pid) => sum + pssMib(pid) * 1024, 0);
-  const hosts: Host[] = cluster.nodes.map(({ name }, place) => ({
+  const hosts: Host[] = cluster.names.map((name) => ({
     name,
-    uri: (volume) => cluster.uri(place, volume),
+    uri: (volume) => cluster.uri(volume, name),
     isUp: true,
   }));
 
@@ -95,7 +97,7 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   tell('leases lost, and elections', lost() + (await termOf(cluster)) - term, '', 0);
 
   const [first, second, third] = hosts as [Host, Host, Host];
-  const { moved } = await cluster.admin(0).call<{ moved: number }>('POST', '/v1/node/drain', { node: second.name });
+  const { moved } = await cluster.admin('n1').call<{ moved: number }>('POST', '/v1/node/drain', { node: second.name });
   tell(`volumes that the drain of ${second.name} has moved`, moved, '');
 
   const stop = async (host: Host, what: string, pid: number, signal: NodeJS.Signals) => {
@@ -114,15 +116,15 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   };
   const data = readPidFile(join(nodePaths(cluster.directory, third.name).directory, DATA_PID_FILE))!.pid;
   await stop(third, `the data process of ${third.name}`, data, 'SIGSTOP');
-  await stop(first, first.name, -cluster.processOf(first.name).pid, 'SIGSTOP');
-  await stop(second, second.name, -cluster.processOf(second.name).pid, 'SIGKILL');
+  await stop(first, first.name, -cluster.daemon(first.name).pid, 'SIGSTOP');
+  await stop(second, second.name, -cluster.daemon(second.name).pid, 'SIGKILL');
   tell('clients that a living node has refused or cut off', machines.refusals.length, '', 0);
   for (const reason of new Set(machines.refusals)) note(reason);
   await machines.end();
 
   const removed = volumes.filter((_, place) => place % hosts.length === 0);
   const usedMs = cpuMs();
-  await forEach(removed, (name) => cluster.admin(0).call('DELETE', volumePath(name)));
+  await forEach(removed, (name) => cluster.admin('n1').call('DELETE', volumePath(name)));
   tell(
     `one of ${removed.length} removals, with all the others open`,
     (cpuMs() - usedMs) / removed.length,
@@ -132,12 +134,12 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   return results;
 }
 
-async function termOf(cluster: BenchCluster): Promise<number> {
-  return (await cluster.admin(0).call<{ term: number }>('GET', '/v1/cluster')).term;
+async function termOf(cluster: Cluster): Promise<number> {
+  return (await cluster.admin('n1').call<{ term: number }>('GET', '/v1/cluster')).term;
 }
 
 /** Returns a function that counts the leases that have expired since its last call, except those of one host. */
-function lossesOfLeases(cluster: BenchCluster): (except?: Host) => number {
+function lossesOfLeases(cluster: Cluster): (except?: Host) => number {
   const expiries = () =>
     cluster.nodes
       .flatMap(({ name }) => readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('\n'))

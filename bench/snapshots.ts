@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Cluster, startCluster } from '../chaos/process/cluster.ts';
 import { RawAdminClient } from '../chaos/process/raw-admin.ts';
+import { sleep } from '../chaos/process/wait.ts';
 import type { ScrubView } from '../src/api/admin.ts';
 import { assert, retryUntil } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
@@ -18,7 +19,6 @@ import type { BenchResult } from './main.ts';
 import { fill } from './snapshots/fill.ts';
 import { interruptible } from './support/interruptible.ts';
 import { ObjectClient } from './support/objects/client.ts';
-import { sleep } from './support/processes.ts';
 
 const LIMIT_MS = 50;
 const PATIENT = { timeoutMs: 120_000 };

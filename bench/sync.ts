@@ -9,13 +9,15 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Cluster } from '../chaos/process/cluster.ts';
+import { run as execute } from '../chaos/process/programs.ts';
 import { retryUntil } from '../src/base/index.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import type { BenchResult } from './main.ts';
 import { exitedChildrenCpuSeconds } from './support/cpu.ts';
 import { figure, middlePair } from './support/figures.ts';
 import { interruptible } from './support/interruptible.ts';
-import { type BenchCluster, run as execute, inDirectory, withCluster } from './support/processes.ts';
+import { inDirectory, withCluster } from './support/processes.ts';
 
 const ARCHIPELAGO = [process.execPath, join(import.meta.dirname, '../bin/archipelago.js')];
 const FILE_BYTES = 4096;
@@ -48,8 +50,11 @@ function writeFiles(folder: string, count: number): void {
   }
 }
 
-async function compare(cluster: BenchCluster, directory: string, files: number, turns: number, signal: AbortSignal) {
-  const { authUrl, key } = (await cluster.cli(0, 'account', 'create', 'bench')) as { authUrl: string; key: string };
+async function compare(cluster: Cluster, directory: string, files: number, turns: number, signal: AbortSignal) {
+  const { authUrl, key } = (await cluster.jsonVia('n1', 'account', 'create', 'bench')) as {
+    authUrl: string;
+    key: string;
+  };
   const isUp = () =>
     fetch(new URL('/healthcheck', authUrl)).then(
       ({ ok }) => ok,

@@ -4,7 +4,7 @@
  * It takes the arguments of `disks`. The release comes from the git history, and gets the read helper too.
  */
 import { run as execute } from '../chaos/process/programs.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../test/support/released.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../chaos/process/released.ts';
 import { run as runDisks } from './disks.ts';
 import type { BenchResult } from './main.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readPage } from './support/manual.ts';
+import { readPage } from '../chaos/fixtures/manual.ts';
 
 // The end-to-end tests build only the node image, and substitute the Ceph image.
 it('the Ceph image installs its packages as the node image does, so it can build the dashboard', () => {

@@ -5,8 +5,8 @@
  */
 import type { Page } from 'playwright-core';
 import { startCluster } from '../../chaos/process/cluster.ts';
+import { launchChromium, runDashboard } from '../../chaos/process/dashboard.ts';
 import { forEachBounded } from '../../src/base/index.ts';
-import { launchChromium, runDashboard } from '../../test/e2e/support/dashboard.ts';
 import type { BenchResult } from '../main.ts';
 import { type Bar, figure, note, percentile } from '../support/figures.ts';
 import { interruptible } from '../support/interruptible.ts';

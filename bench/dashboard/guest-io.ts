@@ -4,10 +4,10 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { startCluster } from '../../chaos/process/cluster.ts';
+import { launchChromium, type RunningDashboard, runDashboard } from '../../chaos/process/dashboard.ts';
 import type { AtEnd } from '../../chaos/process/ending.ts';
 import type { VolumeId } from '../../src/base/index.ts';
 import { VolumeCounters } from '../../src/volume/load/counters.ts';
-import { launchChromium, type RunningDashboard, runDashboard } from '../../test/e2e/support/dashboard.ts';
 import type { BenchResult } from '../main.ts';
 import { cpuSeconds } from '../support/cpu.ts';
 import { figure, note, percentile } from '../support/figures.ts';

@@ -3,8 +3,9 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AtEnd } from '../../chaos/process/ending.ts';
+import { run } from '../../chaos/process/programs.ts';
 import { unixNbdUri } from '../../src/nbd/uri.ts';
-import { run, startServer, stopServer } from '../support/processes.ts';
+import { startServer, stopServer } from '../support/processes.ts';
 import { type Access, type Backend, type Disk, nbdTarget, type Snapshot } from './backend.ts';
 import { EXPORT, storageDaemonCommand } from './storage-daemon.ts';
 

@@ -1,20 +1,21 @@
 /** Takeover of all volumes of a dead node, each with a writer at another node. */
 
+import type { Cluster } from '../../chaos/process/cluster.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
+import { sleep } from '../../chaos/process/wait.ts';
 import { assert } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { DATA } from '../support/nbd.ts';
-import { type BenchCluster, sleep } from '../support/processes.ts';
 
 const SIZE = 64 << 20;
 const PARALLEL = 4;
 const REST_MS = 2000;
 const LIMIT_MS = 10_000;
 
-export async function measureMany(cluster: BenchCluster, count: number): Promise<BenchResult[]> {
-  const [dying, staying] = [cluster.nodes[0]?.name as string, 1];
+export async function measureMany(cluster: Cluster, count: number): Promise<BenchResult[]> {
+  const [dying, staying] = ['n1', 'n2'];
   const admin = cluster.admin(staying);
   const names = Array.from({ length: count }, (_, place) => `many-${place}`);
   const clients = new Map<string, NbdClient>();
@@ -22,7 +23,7 @@ export async function measureMany(cluster: BenchCluster, count: number): Promise
   const make = async (): Promise<void> => {
     for (let name = left.pop(); name !== undefined; name = left.pop()) {
       await admin.call('POST', '/v1/volumes', { name, size: SIZE });
-      const client = await NbdClient.connect(cluster.uri(staying, name));
+      const client = await NbdClient.connect(cluster.uri(name, staying));
       clients.set(name, client);
       await client.write(0, DATA.subarray(0, 4096));
       // The migration must follow the client's first write, which moves the volume to the client's node.
@@ -31,7 +32,7 @@ export async function measureMany(cluster: BenchCluster, count: number): Promise
     }
   };
   await Promise.all(Array.from({ length: PARALLEL }, make));
-  note(`${count} volumes are owned by ${dying}, each with a writer at ${cluster.nodes[staying]?.name}`);
+  note(`${count} volumes are owned by ${dying}, each with a writer at ${staying}`);
   await sleep(REST_MS);
   const volumes = await admin.call<{ owner: { node: string } | null }[]>('GET', '/v1/volumes');
   assert(

@@ -1,11 +1,12 @@
 /** The owner of one volume is killed, or paused and resumed, while clients at other nodes write. */
+
+import type { Cluster } from '../../chaos/process/cluster.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
-import { eventually } from '../../chaos/process/wait.ts';
+import { eventually, sleep } from '../../chaos/process/wait.ts';
 import { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES } from '../support/nbd.ts';
-import { type BenchCluster, sleep } from '../support/processes.ts';
 
 const VOLUME = 'failing';
 const BLOCKS = 16;
@@ -78,12 +79,12 @@ class NumberedWriter {
   }
 }
 
-export async function measureOwner(cluster: BenchCluster, runs: number): Promise<BenchResult[]> {
-  const [owner, other] = cluster.nodes.map(({ name }) => name) as [string, string];
-  const admin = cluster.admin(1);
+export async function measureOwner(cluster: Cluster, runs: number): Promise<BenchResult[]> {
+  const [owner, other] = cluster.names as [string, string];
+  const admin = cluster.admin('n2');
   await admin.call('POST', '/v1/volumes', { name: VOLUME, size: BLOCKS * BLOCK_BYTES });
   const waits: { readonly how: 'kill' | 'stop'; readonly led: boolean; readonly ms: number }[] = [];
-  const client = await NbdClient.connect(cluster.uri(1, VOLUME));
+  const client = await NbdClient.connect(cluster.uri(VOLUME, 'n2'));
   const writer = new NumberedWriter(client, HERE, 1);
   await writer.progress(BLOCKS * 8);
   for (let run = 0; run < runs; run++) {
@@ -114,12 +115,12 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
 }
 
 /** Migrates the volume, with retries: a node that has just started may refuse it briefly. */
-async function moved(cluster: BenchCluster, to: string): Promise<void> {
+async function moved(cluster: Cluster, to: string): Promise<void> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   for (;;) {
     try {
-      const { owner } = await cluster.admin(1).call<{ owner: { node: string } | null }>('GET', volumePath(VOLUME));
-      if (owner?.node !== to) await cluster.admin(1).call('POST', volumePath(VOLUME, 'migrate'), { to });
+      const { owner } = await cluster.admin('n2').call<{ owner: { node: string } | null }>('GET', volumePath(VOLUME));
+      if (owner?.node !== to) await cluster.admin('n2').call('POST', volumePath(VOLUME, 'migrate'), { to });
       return;
     } catch (error) {
       if (performance.now() > deadlineMs) throw error;
@@ -128,8 +129,8 @@ async function moved(cluster: BenchCluster, to: string): Promise<void> {
   }
 }
 
-async function leading(cluster: BenchCluster, wanted: string): Promise<void> {
-  const admin = cluster.admin(1);
+async function leading(cluster: Cluster, wanted: string): Promise<void> {
+  const admin = cluster.admin('n2');
   await eventually(
     `${wanted} leads`,
     async () => {
@@ -144,7 +145,7 @@ async function leading(cluster: BenchCluster, wanted: string): Promise<void> {
 }
 
 async function waited(
-  cluster: BenchCluster,
+  cluster: Cluster,
   owner: string,
   writer: NumberedWriter,
   signal: 'SIGKILL' | 'SIGSTOP',
@@ -158,18 +159,18 @@ async function waited(
 }
 
 async function stopAndGoOn(
-  cluster: BenchCluster,
+  cluster: Cluster,
   owner: string,
   writer: NumberedWriter,
   firstNumber: number,
 ): Promise<number> {
-  const own = await NbdClient.connect(cluster.uri(0, VOLUME));
+  const own = await NbdClient.connect(cluster.uri(VOLUME, 'n1'));
   const ownWriter = new NumberedWriter(own, THERE, firstNumber);
   await ownWriter.progress(BLOCKS * 8);
   const waitedMs = await waited(cluster, owner, writer, 'SIGSTOP');
   cluster.signal(owner, 'SIGCONT');
   await ownWriter.progress(PAST_FAILURE_ANSWERS);
-  const { owner: now } = await cluster.admin(1).call<{ owner: { node: string } | null }>('GET', volumePath(VOLUME));
+  const { owner: now } = await cluster.admin('n2').call<{ owner: { node: string } | null }>('GET', volumePath(VOLUME));
   if (now?.node === owner) throw new Error('the node that was paused owns the volume, and has not been asked to');
   await ownWriter.stop();
   await own.close();
@@ -178,18 +179,20 @@ async function stopAndGoOn(
 }
 
 /** Verifies that every node reads the last acknowledged data, and that the map passes its check. */
-async function verify(cluster: BenchCluster, expected: ReadonlyMap<number, number>): Promise<void> {
-  for (const place of cluster.nodes.keys()) {
-    const client = await NbdClient.connect(cluster.uri(place, VOLUME));
+async function verify(cluster: Cluster, expected: ReadonlyMap<number, number>): Promise<void> {
+  for (const node of cluster.names) {
+    const client = await NbdClient.connect(cluster.uri(VOLUME, node));
     for (const [sector, number] of expected) {
       const data = Buffer.from(await client.read(sector * SECTOR_BYTES, SECTOR_BYTES));
       for (let at = 0; at < SECTOR_BYTES; at += 8) {
         if (data.readDoubleBE(at) !== number)
-          throw new Error(`node ${place}, sector ${sector}: ${data.readDoubleBE(at)} where ${number} was answered`);
+          throw new Error(`node ${node}, sector ${sector}: ${data.readDoubleBE(at)} where ${number} was answered`);
       }
     }
     await client.close();
   }
-  const check = await cluster.admin(1).call<{ ok: boolean; problems?: string[] }>('POST', volumePath(VOLUME, 'check'));
+  const check = await cluster
+    .admin('n2')
+    .call<{ ok: boolean; problems?: string[] }>('POST', volumePath(VOLUME, 'check'));
   if (!check.ok) throw new Error(`the check finds: ${JSON.stringify(check.problems)}`);
 }

@@ -1,12 +1,13 @@
 /** A writer at one node, while its volume moves away from that node and back. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Cluster } from '../../chaos/process/cluster.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
+import { sleep } from '../../chaos/process/wait.ts';
 import type { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA, withNbd, writeAll } from '../support/nbd.ts';
-import { type BenchCluster, sleep } from '../support/processes.ts';
 
 const SIZE = 2 ** 40;
 const VOLUME_BLOCKS = SIZE / BLOCK_BYTES;
@@ -56,7 +57,7 @@ class Load {
 }
 
 /** Prints the duration of each handover step, from the logs of both nodes. */
-function steps(cluster: BenchCluster): void {
+function steps(cluster: Cluster): void {
   const lines = cluster.nodes.flatMap(({ name }) =>
     readFileSync(join(cluster.directory, name, 'node.log'), 'utf8').split('\n'),
   );
@@ -74,13 +75,13 @@ function steps(cluster: BenchCluster): void {
   }
 }
 
-export async function measureMoves(cluster: BenchCluster, moves: number, blockCount: number): Promise<BenchResult[]> {
-  const [home, away] = cluster.nodes.map(({ name }) => name) as [string, string];
-  const admin = cluster.admin(0);
+export async function measureMoves(cluster: Cluster, moves: number, blockCount: number): Promise<BenchResult[]> {
+  const [home, away] = cluster.names as [string, string];
+  const admin = cluster.admin('n1');
   await admin.call('POST', '/v1/volumes', { name: 'moving', size: SIZE });
   await admin.call('POST', volumePath('moving', 'migrate'), { to: home });
   const blocks = Array.from({ length: blockCount }, (_, place) => Math.floor((place * VOLUME_BLOCKS) / blockCount));
-  return withNbd(cluster.uri(0, 'moving'), async (client) => {
+  return withNbd(cluster.uri('moving', 'n1'), async (client) => {
     const began = performance.now();
     await writeAll(
       client,

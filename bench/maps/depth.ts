@@ -1,12 +1,14 @@
 /** Random reads from the end of a chain of 1,000 clones, compared with a direct clone of the origin. */
 import { join } from 'node:path';
+import type { Cluster } from '../../chaos/process/cluster.ts';
+import { run } from '../../chaos/process/programs.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { Prng } from '../../src/base/index.ts';
 import type { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note, type Pair, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, SUB_BLOCK_BYTES, timed, withNbd, writeAll } from '../support/nbd.ts';
-import { type BenchCluster, median, run } from '../support/processes.ts';
+import { median } from '../support/processes.ts';
 import { withQcow2 } from '../support/qcow2.ts';
 
 const PEER_DEPTH = 50;
@@ -18,7 +20,7 @@ const OFFSETS = Array.from({ length: BLOCKS }, (_, index) => index * BLOCK_BYTES
 const PAIRS = 7;
 const READS = 2000;
 
-export async function measureDepth(directory: string, cluster: BenchCluster, depth: number): Promise<BenchResult[]> {
+export async function measureDepth(directory: string, cluster: Cluster, depth: number): Promise<BenchResult[]> {
   const ours = await chainOfClones(cluster, depth);
   const peer = await chainOfOverlays(directory);
   note(
@@ -40,22 +42,22 @@ export async function measureDepth(directory: string, cluster: BenchCluster, dep
   ];
 }
 
-async function chainOfClones(cluster: BenchCluster, levels: number): Promise<Pairs> {
-  const admin = cluster.admin(0);
+async function chainOfClones(cluster: Cluster, levels: number): Promise<Pairs> {
+  const admin = cluster.admin('n1');
   await admin.call('POST', '/v1/volumes', { name: 'depth 0', size: SIZE });
-  await withNbd(cluster.uri(0, 'depth 0'), (client) => writeAll(client, OFFSETS, SUB_BLOCK_BYTES));
+  await withNbd(cluster.uri('depth 0', 'n1'), (client) => writeAll(client, OFFSETS, SUB_BLOCK_BYTES));
   for (let depth = 1; depth <= levels; depth++) {
     const snapshot = `snapshot ${depth}`;
     await admin.call('POST', volumePath(`depth ${depth - 1}`, 'snapshot'), { name: snapshot });
     const name = `depth ${depth}`;
     await admin.call('POST', `/v1/snapshots/${encodeURIComponent(snapshot)}/clone`, { name });
     if (depth % WRITE_EVERY === 0)
-      await withNbd(cluster.uri(0, name), (client) =>
+      await withNbd(cluster.uri(name, 'n1'), (client) =>
         writeAll(client, [OFFSETS[depth % BLOCKS] as number], SUB_BLOCK_BYTES),
       );
   }
-  return withNbd(cluster.uri(0, 'depth 1'), (flat) =>
-    withNbd(cluster.uri(0, `depth ${levels}`), (deep) => pairs(flat, deep)),
+  return withNbd(cluster.uri('depth 1', 'n1'), (flat) =>
+    withNbd(cluster.uri(`depth ${levels}`, 'n1'), (deep) => pairs(flat, deep)),
   );
 }
 

@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { sleep } from '../../chaos/process/wait.ts';
 import { type Epoch, type Generation, type PageRef, Prng, silentLog, type VolumeId } from '../../src/base/index.ts';
 import { pagePath } from '../../src/blocker/file/layout.ts';
 import { type BlockStore, openFileStore } from '../../src/blocker/index.ts';
@@ -10,7 +11,7 @@ import { systemClock } from '../../src/daemon/clock.ts';
 import { OpenMap, PageCache, PageWalk } from '../../src/mapper/index.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
-import { median, sleep } from '../support/processes.ts';
+import { median } from '../support/processes.ts';
 
 const MILLION = 1_000_000;
 const OPENS = 100;

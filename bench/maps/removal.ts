@@ -5,15 +5,17 @@
  * during each GC cycle, and for equally long without GC just before or after it.
  */
 import { join } from 'node:path';
+import type { Cluster } from '../../chaos/process/cluster.ts';
 import { type RawAdminClient, volumePath } from '../../chaos/process/raw-admin.ts';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
+import { sleep } from '../../chaos/process/wait.ts';
 import { Prng } from '../../src/base/index.ts';
 import type { NbdClient } from '../../src/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { collect } from '../support/collection.ts';
 import { figure, middlePair, note, type Pair, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA, SUB_BLOCK_BYTES, timed, withNbd, writeAll } from '../support/nbd.ts';
-import { type BenchCluster, median, sleep } from '../support/processes.ts';
+import { median } from '../support/processes.ts';
 
 /** The guest's region is fully written first, so that it allocates no space later. */
 const FOREGROUND_BYTES = 16 << 20;
@@ -23,11 +25,11 @@ const PAIRS = 7;
 /** The number of writes between two checks for the end of a window. */
 const WRITES = 50;
 
-export async function measureRemoval(cluster: BenchCluster, blocks: number): Promise<BenchResult[]> {
-  const admin = cluster.admin(0);
+export async function measureRemoval(cluster: Cluster, blocks: number): Promise<BenchResult[]> {
+  const admin = cluster.admin('n1');
   await admin.call('POST', '/v1/volumes', { name: 'foreground', size: FOREGROUND_BYTES });
   const store = join(cluster.directory, 'store/blocks');
-  return withNbd(cluster.uri(0, 'foreground'), async (client) => {
+  return withNbd(cluster.uri('foreground', 'n1'), async (client) => {
     const foreground = new Foreground(client);
     await foreground.prepare();
     const before = allocatedBytes(store);
@@ -98,10 +100,10 @@ class Foreground {
   }
 }
 
-async function fill(cluster: BenchCluster, blocks: number): Promise<void> {
-  await cluster.admin(0).call('POST', '/v1/volumes', { name: 'removed', size: blocks * BLOCK_BYTES });
+async function fill(cluster: Cluster, blocks: number): Promise<void> {
+  await cluster.admin('n1').call('POST', '/v1/volumes', { name: 'removed', size: blocks * BLOCK_BYTES });
   const offsets = Array.from({ length: blocks }, (_, index) => index * BLOCK_BYTES);
-  await withNbd(cluster.uri(0, 'removed'), (client) => writeAll(client, offsets, 4096));
+  await withNbd(cluster.uri('removed', 'n1'), (client) => writeAll(client, offsets, 4096));
 }
 
 /** Returns the latency of the request. */

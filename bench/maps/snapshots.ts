@@ -1,11 +1,12 @@
 /** Snapshot and clone latency through the admin API at three sizes, each with 10,000 sequential or scattered blocks. */
 
+import type { Cluster } from '../../chaos/process/cluster.ts';
 import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { Prng } from '../../src/base/index.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note } from '../support/figures.ts';
 import { BLOCK_BYTES, withNbd, writeAll } from '../support/nbd.ts';
-import { type BenchCluster, median } from '../support/processes.ts';
+import { median } from '../support/processes.ts';
 
 const SIZES = [
   ['64 GiB', 64 * 2 ** 30],
@@ -25,8 +26,8 @@ interface Measured {
   readonly cloneMs: number[];
 }
 
-export async function measureSnapshots(cluster: BenchCluster): Promise<BenchResult[]> {
-  const admin = cluster.admin(0);
+export async function measureSnapshots(cluster: Cluster): Promise<BenchResult[]> {
+  const admin = cluster.admin('n1');
   const volumes: Measured[] = [];
   for (const [size, bytes] of SIZES) {
     for (const layout of ['in order', 'spread']) {
@@ -34,7 +35,7 @@ export async function measureSnapshots(cluster: BenchCluster): Promise<BenchResu
       const step = layout === 'spread' ? bytes / BLOCK_BYTES / BLOCKS : 1;
       const offsets = Array.from({ length: BLOCKS }, (_, place) => Math.floor(place * step) * BLOCK_BYTES);
       await admin.call('POST', '/v1/volumes', { name, size: bytes });
-      await withNbd(cluster.uri(0, name), (client) => writeAll(client, offsets, 512));
+      await withNbd(cluster.uri(name, 'n1'), (client) => writeAll(client, offsets, 512));
       volumes.push({ name, size, layout, offsets, snapshotMs: [], cloneMs: [] });
     }
   }
@@ -44,7 +45,7 @@ export async function measureSnapshots(cluster: BenchCluster): Promise<BenchResu
   for (let round = 0; round <= ROUNDS; round++) {
     for (const volume of volumes) {
       const offset = volume.offsets[prng.below(BLOCKS)] as number;
-      await withNbd(cluster.uri(0, volume.name), (client) => writeAll(client, [offset], 4096));
+      await withNbd(cluster.uri(volume.name, 'n1'), (client) => writeAll(client, [offset], 4096));
       const snapshot = `${volume.name} ${round}`;
       const [began, made] = [
         performance.now(),

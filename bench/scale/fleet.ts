@@ -1,11 +1,11 @@
 /** VM disks that are cloned from one image, and the cost of having that many. */
 
+import type { Cluster } from '../../chaos/process/cluster.ts';
 import { forEachBounded } from '../../src/base/index.ts';
 import type { BenchResult } from '../main.ts';
 import { collect } from '../support/collection.ts';
 import { figure } from '../support/figures.ts';
 import { DATA, withNbd } from '../support/nbd.ts';
-import type { BenchCluster } from '../support/processes.ts';
 
 const SIZE = 1 << 30;
 const PARALLEL = 64;
@@ -13,19 +13,19 @@ const LOOK_MS = 50;
 
 export class Fleet {
   readonly names: string[] = [];
-  private readonly cluster: BenchCluster;
+  private readonly cluster: Cluster;
   /** Returns the CPU time of all nodes since their start. */
   private readonly cpuMs: () => number;
 
-  constructor(cluster: BenchCluster, cpuMs: () => number) {
+  constructor(cluster: Cluster, cpuMs: () => number) {
     this.cluster = cluster;
     this.cpuMs = cpuMs;
   }
 
   async makeImage(): Promise<void> {
-    const admin = this.cluster.admin(0);
+    const admin = this.cluster.admin('n1');
     await admin.call('POST', '/v1/volumes', { name: 'image', size: SIZE });
-    await withNbd(this.cluster.uri(0, 'image'), async (client) => {
+    await withNbd(this.cluster.uri('image', 'n1'), async (client) => {
       for (let offset = 0; offset < 1 << 22; offset += DATA.byteLength) await client.write(offset, DATA);
       await client.flush();
     });
@@ -34,7 +34,7 @@ export class Fleet {
 
   /** Clones until there are `count` disks. No client has them open yet. */
   async grow(count: number): Promise<BenchResult[]> {
-    const admin = this.cluster.admin(0);
+    const admin = this.cluster.admin('n1');
     const more = Array.from(
       { length: count - this.names.length },
       (_, place) => `machine-${this.names.length + place}`,

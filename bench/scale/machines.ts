@@ -1,9 +1,9 @@
 /** The disk load of VMs: each writes 4 KiB once per second, and moves to another node when its own dies. */
 
+import { sleep } from '../../chaos/process/wait.ts';
 import { forEachBounded } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/nbd/client.ts';
 import { DATA } from '../support/nbd.ts';
-import { sleep } from '../support/processes.ts';
 
 const WRITE = DATA.subarray(0, 4096);
 const PERIOD_MS = 1000;

@@ -1,5 +1,6 @@
+import type { Cluster } from '../../chaos/process/cluster.ts';
+import { sleep } from '../../chaos/process/wait.ts';
 import { runFio } from '../support/fio.ts';
-import { type BenchCluster, sleep } from '../support/processes.ts';
 
 const GUESTS = 12;
 const SIZE = 512 << 20;
@@ -7,15 +8,15 @@ const ASK_EVERY_MS = 200;
 
 /** Saturates the disk with writers. Returns their throughput, and the latency of registry changes meanwhile. */
 export async function saturate(
-  cluster: BenchCluster,
+  cluster: Cluster,
   seconds: number,
 ): Promise<{ bytesPerSecond: number; changesMs: number[] }> {
-  const admin = cluster.admin(0);
+  const admin = cluster.admin('n1');
   const names = Array.from({ length: GUESTS }, (_, place) => `greedy-${place}`);
   for (const name of names) await admin.call('POST', '/v1/volumes', { name, size: SIZE });
   const guests = names.map((name, place) => ({
     name,
-    engine: ['--ioengine=nbd', `--uri=${cluster.uri(place % cluster.nodes.length, name)}`],
+    engine: ['--ioengine=nbd', `--uri=${cluster.uri(name, cluster.names[place % cluster.nodes.length]!)}`],
   }));
   const load = [
     '--rw=write',

@@ -1,6 +1,6 @@
 /** Runs garbage collection for benchmarks. */
 import type { RawAdminClient } from '../../chaos/process/raw-admin.ts';
-import { sleep } from './processes.ts';
+import { sleep } from '../../chaos/process/wait.ts';
 
 /** Resolves when a GC cycle that started after the call has ended. */
 export async function collect(admin: RawAdminClient, lookMs = 250): Promise<void> {

@@ -127,12 +127,13 @@ export class Cluster {
   /** The directory that `--data` names. */
   readonly directory: string;
   /** The program that starts nodes and runs CLI commands from now on. */
-  launcher = LAUNCHER;
+  launcher: string;
   /** By node, a command prefix that executes the node's program. */
   readonly surroundings = new Map<string, readonly string[]>();
 
-  /** Use `prepareCluster`. */
-  constructor(home: string) {
+  /** The caller must end the processes and remove `home`. `prepareCluster` arranges both. */
+  constructor(home: string, launcher = LAUNCHER) {
+    this.launcher = launcher;
     this.home = home;
     this.directory = join(home, 'archipelago-data');
   }
@@ -271,7 +272,7 @@ export class Cluster {
   }
 
   /** Returns the leader of a node's process group, from the pid file of its most recent start. */
-  private daemon(name: string): ProcessIdentity {
+  daemon(name: string): ProcessIdentity {
     const recorded = readPidFile(nodePaths(this.directory, name).pid);
     if (recorded === null) throw new Error(`node ${name} was not started, or was stopped`);
     return recorded;

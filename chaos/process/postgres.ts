@@ -2,11 +2,12 @@
 import { appendFileSync, chownSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { S3_APPLICATIONS } from '../../test/support/tools.ts';
 import type { AtEnd } from './ending.ts';
 import { type Ended, run, runBeside } from './programs.ts';
 import { eventually } from './wait.ts';
 
+/** The programs from conda-forge, among them PostgreSQL. */
+export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 /** PostgreSQL refuses to run as root. */
 const NOBODY = 65_534;
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { assessed } from '../../chaos/fixtures/health-facts.ts';
 import type { ClusterView } from '../../src/api/admin.ts';
 import { majorityZone } from '../../src/api/zones.ts';
 import { clusterReport } from '../../src/gateway/cli/views.ts';
-import { assessed } from '../support/health-facts.ts';
 
 /** One character per node: its zone, in upper case for a learner, or `-` for a voter without a zone. */
 function viewOf(zones: string) {

@@ -1,6 +1,7 @@
 /** The requests to a bucket that also holds the chunks of many other volumes. */
 
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../chaos/fixtures/memory-target.ts';
 import { ByteBudget } from '../../src/backup/byte-budget.ts';
 import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
 import { chunkKey } from '../../src/backup/chunks/chunks.ts';
@@ -14,7 +15,6 @@ import { sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { collect, EMPTY, nextTurn } from '../../src/base/index.ts';
-import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs, sourceOf } from './support.ts';
 
 const FILLS = Array.from({ length: 40 }, (_, index) => index + 1);

@@ -12,6 +12,7 @@ import {
 import { join } from 'node:path';
 import { zstdCompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../chaos/fixtures/memory-target.ts';
 import { listBackups } from '../../src/backup/history/list.ts';
 import { readManifest } from '../../src/backup/manifest.ts';
 import { removeBackups } from '../../src/backup/prune/remove.ts';
@@ -22,7 +23,6 @@ import { plainTarget } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { readBackup } from '../../src/backup/volumes/reading.ts';
 import { expectTargetContract } from '../contract/backup-target.ts';
-import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs, temporaryDirectory } from './support.ts';
 
 const IMAGE = imageOf(1, 0, 2, 1);

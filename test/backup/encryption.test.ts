@@ -1,6 +1,7 @@
 /** Encrypted targets: what they reveal, what their host can do to them, and their keys. */
 import { hash, randomBytes } from 'node:crypto';
 import { describe, expect, it, vi } from 'vitest';
+import { MemoryFiles, SteppedProcess } from '../../chaos/fixtures/memory-target.ts';
 import { listBackups } from '../../src/backup/history/list.ts';
 import { initTarget } from '../../src/backup/init.ts';
 import { removeBackups } from '../../src/backup/prune/remove.ts';
@@ -9,7 +10,6 @@ import { TARGET_FILE } from '../../src/backup/target/target-file.ts';
 import type { Transport } from '../../src/backup/target/transport.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { EMPTY } from '../../src/base/index.ts';
-import { MemoryFiles, SteppedProcess } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
 
 // These tests derive thousands of keys. `encrypted-sample.test.ts` uses the real cost.

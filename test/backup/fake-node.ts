@@ -1,4 +1,6 @@
 /** The backup routes of a node over buffers, with a real NBD server. */
+
+import { MemoryFiles } from '../../chaos/fixtures/memory-target.ts';
 import type { Output } from '../../src/api/admin.ts';
 import type { AdminClient } from '../../src/api/client/client.ts';
 import { NO_DAMAGE } from '../../src/api/client/snapshot-damage.ts';
@@ -9,7 +11,6 @@ import { randomId } from '../../src/backup/target/format.ts';
 import { isZero } from '../../src/base/index.ts';
 import { RamVolume } from '../gateway/nbd/ram-device.ts';
 import { serve } from '../gateway/nbd/support.ts';
-import { MemoryFiles } from './memory-target.ts';
 import { contextOf } from './support.ts';
 
 export type Session = Output<'beginBackup'>;

@@ -1,12 +1,12 @@
 /** A backup needs the very chunk that a removal frees, and either of them pauses or dies before any request. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { MemoryFiles, SteppedProcess } from '../../chaos/fixtures/memory-target.ts';
 import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
 import { BackupWriter } from '../../src/backup/create/writer.ts';
 import { listBackups } from '../../src/backup/history/list.ts';
 import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { listNames, sha256 } from '../../src/backup/target/format.ts';
-import { MemoryFiles, SteppedProcess } from './memory-target.ts';
 import { removeAsReleased } from './released-prune.ts';
 import { backUp, contextOf, restoresAs, sourceOf } from './support.ts';
 

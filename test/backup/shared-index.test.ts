@@ -1,5 +1,6 @@
 /** A backup whose chunk index is older than its pending manifest, as in a batch. */
 import { expect, it } from 'vitest';
+import { MemoryFiles, SteppedProcess } from '../../chaos/fixtures/memory-target.ts';
 import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
 import { chunkKey } from '../../src/backup/chunks/chunks.ts';
 import { writeDeletionList } from '../../src/backup/chunks/deletion-lists.ts';
@@ -10,7 +11,6 @@ import { listNames, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { EMPTY } from '../../src/base/index.ts';
-import { MemoryFiles, SteppedProcess } from './memory-target.ts';
 import { removeAsReleased } from './released-prune.ts';
 import { backUp, contextOf, imageOf, restoresAs, sourceOf } from './support.ts';
 

@@ -1,11 +1,11 @@
 /** Backups that never report success. */
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../chaos/fixtures/memory-target.ts';
 import { listBackups } from '../../src/backup/history/list.ts';
 import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { listNames } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { ArchipelagoError, type ErrorCode } from '../../src/base/index.ts';
-import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
 
 const IMAGE = imageOf(1);

@@ -1,12 +1,12 @@
 /** What a process shares as immutable, through a driver's cache or descriptors, never becomes stale. */
 import { describe, expect, it, vi } from 'vitest';
+import { BLOCK, Io, openMap, SECTOR, SUB_BLOCK, serve, share } from '../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, silentLog } from '../../src/base/index.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
 import { IO_READ, IO_WRITE, type IoKind } from '../../src/volume/device.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { realClock } from '../blocker/support.ts';
-import { BLOCK, Io, openMap, SECTOR, SUB_BLOCK, serve, share } from '../volume/serving/copy-on-write-support.ts';
 import { eachTest, epochOf, expectCode, generationOf, pattern, readOf, type StoreUnderTest } from './store-support.ts';
 
 const [OLD, NEW] = [1, 2];

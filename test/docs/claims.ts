@@ -1,5 +1,5 @@
 /** Which test runs each `sh` block of getting started and the guides. commands.test.ts checks that none is left out. */
-import type { Block } from '../support/manual.ts';
+import type { Block } from '../../chaos/fixtures/manual.ts';
 
 /** The path of a test file below test/, or the reason why no test can run the block. */
 type Claim = { readonly test: string } | { readonly notRun: string };

@@ -2,8 +2,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { describe, expect, it } from 'vitest';
+import { parseBlocks, readPage } from '../../chaos/fixtures/manual.ts';
 import { makeProgram } from '../../src/gateway/cli/program.ts';
-import { parseBlocks, readPage } from '../support/manual.ts';
 import { CLAIMS, claimOf } from './claims.ts';
 
 const PROGRAM = makeProgram({} as never, {} as never, '0.0.0');

@@ -1,11 +1,11 @@
 /** Open maps with entries in extent form: replay, preload, garbage collection, and the space of their pages. */
 import { expect, test } from 'vitest';
+import { ScopedFixture } from '../../chaos/fixtures/scoped-gc.ts';
 import { type Generation, nextTurn, Prng } from '../../src/base/index.ts';
 import { withUnits } from '../../src/mapper/core/entry.ts';
 import { entryChange } from '../../src/mapper/core/types.ts';
 import { MISSING, type OpenMap, PagedTree } from '../../src/mapper/index.ts';
 import { aged, plain } from './core/support.ts';
-import { ScopedFixture } from './gc/scoped-fixture.ts';
 import { Maps } from './map-support.ts';
 
 const every = (stride: number, length: number) => Array.from({ length }, (_, at) => at * stride);

@@ -1,6 +1,7 @@
 /** Space scans of real maps, compared with a model that lists the block objects of each volume, and with real GC. */
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
+import { GcFixture } from '../../chaos/fixtures/gc.ts';
 import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { SpaceMeter } from '../../src/blocker/index.ts';
 import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
@@ -8,7 +9,6 @@ import type { SpaceScanOptions } from '../../src/mapper/usage/scan.ts';
 import { runsInTier } from '../support/long-only.ts';
 import { SEED } from '../support/seed.ts';
 import { aged, partial } from './core/support.ts';
-import { GcFixture } from './gc/fixture.ts';
 
 /** Each block object has another size, and nothing else takes space, so sums identify sets of objects. */
 const sizeOf = (generation: number, index: number) => 1 + ((generation * 7919 + index * 104_729) % 1_000_003);

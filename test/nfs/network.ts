@@ -2,8 +2,9 @@
  * A kernel NFS server and its client hosts, in one User-mode Linux guest. Each host has its own network namespace,
  * name, boot id and mount, so the server sees separate clients with separate caches. The settings come from the guide.
  */
+
+import { blocksOf } from '../../chaos/fixtures/manual.ts';
 import type { UmlGuest } from '../../chaos/process/uml/guest.ts';
-import { blocksOf } from '../support/manual.ts';
 import { ROOT } from '../tiers.ts';
 
 const BLOCKS = blocksOf('docs/guides/stores.md', 'sh', 'NFS');

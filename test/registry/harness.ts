@@ -1,17 +1,12 @@
-/** A test harness for the registry. Commands go in as bytes, as Raft would apply them, and return values or errors. */
+/** The registry driver with the assertions and sample records of tests. */
 import { createHash } from 'node:crypto';
 import { expect } from 'vitest';
+import { type CommandOf, NOON, RegistryDriver } from '../../chaos/fixtures/registry.ts';
 import type { Epoch, ErrorCode, Generation, LivenessEpoch, VolumeId } from '../../src/base/index.ts';
-import { decodeResult, encodeCommand } from '../../src/registry/codec.ts';
-import type { Command, CommandResult, CommandValues } from '../../src/registry/commands.ts';
-import type { VolumeRecord } from '../../src/registry/records.ts';
-import { Registry } from '../../src/registry/registry.ts';
-import type { RegistryChange } from '../../src/registry/state.ts';
+import type { Command } from '../../src/registry/commands.ts';
+import type { Registry } from '../../src/registry/registry.ts';
 
-export const KIB = 1024;
-export const MIB = 1024 * KIB;
-export const GIB = 1024 * MIB;
-export const NOON = '2026-01-31T12:00:00.000Z';
+export { creation, GIB, KIB, MIB, NOON } from '../../chaos/fixtures/registry.ts';
 
 /** A valid hash for an invitation secret. */
 export const hashOf = (text: string) => createHash('sha256').update(text).digest('hex');
@@ -21,137 +16,19 @@ export const epoch = (value: number) => value as Epoch;
 export const life = (value: number) => value as LivenessEpoch;
 export const generation = (value: number) => value as Generation;
 
-type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
-
-export class RegistryHarness {
-  readonly registry = new Registry();
-  /** The entries that Raft's storage would hold. */
-  readonly stored = new Map<string, Uint8Array>();
-  readonly events: RegistryChange[] = [];
-  private index = 0;
-  /** The term of subsequent entries. */
-  term = 1;
-
-  constructor() {
-    this.registry.onChange((change) => this.events.push(change));
-  }
-
-  applyEncoded(command: Uint8Array) {
-    const { result, changes } = this.registry.apply(command, ++this.index, this.term);
-    expect(new Set(changes.map(({ key }) => key)).size).toBe(changes.length);
-    for (const { key, value } of changes) {
-      if (value === null) this.stored.delete(key);
-      else this.stored.set(key, value);
-    }
-    return { result, changes };
-  }
-
-  apply<Type extends Command['type']>(command: CommandOf<Type>): CommandResult<CommandValues[Type]> {
-    const { result, changes } = this.applyEncoded(encodeCommand(command));
-    const decoded = decodeResult<Type>(command.type, result);
-    if ('error' in decoded) expect(changes).toEqual([]);
-    return decoded;
-  }
-
-  /** Applies a command that must succeed. */
-  do<Type extends Command['type']>(command: CommandOf<Type>): CommandValues[Type] {
-    const result = this.apply<Type>(command);
-    if ('error' in result)
-      throw new Error(`${command.type} was refused: ${result.error.code}: ${result.error.message}`);
-    return result.ok;
-  }
-
-  /** Applies a command that must fail with this code and change nothing. */
+export class RegistryHarness extends RegistryDriver {
   refuse(command: Command, code: ErrorCode, message?: RegExp): void {
-    const before = snapshotOf(this.registry);
-    const result = this.apply(command);
-    if (!('error' in result)) throw new Error(`${command.type} was not refused`);
-    expect(result.error).toMatchObject({ code, message: expect.stringMatching(message ?? /./) });
-    expect(snapshotOf(this.registry)).toEqual(before);
-  }
-
-  startNode(name: string, { peerId = `peer${name}`, version = '1.0.0' } = {}): LivenessEpoch {
-    return this.do({
-      type: 'startNode',
-      name,
-      peerId,
-      controlAddresses: [`/dns4/${name}/tcp/1`],
-      dataAddresses: [`/dns4/${name}/tcp/2`],
-      version,
-    }).livenessEpoch;
-  }
-
-  create(name: string, fields: Partial<CommandOf<'create'>> = {}): VolumeRecord {
-    return this.do(creation(name, fields));
-  }
-
-  /** Acquires the volume with the epoch from its current record. */
-  acquire(volume: VolumeId, node: string): CommandValues['acquire'] {
-    return this.do({
-      type: 'acquire',
-      id: volume,
-      node,
-      livenessEpoch: this.lifeOf(node),
-      epoch: this.volume(volume).epoch,
-    });
-  }
-
-  handOver(volume: VolumeId, to: string): VolumeRecord {
-    return this.do({
-      type: 'handOver',
-      id: volume,
-      epoch: this.volume(volume).epoch,
-      to,
-      toLivenessEpoch: this.lifeOf(to),
-    });
-  }
-
-  release(volume: VolumeId): VolumeRecord {
-    return this.do({ type: 'release', id: volume, epoch: this.volume(volume).epoch });
-  }
-
-  reserve(volume: VolumeId): Generation {
-    return this.do({ type: 'reserveGeneration', id: volume, epoch: this.volume(volume).epoch });
-  }
-
-  snapshot(volume: VolumeId, name: string): VolumeRecord {
-    const held = { id: volume, epoch: this.volume(volume).epoch };
-    return this.do({ type: 'snapshot', ...held, generation: this.reserve(volume), name, root: null, createdAt: NOON });
-  }
-
-  resize(volume: VolumeId, sizeBytes: number, shrink = false): VolumeRecord {
-    return this.do({ type: 'resize', id: volume, epoch: this.volume(volume).epoch, sizeBytes, shrink });
-  }
-
-  volume(volume: VolumeId): VolumeRecord {
-    const record = this.registry.byId(volume);
-    if (record === null) throw new Error(`no volume ${volume}`);
-    return record;
-  }
-
-  lifeOf(node: string): LivenessEpoch {
-    return this.registry.node(node)?.livenessEpoch ?? life(0);
-  }
-
-  /** Returns a new registry loaded from this one's stored entries. */
-  reload(): Registry {
-    const registry = new Registry();
-    registry.load(Array.from(this.stored, ([key, value]) => ({ key, value })).reverse());
-    return registry;
+    expectRefusal(this, command, code, message);
   }
 }
 
-export function creation(name: string, fields: Partial<CommandOf<'create'>> = {}): CommandOf<'create'> {
-  return {
-    type: 'create',
-    name,
-    sizeBytes: GIB,
-    blockSizeBytes: 4 * MIB,
-    labels: {},
-    importer: null,
-    createdAt: NOON,
-    ...fields,
-  };
+/** Applies a command that must fail with this code and change nothing. */
+export function expectRefusal(driver: RegistryDriver, command: Command, code: ErrorCode, message?: RegExp): void {
+  const before = snapshotOf(driver.registry);
+  const result = driver.apply(command);
+  if (!('error' in result)) throw new Error(`${command.type} was not refused`);
+  expect(result.error).toMatchObject({ code, message: expect.stringMatching(message ?? /./) });
+  expect(snapshotOf(driver.registry)).toEqual(before);
 }
 
 type ScheduleDefinition = CommandOf<'createSchedule'>['schedule'];

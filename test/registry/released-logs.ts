@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { run } from '../../chaos/process/programs.ts';
+import { type EarlierLevel, earlierVersion } from '../../chaos/process/released.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import { type Command, levelOf } from '../../src/registry/commands.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import { applyLogs } from '../support/apply-logs.ts';
-import { type EarlierLevel, earlierVersion } from '../support/released.ts';
 import { anyCommand, commandFor, type Intent, intents } from './arbitrary.ts';
 
 const LOGS = 200;

@@ -1,6 +1,6 @@
 /** The registry against that of the previous version. `test/e2e/upgrades` has the versions before it. */
 import { it } from 'vitest';
-import { PREVIOUS_LEVEL } from '../support/released.ts';
+import { PREVIOUS_LEVEL } from '../../chaos/process/released.ts';
 import { expectEqualRegistries } from './released-logs.ts';
 
 // Every cluster begins at level 1, and the previous upgrade may be unfinished.

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { describe } from 'vitest';
+import { S3_APPLICATIONS } from '../../chaos/process/postgres.ts';
 import { GUEST_PACKAGES } from '../../chaos/process/qemu/linux.ts';
 
 /** The command that installs all of them. */
@@ -10,7 +11,6 @@ const INSTALL_COMMAND = 'npm run setup:host';
 
 /** Programs from conda-forge. */
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
-export const S3_APPLICATIONS = '/var/cache/archipelago-hosts/s3-applications';
 /** Only the long tier needs these, so the command installs them with `--long`. */
 export const LONG_TOOLS = [
   'host-variants',

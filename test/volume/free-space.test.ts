@@ -1,5 +1,6 @@
 /** Changes on a full store that rejects them atomically. */
 import { expect, test } from 'vitest';
+import { share } from '../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { SimDisk } from '../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../chaos/sim/volume/store.ts';
@@ -8,7 +9,6 @@ import { type MapChange, OpenMap, PageCache } from '../../src/mapper/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { ServedVolume } from '../../src/volume/serving/served-volume.ts';
-import { share } from './serving/copy-on-write-support.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 const SECTOR = 512;

@@ -1,5 +1,6 @@
 /** The readers of stored maps distinguish the index of a block from that of its block object. */
 import { expect, it } from 'vitest';
+import { GcFixture } from '../../chaos/fixtures/gc.ts';
 import type { Epoch, Generation, VolumeId } from '../../src/base/index.ts';
 import { openMemoryStore } from '../../src/blocker/index.ts';
 import { BlockMap } from '../../src/mapper/core/block-map.ts';
@@ -8,7 +9,6 @@ import { blocksOf } from '../../src/recovery/log-inspection.ts';
 import { checkMap } from '../../src/volume/inspection/check.ts';
 import { Segment, volume } from '../mapper/core/segments.ts';
 import { aged, agedEntry, placedPartial } from '../mapper/core/support.ts';
-import { GcFixture } from '../mapper/gc/fixture.ts';
 
 const generation = 1 as Generation;
 

@@ -1,6 +1,6 @@
 /** A Swift API client that sends concurrent requests over keep-alive connections. */
 import { Agent, request } from 'node:http';
-import { sleep } from '../processes.ts';
+import { sleep } from '../../../chaos/process/wait.ts';
 
 export interface Answer {
   readonly status: number;

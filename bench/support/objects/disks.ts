@@ -6,10 +6,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import type { Cluster } from '../../../chaos/process/cluster.ts';
 import type { BenchResult } from '../../main.ts';
 import { figure, middlePair, note, type Pair } from '../figures.ts';
 import { runFio } from '../fio.ts';
-import type { BenchCluster } from '../processes.ts';
 import { type Door, USER } from './peers.ts';
 
 const SIZE = '256M';
@@ -18,14 +18,14 @@ const LOADS = { reads: '--rw=randread', writes: '--rw=randwrite' } as const;
 
 /** The first node of `cluster` serves `own`. `other` belongs to another cluster. */
 export async function disks(
-  cluster: BenchCluster,
+  cluster: Cluster,
   own: Door,
   other: Door,
   seconds: number,
   turns: number,
 ): Promise<BenchResult[]> {
-  await cluster.cli(0, 'volume', 'create', 'guest', '--size', SIZE);
-  const engine = ['--ioengine=nbd', `--uri=${cluster.uri(0, 'guest')}`, `--size=${SIZE}`];
+  await cluster.jsonVia('n1', 'volume', 'create', 'guest', '--size', SIZE);
+  const engine = ['--ioengine=nbd', `--uri=${cluster.uri('guest', 'n1')}`, `--size=${SIZE}`];
   const fio = (...load: string[]) => runFio(new AbortController().signal, [{ name: 'guest', engine }], load);
   await fio('--rw=write', '--bs=1m', '--iodepth=8');
   const p99 = async (kind: keyof typeof LOADS) => {

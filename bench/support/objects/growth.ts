@@ -4,6 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Cluster } from '../../../chaos/process/cluster.ts';
+import { sleep } from '../../../chaos/process/wait.ts';
 import { crc32, forEachBounded } from '../../../src/base/index.ts';
 import { IndexClient } from '../../../src/cluster/index-client.ts';
 import { FILES_SOCKET } from '../../../src/cluster/objects-methods.ts';
@@ -15,7 +17,6 @@ import { INDEX_PID_FILE } from '../../../src/daemon/start-checks.ts';
 import type { BenchResult } from '../../main.ts';
 import { cpuSeconds } from '../cpu.ts';
 import { type Bar, figure, percentile } from '../figures.ts';
-import { type BenchCluster, sleep } from '../processes.ts';
 import { ObjectClient } from './client.ts';
 
 const SIZES = [10_000, 100_000, 1_000_000];
@@ -43,7 +44,7 @@ interface Costs {
 }
 
 export interface GrowthOptions {
-  readonly cluster: BenchCluster;
+  readonly cluster: Cluster;
   readonly account: string;
   readonly user: string;
   readonly key: string;

@@ -5,10 +5,10 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { AtEnd } from '../../../chaos/process/ending.ts';
 import type { S3Access } from '../../../chaos/process/minio.ts';
+import { run } from '../../../chaos/process/programs.ts';
 import { retryUntil } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
-import { run } from '../processes.ts';
 import { REGION } from './s3-client.ts';
 
 export interface S3Server extends S3Access {

@@ -6,7 +6,8 @@ import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import protobuf from 'protobufjs';
-import { sleep, stopServer } from '../processes.ts';
+import { sleep } from '../../../chaos/process/wait.ts';
+import { stopServer } from '../processes.ts';
 
 const MEMBERS = ['e1', 'e2', 'e3'];
 

@@ -4,9 +4,9 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
+import { sleep } from '../../../chaos/process/wait.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
 import { groupMembers, readPidFile } from '../../../src/daemon/processes.ts';
-import { sleep } from '../processes.ts';
 import type { Site } from './site.ts';
 
 const SAMPLE_MS = 200;

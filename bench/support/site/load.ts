@@ -1,8 +1,8 @@
 /** Writes, uploads, deletions and garbage collection during a backup, and what its restore must show of them. */
 import assert from 'node:assert/strict';
+import { sleep } from '../../../chaos/process/wait.ts';
 import { collect } from '../collection.ts';
 import { withNbd } from '../nbd.ts';
-import { sleep } from '../processes.ts';
 import { BULK_PREFIX, bodyOf } from './populate.ts';
 import { range, type Site, type Tenant } from './site.ts';
 

@@ -19,7 +19,7 @@ import { ArchipelagoError, collect, EMPTY, SECTOR_BYTES } from '../../../src/bas
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { accountEntry, accountOf, containerEntry, containerOf } from '../../../src/objects/codec.ts';
 import { objectEntry, objectOf } from '../../../src/objects/object-codec.ts';
-import { MemoryFiles } from '../../../test/backup/memory-target.ts';
+import { MemoryFiles } from '../../fixtures/memory-target.ts';
 import type { Mutator } from '../mutator.ts';
 import { mustSucceed } from '../oracle.ts';
 import { CATALOG, HEADER, ID, RUN_SUMMARY, sampleRows } from './backup-samples.ts';

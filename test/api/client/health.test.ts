@@ -1,9 +1,9 @@
 /** The assessment of a node that sends none. */
 import { expect, it } from 'vitest';
+import { clusterOf, HEALTHY } from '../../../chaos/fixtures/health-facts.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { healthOf } from '../../../src/api/client/health.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { clusterOf, HEALTHY } from '../../support/health-facts.ts';
 
 const failedCycle = (code: string) => ({ collectionStatus: { last: { error: { code, message: 'planted' } } } });
 

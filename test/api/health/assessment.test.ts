@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { clusterOf, HEALTHY, PROBES } from '../../../chaos/fixtures/health-facts.ts';
 import type { ClusterView, NodeView, ScheduleView, WorkerStatus } from '../../../src/api/admin.ts';
 import { assessHealth } from '../../../src/api/health/assessment.ts';
 import { HEALTH_CODES } from '../../../src/api/health/codes.ts';
 import type { HealthFacts } from '../../../src/api/health/facts.ts';
 import type { NodeProbes } from '../../../src/api/probes.ts';
-import { clusterOf, HEALTHY, PROBES } from '../../support/health-facts.ts';
 
 const day = (days: number) => new Date(HEALTHY.nowMs + days * 86_400_000).toISOString();
 const ERROR = { code: 'io-error', message: 'the disk has failed', hint: null } as const;

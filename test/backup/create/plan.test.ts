@@ -1,12 +1,12 @@
 /** Which base a backup trusts, and which chunks it reads. Offsets and sizes are in MiB, the size of a chunk here. */
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { AdminClient } from '../../../src/api/client/client.ts';
 import { planBackup } from '../../../src/backup/create/plan.ts';
 import { encodeManifest, type Header, MAX_CHUNKS } from '../../../src/backup/manifest.ts';
 import { sha256 } from '../../../src/backup/target/format.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { sessionOf } from '../fake-node.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { contextOf, sourceOf } from '../support.ts';
 
 const MIB = 1024 ** 2;

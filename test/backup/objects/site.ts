@@ -2,6 +2,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { AdminClient } from '../../../src/api/client/client.ts';
 import { backupObjects } from '../../../src/backup/objects/backup.ts';
 import { TRANSFER_PROTOCOL } from '../../../src/backup/objects/protocol.ts';
@@ -26,7 +27,6 @@ import { KINDS } from '../../../src/objects/repair/records.ts';
 import { Channel, memoryPorts } from '../../../src/rpc/index.ts';
 import { backupServer, restoreServer } from '../../../src/services/backups/object-server.ts';
 import { DamagedIndex } from '../../objects/repair/damaged-index.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { contextOf } from '../support.ts';
 
 export const MIB = 1 << 20;

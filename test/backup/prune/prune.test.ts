@@ -1,6 +1,7 @@
 /** Each step of the prune protocol. `interleavings.system.test.ts` tries every pair of pauses. */
 
 import { expect, it } from 'vitest';
+import { MemoryFiles, SteppedProcess } from '../../../chaos/fixtures/memory-target.ts';
 import { chunkKey, writeChunk } from '../../../src/backup/chunks/chunks.ts';
 import { readUnusable } from '../../../src/backup/chunks/completeness.ts';
 import { writeDeletionList } from '../../../src/backup/chunks/deletion-lists.ts';
@@ -11,7 +12,6 @@ import { withRestoreLease } from '../../../src/backup/restore-leases.ts';
 import { listNames, randomId, sha256 } from '../../../src/backup/target/format.ts';
 import type { Target } from '../../../src/backup/target/target.ts';
 import { ArchipelagoError, collect } from '../../../src/base/index.ts';
-import { MemoryFiles, SteppedProcess } from '../memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from '../support.ts';
 
 const IMAGE = Buffer.alloc(512, 7);

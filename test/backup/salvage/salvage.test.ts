@@ -1,5 +1,6 @@
 /** Damaged manifests: what `--i-accept-loss` recovers, and that nothing else accepts them. */
 import { describe, expect, it } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { BackupWriter } from '../../../src/backup/create/writer.ts';
 import { MasterKey } from '../../../src/backup/crypto/master-key.ts';
 import { readManifest } from '../../../src/backup/manifest.ts';
@@ -13,7 +14,6 @@ import { openTarget } from '../../../src/backup/target/target.ts';
 import { writeTargetFile } from '../../../src/backup/target/target-file.ts';
 import { verifyBackups } from '../../../src/backup/verify/verify.ts';
 import { BLOCK_BYTES, startNode } from '../fake-node.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { contextOf, imageOf, sourceOf } from '../support.ts';
 
 const ACCEPT = { acceptLoss: true };

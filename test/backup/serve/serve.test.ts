@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { BackupDisk } from '../../../src/backup/serve/backup-disk.ts';
@@ -14,7 +15,6 @@ import { serveDisk } from '../../../src/gateway/nbd/disk-server.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { unixNbdUri } from '../../../src/nbd/uri.ts';
 import { waitFor } from '../../support/wait.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { backUp, contextOf, imageOf, sourceOf, temporaryDirectory } from '../support.ts';
 
 const CHUNK = 64 * 1024;

@@ -1,11 +1,11 @@
 /** The removal of runs and of their parts. */
 import { expect, it } from 'vitest';
+import { MemoryFiles, SteppedProcess } from '../../../chaos/fixtures/memory-target.ts';
 import { listHeaders } from '../../../src/backup/history/list.ts';
 import { withRestoreLease } from '../../../src/backup/restore-leases.ts';
 import { partsOf } from '../../../src/backup/site/catalog.ts';
 import { announceRun } from '../../../src/backup/site/inheritance.ts';
 import { expiredCatalogs, removeWithParts } from '../../../src/backup/site/retention.ts';
-import { MemoryFiles, SteppedProcess } from '../memory-target.ts';
 import { contextOf } from '../support.ts';
 import { at, catalogOf, fieldsOf, idOf, siteTarget } from './support.ts';
 

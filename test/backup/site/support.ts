@@ -1,11 +1,12 @@
 /** Runs in a target in memory, without a cluster. Times are hours of one day. */
+
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { SiteRestoreRequest } from '../../../src/api/backups/site.ts';
 import type { VolumeDescription } from '../../../src/api/volumes/descriptions.ts';
 import type { Header } from '../../../src/backup/manifest.ts';
 import { type Catalog, writeCatalog } from '../../../src/backup/site/catalog.ts';
 import { contentsOf } from '../../../src/backup/site/contents.ts';
 import { chooseSource } from '../../../src/backup/site/source.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { backUp, contextOf, imageOf, sourceOf } from '../support.ts';
 
 export const at = (hour: number) => new Date(Date.UTC(2026, 0, 31) + hour * 3_600_000).toISOString();

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { expect, it } from 'vitest';
+import { MemoryFiles, SteppedProcess } from '../../../chaos/fixtures/memory-target.ts';
 import { createTargetFile, TARGET_FILE } from '../../../src/backup/target/target-file.ts';
-import { MemoryFiles, SteppedProcess } from '../memory-target.ts';
 
 it('never changes the target file, however the requests of its creators interleave', async () => {
   for (let seed = 0; seed < 200; seed++) {

@@ -4,12 +4,12 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { inspect } from 'node:util';
 import { S3 } from '@aws-sdk/client-s3';
 import { beforeEach, expect, it } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { chunkKey, readChunk, writeChunk } from '../../../src/backup/chunks/chunks.ts';
 import { withRestoreLease } from '../../../src/backup/restore-leases.ts';
 import { listNames } from '../../../src/backup/target/format.ts';
 import { openTarget, plainTarget } from '../../../src/backup/target/target.ts';
 import { forwardTo, type Transport } from '../../../src/backup/target/transport.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { against, skippingClock, useEnvironment } from '../s3-server.ts';
 import { contextOf } from '../support.ts';
 

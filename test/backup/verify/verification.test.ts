@@ -1,6 +1,7 @@
 /** How backups and verifications find truncated, damaged and lost chunk files. */
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it, vi } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { chunkKey, compressChunk } from '../../../src/backup/chunks/chunks.ts';
 import { readManifest } from '../../../src/backup/manifest.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
@@ -8,7 +9,6 @@ import { listNames, sha256 } from '../../../src/backup/target/format.ts';
 import type { Target } from '../../../src/backup/target/target.ts';
 import { verifyBackups } from '../../../src/backup/verify/verify.ts';
 import { ArchipelagoError, type ErrorCode } from '../../../src/base/index.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { backUp, contextOf, imageOf, restoresAs } from '../support.ts';
 
 const NO_SHARE = { from: 0, to: 0 };

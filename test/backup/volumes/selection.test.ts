@@ -1,10 +1,10 @@
 /** `latest:VOLUME` and groups, in a target that several clusters and tenants share. */
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { AdminClient } from '../../../src/api/client/client.ts';
 import { encodeManifest, type Header, readHeader } from '../../../src/backup/manifest.ts';
 import { describeBackup } from '../../../src/backup/volumes/items.ts';
 import { selectBackup, selectGroup } from '../../../src/backup/volumes/selection.ts';
-import { MemoryFiles } from '../memory-target.ts';
 import { contextOf, imageOf, sourceOf } from '../support.ts';
 
 const HEADER = { ...sourceOf(imageOf(1)).header, dataBytes: 0 };

@@ -2,13 +2,13 @@
 import { rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { createSiteBackup } from '../../../src/backup/site/create.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';
 import { temporaryDirectory } from '../../backup/support.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../support/released.ts';
 import { backupsAt } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';

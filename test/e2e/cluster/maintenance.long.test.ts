@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../support/released.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { startCluster } from '../support/cluster.ts';
 import { eventually } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';

@@ -6,9 +6,9 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from '
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import type { ClusterStatus } from '../../../chaos/process/cluster.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
-import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { buildPackage, NEXT_VERSION, PACKAGE_TOOLS } from '../support/debian-package.ts';

@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
+import { launchChromium, runDashboard } from '../../../chaos/process/dashboard.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -16,7 +17,6 @@ import { expectAccessible, openDashboard, openPage } from '../support/browser.ts
 import { temporaryDirectory } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { launchChromium, runDashboard } from '../support/dashboard.ts';
 import { objectAccount } from '../support/object-account.ts';
 import { atTestEnd, run, runToEnd } from '../support/processes.ts';
 

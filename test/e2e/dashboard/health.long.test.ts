@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../support/released.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';
 import { temporaryDirectory } from '../support/clients.ts';

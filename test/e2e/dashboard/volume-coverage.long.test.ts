@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { forEachBounded } from '../../../src/base/index.ts';
-import { earlierVersion } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';
 import { temporaryDirectory } from '../support/clients.ts';

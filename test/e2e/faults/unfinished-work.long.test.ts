@@ -3,7 +3,7 @@ import { globSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../support/released.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';

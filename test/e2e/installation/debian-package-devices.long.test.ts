@@ -3,7 +3,7 @@
  */
 import { copyFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { blocksOf } from '../../support/manual.ts';
+import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { buildPackage, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import { HOST_TOOLS, Hosts } from '../support/hosts.ts';

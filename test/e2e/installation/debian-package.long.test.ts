@@ -3,6 +3,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { checkInstalledDashboard } from '../../../chaos/process/dashboard.ts';
 import { leavesOf, usageOf } from '../../../scripts/package/command-tree.ts';
 import { lockedDependencies } from '../../../scripts/package/dependencies.ts';
 import { loadReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
@@ -10,7 +11,6 @@ import { makeProgram } from '../../../src/gateway/cli/program.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
 import { startCluster } from '../support/cluster.ts';
-import { checkInstalledDashboard } from '../support/dashboard.ts';
 import { buildPackage, PACKAGE_SCRIPT, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import { atTestEnd, run, runToEnd } from '../support/processes.ts';
 

@@ -4,10 +4,10 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { checkInstalledDashboard } from '../../../chaos/process/dashboard.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
-import { checkInstalledDashboard } from '../support/dashboard.ts';
 import { writeHereReadThere } from '../support/main-job.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 

@@ -3,9 +3,9 @@ import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
+import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { oneWriteBootSector, sectorOf } from '../../../chaos/process/qemu/guest.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
-import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';

@@ -2,8 +2,8 @@
 import { cpSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
+import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
-import { blocksOf } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
 import { daemonTest } from '../support/daemon-test.ts';

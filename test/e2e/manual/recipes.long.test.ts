@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import {
   bootSector,
   problemsOfDisk,
@@ -11,7 +12,6 @@ import {
 } from '../../../chaos/process/qemu/guest.ts';
 import { Machine } from '../../../chaos/process/qemu/machine.ts';
 import { filesBelow } from '../../../chaos/process/store-files.ts';
-import { blocksOf, readPage } from '../../support/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 import { pipeline, qemuIo, temporaryDirectory } from '../support/clients.ts';

@@ -13,9 +13,9 @@ import {
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { pattern } from '../../contract/store-support.ts';
-import { earlierVersion } from '../../support/released.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';
 import { requireTools } from '../../support/tools.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';

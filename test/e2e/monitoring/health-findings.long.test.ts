@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { type FileService, serveObjects } from '../../../chaos/process/file-service.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { AdminClient } from '../../../src/api/client/client.ts';
 import { HEALTH_CODES } from '../../../src/api/health/codes.ts';
 import type { HealthView } from '../../../src/api/health/health.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { cli } from '../../gateway/cli/run.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.ts';
-import { earlierVersion } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts';

@@ -2,6 +2,7 @@
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { configureTls } from '../../../chaos/process/nbd-tls.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { attachText } from '../../../src/gateway/nbd/attaching.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
@@ -10,7 +11,6 @@ import { requireTools } from '../../support/tools.ts';
 import { compare, nbdsh, qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { configureTls } from '../support/nbd-tls.ts';
 import { run, runBeside, runToEnd } from '../support/processes.ts';
 import { eventually } from '../support/wait.ts';
 

@@ -2,15 +2,15 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { configureTls } from '../../../chaos/process/nbd-tls.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { attachText } from '../../../src/gateway/nbd/attaching.ts';
-import { earlierVersion } from '../../support/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { configureTls } from '../support/nbd-tls.ts';
 import { LAUNCHER, runBeside, runToEnd } from '../support/processes.ts';
 import { attach, button, card, field, sees } from '../support/volume-pages.ts';
 import { eventually } from '../support/wait.ts';

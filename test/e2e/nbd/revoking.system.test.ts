@@ -1,12 +1,12 @@
 /** TLS clients lose their access at n1, whose control process is paused while its data process keeps serving. */
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { configureTls } from '../../../chaos/process/nbd-tls.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { configureTls } from '../support/nbd-tls.ts';
 import { eventually } from '../support/wait.ts';
 
 const client = 'host7';

@@ -2,13 +2,13 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { configureTls } from '../../../chaos/process/nbd-tls.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { attachText } from '../../../src/gateway/nbd/attaching.ts';
 import { requireTools } from '../../support/tools.ts';
 import { nbdsh, qemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { configureTls } from '../support/nbd-tls.ts';
 import { run } from '../support/processes.ts';
 import { eventually } from '../support/wait.ts';
 

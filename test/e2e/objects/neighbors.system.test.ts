@@ -1,20 +1,23 @@
 /** Expensive requests in both protocols have the right results when real daemons interleave them with another tenant's. */
 import { hash } from 'node:crypto';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ObjectClient } from '../../../bench/support/objects/client.ts';
 import { S3Client } from '../../../bench/support/objects/s3-client.ts';
-import { BenchCluster, inDirectory } from '../../../bench/support/processes.ts';
 import type { S3Access } from '../../../chaos/process/minio.ts';
 import { forEachBounded } from '../../../src/base/index.ts';
+import { type Cluster, startCluster } from '../support/cluster.ts';
 
 const EMPTY = new Uint8Array();
 const NAMES = Array.from({ length: 1100 }, (_, at) => String(at).padStart(40, '0'));
 const LISTINGS = 128;
 
-async function scenario(cluster: BenchCluster, signal: AbortSignal): Promise<void> {
+async function scenario(cluster: Cluster, signal: AbortSignal): Promise<void> {
   const connect = async (account: string) => {
-    const user = (await cluster.cli(0, 'account', 'create', account)) as { s3: S3Access; key: string; authUrl: string };
+    const user = (await cluster.jsonVia('n1', 'account', 'create', account)) as {
+      s3: S3Access;
+      key: string;
+      authUrl: string;
+    };
     const swift = new ObjectClient(LISTINGS);
     await swift.signInWhenUp(user.authUrl, `${account}:admin`, user.key);
     await swift.ask('PUT', account, EMPTY);
@@ -51,10 +54,6 @@ async function scenario(cluster: BenchCluster, signal: AbortSignal): Promise<voi
   expect(JSON.parse(body.toString())).toMatchObject({ 'Number Deleted': 501, 'Number Not Found': 600, Errors: [] });
 }
 
-test('long listings and bulk deletes are complete beside another tenant', { timeout: 180_000 }, ({ signal }) =>
-  inDirectory(async (directory) => {
-    const cluster = new BenchCluster(join(directory, 'data'));
-    await cluster.up(1);
-    await scenario(cluster, signal).finally(() => cluster.kill());
-  }),
+test('long listings and bulk deletes are complete beside another tenant', { timeout: 180_000 }, async ({ signal }) =>
+  scenario(await startCluster({ nodes: 1 }), signal),
 );

@@ -5,7 +5,7 @@
 import { copyFileSync, readFileSync } from 'node:fs';
 import type { PersistentVolumeClaim, Pod } from 'kubernetes-types/core/v1.d.ts';
 import { expect, it } from 'vitest';
-import { blocksOf } from '../../support/manual.ts';
+import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { requireTools } from '../../support/tools.ts';
 import { buildPackage, PACKAGE_TOOLS } from '../support/debian-package.ts';
 import type { Host } from '../support/host.ts';

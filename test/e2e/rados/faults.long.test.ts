@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, expect, it } from 'vitest';
 import { type CephCluster, ceph, createPool } from '../../../chaos/ceph/cluster.ts';
 import { setFull } from '../../../chaos/ceph/full.ts';
+import { newPlace, openAt } from '../../../chaos/ceph/stores.ts';
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import {
   done,
@@ -25,7 +26,6 @@ import { nbdsh, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, type ClusterStatus, startCluster, type VolumeInfo } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { atTestEnd, run } from '../support/processes.ts';
-import { newPlace, openAt } from '../support/rados.ts';
 import { eventually, sleep } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
 

@@ -5,6 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect } from 'vitest';
+import { newPlace, openAt, type Place } from '../../../chaos/ceph/stores.ts';
 import { done, epochOf, expectBytes, owner, pattern, readOf, volumeId } from '../../contract/store-support.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -12,7 +13,6 @@ import { CEPH_TOOLS, sharedCeph, whileStopped } from '../support/ceph.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { atTestEnd } from '../support/processes.ts';
-import { newPlace, openAt, type Place } from '../support/rados.ts';
 import {
   FIRST,
   GENERATION,

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { beforeAll, expect, it } from 'vitest';
 import { type CephCluster, ceph, createPool, startManager } from '../../../chaos/ceph/cluster.ts';
 import { setFull } from '../../../chaos/ceph/full.ts';
+import { newPlace, openAt } from '../../../chaos/ceph/stores.ts';
 import { type ClusterStatus, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import {
@@ -25,7 +26,6 @@ import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { objectAccount } from '../support/object-account.ts';
 import { atTestEnd } from '../support/processes.ts';
-import { newPlace, openAt } from '../support/rados.ts';
 import { eventually } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
 

@@ -1,8 +1,8 @@
 /** A log without a recorded end is lost on a real Ceph, where a takeover leaves an empty header in its place. */
 import { expect, it, onTestFinished } from 'vitest';
 import { SweptRados } from '../../../chaos/damage/rados-store.ts';
+import { GcFixture } from '../../../chaos/fixtures/gc.ts';
 import { listAllLogs, listLogs } from '../../../src/recovery/log-inspection.ts';
-import { GcFixture } from '../../mapper/gc/fixture.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 

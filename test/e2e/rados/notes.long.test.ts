@@ -1,12 +1,12 @@
 /** Node status records on a full Ceph cluster. */
 import { it } from 'vitest';
 import { setFull } from '../../../chaos/ceph/full.ts';
+import { newPlace, openAt } from '../../../chaos/ceph/stores.ts';
 import { STATUS_RECORD_BYTES } from '../../../src/blocker/index.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern } from '../../contract/store-support.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 import { atTestEnd } from '../support/processes.ts';
-import { newPlace, openAt } from '../support/rados.ts';
 
 requireTools(CEPH_TOOLS)('a full Ceph cluster', () => {
   it("accepts node status records, including a node's first", async () => {

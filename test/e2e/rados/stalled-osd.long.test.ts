@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, it } from 'vitest';
 import { type CephCluster, ceph, createPool } from '../../../chaos/ceph/cluster.ts';
+import { newPlace, openAt, type Place } from '../../../chaos/ceph/stores.ts';
 import { silentLog, withTimeout } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { RadosClient } from '../../../src/blocker/rados/client.ts';
@@ -13,7 +14,6 @@ import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from '../support/ceph.ts';
 import { startCluster } from '../support/cluster.ts';
 import { atTestEnd, run } from '../support/processes.ts';
-import { newPlace, openAt, type Place } from '../support/rados.ts';
 
 const MIB = 1 << 20;
 const BLOCK_BYTES = 4 * MIB;

@@ -1,6 +1,8 @@
 /** The driver `rados` against a real Ceph. */
 import { beforeAll, expect, it, vi } from 'vitest';
 import { type CephCluster, createErasureCodedPool } from '../../../chaos/ceph/cluster.ts';
+import { newPlace, openAt } from '../../../chaos/ceph/stores.ts';
+import { BLOCK, openMap, serve } from '../../../chaos/fixtures/served-volume.ts';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { type PoolReport, RadosInspector } from '../../../src/blocker/index.ts';
 import { type NativeBinding, WRITE_FULL, ZERO } from '../../../src/blocker/rados/binding.ts';
@@ -19,10 +21,8 @@ import {
   volumeId,
 } from '../../contract/store-support.ts';
 import { requireTools } from '../../support/tools.ts';
-import { BLOCK, openMap, serve } from '../../volume/serving/copy-on-write-support.ts';
 import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from '../support/ceph.ts';
 import { atTestEnd, run } from '../support/processes.ts';
-import { newPlace, openAt } from '../support/rados.ts';
 
 requireTools(CEPH_TOOLS)('the rados store', () => {
   let ceph: CephCluster;

@@ -2,9 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
+import { S3_APPLICATIONS } from '../../../chaos/process/postgres.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
 import { selfSignedCertificate } from '../../sockets/certificate.ts';
-import { requireTools, S3_APPLICATIONS } from '../../support/tools.ts';
+import { requireTools } from '../../support/tools.ts';
 import { shareCluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { AWKWARD_NAMES, describeTree, writeTree } from '../support/file-tree.ts';

@@ -11,6 +11,7 @@ import {
   startManager,
   stopCeph,
 } from '../../../chaos/ceph/cluster.ts';
+import { newPlace, openAt } from '../../../chaos/ceph/stores.ts';
 import { type Cluster, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { silentLog } from '../../../src/base/index.ts';
 import { RadosClient } from '../../../src/blocker/rados/client.ts';
@@ -23,7 +24,6 @@ import { requireTools } from '../../support/tools.ts';
 import { buildBinding, CEPH_TOOLS, whileStopped } from '../support/ceph.ts';
 import { objectAccount } from '../support/object-account.ts';
 import { atTestEnd, run } from '../support/processes.ts';
-import { newPlace, openAt } from '../support/rados.ts';
 import { eventually } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
 

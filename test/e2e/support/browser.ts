@@ -12,9 +12,9 @@
 import axe from 'axe-core';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
+import { type DashboardOptions, launchChromium, runDashboard } from '../../../chaos/process/dashboard.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
 import type { Cluster } from './cluster.ts';
-import { type DashboardOptions, launchChromium, runDashboard } from './dashboard.ts';
 import { atTestEnd } from './processes.ts';
 
 /** These allow for a busy machine. */

@@ -7,11 +7,11 @@
  *     await cluster.up();
  */
 import { afterAll, afterEach, beforeAll, onTestFinished } from 'vitest';
+import { newPlace } from '../../../chaos/ceph/stores.ts';
 import { type Cluster, type PrepareDirectory, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
 import { sharedCeph } from './ceph.ts';
 import { atTestEnd } from './processes.ts';
-import { newPlace } from './rados.ts';
 
 export type { CliResult, Cluster, ClusterStatus, VolumeInfo } from '../../../chaos/process/cluster.ts';
 

@@ -1,5 +1,5 @@
 /** Extracts the commands of the operator's pages in docs/, and runs them as a reader would type them. */
-import { parseBlocks, readPage } from '../../support/manual.ts';
+import { parseBlocks, readPage } from '../../../chaos/fixtures/manual.ts';
 import type { Host } from './host.ts';
 
 const PAGES = [

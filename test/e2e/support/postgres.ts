@@ -2,7 +2,7 @@
 import { appendFileSync, chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { S3_APPLICATIONS } from '../../support/tools.ts';
+import { S3_APPLICATIONS } from '../../../chaos/process/postgres.ts';
 import { atTestEnd, run, runToEnd } from './processes.ts';
 
 /** PostgreSQL refuses to run as root. */

@@ -3,10 +3,10 @@
  * notifies its parent. On a message from the parent, it submits every kind of change and reports the results.
  */
 import { setImmediate as turn } from 'node:timers/promises';
+import { openAt, type Place } from '../../../chaos/ceph/stores.ts';
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import type { VolumeStore } from '../../../src/blocker/index.ts';
 import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
-import { openAt, type Place } from './rados.ts';
 
 export const GENERATION = generationOf(7);
 /** The objects exceed the socket buffers, so most of the writes are still in this process when it is paused. */

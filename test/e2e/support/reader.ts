@@ -7,8 +7,8 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect } from 'vitest';
+import { parseBlocks, readPage } from '../../../chaos/fixtures/manual.ts';
 import { CLAIMS, claimOf } from '../../docs/claims.ts';
-import { parseBlocks, readPage } from '../../support/manual.ts';
 import type { Cluster } from './cluster.ts';
 import { atTestEnd, LAUNCHER } from './processes.ts';
 

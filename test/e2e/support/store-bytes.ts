@@ -1,11 +1,11 @@
 /** A cluster of three nodes, and the space that its store uses. */
 import { join } from 'node:path';
+import { newPlace } from '../../../chaos/ceph/stores.ts';
 import { type Cluster, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { allocatedBytes } from '../../../chaos/process/store-files.ts';
 import { RESERVE } from '../../../src/blocker/file/layout.ts';
 import { sharedCeph } from './ceph.ts';
 import { atTestEnd, run } from './processes.ts';
-import { newPlace } from './rados.ts';
 
 /** Prints the total size of the objects in a namespace. */
 export const RADOS_BYTES = `

@@ -1,11 +1,11 @@
 /** Nodes of this version and of the previous release share the runs of one schedule. */
 import { basename, join } from 'node:path';
 import { expect } from 'vitest';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
 import { listHeaders } from '../../../src/backup/history/list.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../support/released.ts';
 import { backupsAt } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';

@@ -2,8 +2,8 @@
 import { globSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../support/released.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
 import { LAUNCHER, run } from '../support/processes.ts';

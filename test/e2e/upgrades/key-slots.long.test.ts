@@ -2,7 +2,7 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { earlierVersion } from '../../support/released.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
 import { newTarget, startSite } from '../support/site.ts';
 

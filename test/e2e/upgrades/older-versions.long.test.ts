@@ -5,9 +5,9 @@
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { expectEqualRegistries } from '../../registry/released-logs.ts';
-import { earlierVersion } from '../../support/released.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { expectUpgradeAndRollback } from '../support/mixed-versions.ts';

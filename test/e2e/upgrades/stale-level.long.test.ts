@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../support/released.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { eventually } from '../support/wait.ts';

@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { assessed } from '../../../chaos/fixtures/health-facts.ts';
 import { ArchipelagoError, ERROR_CODES } from '../../../src/base/index.ts';
-import { assessed } from '../../support/health-facts.ts';
 import { type Served, serve } from '../admin/serve.ts';
 import { cli, type RunOptions } from './run.ts';
 

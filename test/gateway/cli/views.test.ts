@@ -1,8 +1,8 @@
 /** Human-readable tables and key-value lists. */
 import { expect, it } from 'vitest';
+import { assessed } from '../../../chaos/fixtures/health-facts.ts';
 import type { NodeView, VolumeView } from '../../../src/api/admin.ts';
 import { clusterReport, volumeSheet, volumeTable } from '../../../src/gateway/cli/views.ts';
-import { assessed } from '../../support/health-facts.ts';
 
 const MIB = 1 << 20;
 

@@ -6,9 +6,9 @@ import type { Deployment } from 'kubernetes-types/apps/v1.d.ts';
 import type { CSIDriver } from 'kubernetes-types/storage/v1.d.ts';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { LAUNCHER, runToEnd } from '../../../chaos/process/programs.ts';
 import { DRIVER_NAME } from '../../../src/integrations/csi/identity.ts';
-import { blocksOf } from '../../support/manual.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const DIRECTORY = join(ROOT, 'kubernetes');

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { beforeAll, expect, it } from 'vitest';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import type { EntryChange } from '../../../src/mapper/core/types.ts';
-import { earlierVersion } from '../../support/released.ts';
 import { SEED } from '../../support/seed.ts';
 import { Segment, volume } from './segments.ts';
 import { aged, generation } from './support.ts';

@@ -1,10 +1,10 @@
 /** What a GC cycle removes and what it keeps: each rule, with the sequence of events that requires it. */
 
 import { describe, expect, it } from 'vitest';
+import { GcFixture } from '../../../chaos/fixtures/gc.ts';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import { ID_SET_MIN_BYTES } from '../../../src/mapper/core/id-set.ts';
 import { aged, partial, placedPartial } from '../core/support.ts';
-import { GcFixture } from './fixture.ts';
 
 /**
  * Creates volume `disk` with blocks 1, 2 and 3 in generation 1 and its snapshot `base`, then rewrites block 2 in

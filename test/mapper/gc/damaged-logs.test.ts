@@ -1,9 +1,9 @@
 /** Garbage collection validates a log as its next owner would, and removes nothing while one is damaged. */
 import { expect, it, vi } from 'vitest';
+import { GcFixture } from '../../../chaos/fixtures/gc.ts';
 import type { Epoch, VolumeId } from '../../../src/base/index.ts';
 import type { VolumeLog } from '../../../src/blocker/index.ts';
 import { parseSegment } from '../../../src/mapper/core/segment.ts';
-import { GcFixture } from './fixture.ts';
 
 /** An open volume with three unflushed records in its journal, and one object that is garbage. */
 async function openDisk(): Promise<{ fixture: GcFixture; disk: VolumeId }> {

@@ -1,10 +1,10 @@
 /** Scoped GC cycles over real maps. The fixture compares each deletion with a scan of all records. */
 import { expect, it } from 'vitest';
+import { ScopedFixture } from '../../../chaos/fixtures/scoped-gc.ts';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { MAX_REMOVALS } from '../../../src/registry/gc/removals.ts';
-import { NOON } from '../../registry/harness.ts';
+import { expectRefusal, NOON } from '../../registry/harness.ts';
 import { aged, partial } from '../core/support.ts';
-import { ScopedFixture } from './scoped-fixture.ts';
 
 /** Volume `base` with blocks 0 and 1 in generation 1, and its snapshot. */
 async function family(level = 4) {
@@ -159,7 +159,7 @@ it('counts a hidden snapshot, and a clone of its object, as descendants', async 
   registry.do({ type: 'dropSnapshots', id, epoch, snapshots: [hidden.id] });
   await fixture.collectRemovals();
   expect(await fixture.stored()).toEqual(['1/0', '1/1']);
-  registry.refuse({ ...clone, name: 'late' }, 'conflict');
+  expectRefusal(registry, { ...clone, name: 'late' }, 'conflict');
 });
 
 it('leaves families from before level 4 or from before a recovery to the full scan', async () => {

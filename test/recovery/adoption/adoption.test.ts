@@ -2,6 +2,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
+import { GcFixture } from '../../../chaos/fixtures/gc.ts';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { backupPartsInMemory } from '../../../src/blocker/memory-backup-parts.ts';
@@ -28,7 +29,6 @@ import {
   type VolumeRecord,
 } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
-import { GcFixture } from '../../mapper/gc/fixture.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
 import { tokenNamed } from '../../registry/tokens.ts';
 

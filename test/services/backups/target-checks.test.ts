@@ -1,7 +1,7 @@
 /** A schedule must neither fill nor prune whatever else a node finds at the location of its target. */
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { checkTarget } from '../../../src/services/backups/target-checks.ts';
-import { MemoryFiles } from '../../backup/memory-target.ts';
 
 it('accepts only the target with which the schedule was created', async () => {
   const [own, other] = [new MemoryFiles().connect(), new MemoryFiles().connect()];

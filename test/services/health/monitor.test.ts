@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { clusterOf, HEALTHY } from '../../../chaos/fixtures/health-facts.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { HealthView } from '../../../src/api/admin.ts';
 import { ArchipelagoError, nextTurn, pause } from '../../../src/base/index.ts';
@@ -8,7 +9,6 @@ import { healthHandlers } from '../../../src/services/health/handlers.ts';
 import { HealthMonitor } from '../../../src/services/health/monitor.ts';
 import { healthMetrics } from '../../../src/services/metrics/health.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
-import { clusterOf, HEALTHY } from '../../support/health-facts.ts';
 
 const codesOf = ({ findings }: HealthView) => findings.map(({ code }) => code);
 

@@ -1,5 +1,6 @@
 /** What the views and the CLI say about a node that does not respond. */
 import { expect, it } from 'vitest';
+import { assessed } from '../../../chaos/fixtures/health-facts.ts';
 import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
@@ -7,7 +8,6 @@ import { clusterReport, disconnectLine, volumeSheet, volumeTable } from '../../.
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { clusterStatus } from '../../../src/services/nodes/cluster-status.ts';
 import { ownedDisk } from '../../registry/harness.ts';
-import { assessed } from '../../support/health-facts.ts';
 
 /** Node `a` owns the volume `disk`, and runs a GC cycle. */
 function newCluster(responds: boolean) {

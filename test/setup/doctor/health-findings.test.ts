@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { assessed, clusterOf, PROBES } from '../../../chaos/fixtures/health-facts.ts';
 import type { ClusterView } from '../../../src/api/admin.ts';
 import { presentHealth, type ReportedNodes } from '../../../src/setup/doctor/health-findings.ts';
 import { remediesFor } from '../../../src/setup/doctor/remedies.ts';
-import { assessed, clusterOf, PROBES } from '../../support/health-facts.ts';
 
 const DOWN = { up: false };
 const { store } = clusterOf();

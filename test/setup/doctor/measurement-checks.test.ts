@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { clusterOf } from '../../../chaos/fixtures/health-facts.ts';
 import type { NodeDiagnostics } from '../../../src/api/diagnostics.ts';
 import {
   checkClockSkew,
@@ -7,7 +8,6 @@ import {
   checkVoterFileLimit,
 } from '../../../src/setup/doctor/measurement-checks.ts';
 import { remediesFor } from '../../../src/setup/doctor/remedies.ts';
-import { clusterOf } from '../../support/health-facts.ts';
 
 function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnostics {
   return { name, clockOffsetMs: 0, roundTripMs: 0, logSyncsMs: [], openFileLimits: [], gcIntervalMs: 1, ...fields };

@@ -1,12 +1,12 @@
 /** The owner may skip only those forwarded requests that the client has sent as discards. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Io } from '../../../chaos/fixtures/served-volume.ts';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { IO_ZERO } from '../../../src/volume/device.ts';
 import { ioCodec } from '../../../src/volume/forwarding/wire.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { attach, cluster, ownedByA } from '../ownership-support.ts';
-import { Io } from '../serving/copy-on-write-support.ts';
 
 test('a forwarded discard succeeds on a full store, and the next write of zeroes fails', async () => {
   await ownedByA();

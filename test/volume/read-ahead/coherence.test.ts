@@ -1,8 +1,8 @@
 /** Prefetched data never changes the result of a read. */
 import { expect, test } from 'vitest';
+import { BLOCK, Io, nextTurn, share } from '../../../chaos/fixtures/served-volume.ts';
 import { Prng } from '../../../src/base/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../../../src/volume/device.ts';
-import { BLOCK, Io, nextTurn, share } from '../serving/copy-on-write-support.ts';
 import { createBudget, READ, run, SIZE, StreamedVolume } from './support.ts';
 
 /** The position of the stream. Its window reaches into the second block. */

@@ -1,5 +1,6 @@
 /** A full volume with read-ahead, on a store whose reads a test can count, hold back and fail. */
 import { expect } from 'vitest';
+import { BLOCK, Io, nextTurn, openMap, serve } from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/index.ts';
@@ -7,7 +8,6 @@ import { IO_READ, IO_WRITE, type IoKind } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ReadAheadBudget } from '../../../src/volume/read-ahead/budget.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
-import { BLOCK, Io, nextTurn, openMap, serve } from '../serving/copy-on-write-support.ts';
 
 export const READ = 1024;
 export const PREFETCH = 8 * READ;

@@ -4,6 +4,17 @@
  * A sector of such a change is either old or new, and stays what the next read has returned.
  */
 import { expect, test } from 'vitest';
+import {
+  BLOCK,
+  Io,
+  nextTurn,
+  openMap,
+  SECTOR,
+  SIZE,
+  SUB_BLOCK,
+  serve,
+  share,
+} from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../../chaos/sim/volume/store.ts';
@@ -11,7 +22,6 @@ import { Prng, silentLog } from '../../../src/base/index.ts';
 import type { BlockObject, StoreWaiter } from '../../../src/blocker/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
-import { BLOCK, Io, nextTurn, openMap, SECTOR, SIZE, SUB_BLOCK, serve, share } from './copy-on-write-support.ts';
 
 const SEEDS = Number(process.env['CONCURRENT_WRITES_SEEDS'] ?? 40);
 const DEPTH = 16;

@@ -1,11 +1,21 @@
 /** The store operations and round trips of concurrent first writes to shared blocks, and their failures. */
 import { expect, test } from 'vitest';
+import {
+  BLOCK,
+  Io,
+  nextTurn,
+  openMap,
+  SECTOR,
+  SIZE,
+  SUB_BLOCK,
+  serve,
+  share,
+} from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
 import { type BlockObject, openMemoryStore, type StoreWaiter } from '../../../src/blocker/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
-import { BLOCK, Io, nextTurn, openMap, SECTOR, SIZE, SUB_BLOCK, serve, share } from './copy-on-write-support.ts';
 
 const OLD = 9;
 const FULL = new ArchipelagoError('no-space', 'the store is full');

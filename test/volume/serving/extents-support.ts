@@ -1,12 +1,12 @@
 /** A full volume after a snapshot, with its expected content and a trace of its store operations. */
 import { expect, vi } from 'vitest';
+import { Io, nextTurn, openMap, serve, share } from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Log, silentLog } from '../../../src/base/index.ts';
 import { type BlockObject, type ObjectRange, openMemoryStore, type StoreWaiter } from '../../../src/blocker/index.ts';
 import { type BlockEntry, countUnits } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
-import { Io, nextTurn, openMap, serve, share } from './copy-on-write-support.ts';
 
 /** At the default block size. */
 export const UNIT = 4096;

@@ -1,9 +1,9 @@
 /** Copy-on-write in extents: what a write costs, folds, damaged sources, and changes of the feature level. */
 import { expect, test } from 'vitest';
+import { Io } from '../../../chaos/fixtures/served-volume.ts';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { hasBitmapForm, MAX_SOURCES } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
-import { Io } from './copy-on-write-support.ts';
 import { SharedVolume, UNIT } from './extents-support.ts';
 
 const FULL = new ArchipelagoError('no-space', 'the store is full');

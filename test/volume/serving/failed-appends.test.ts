@@ -1,12 +1,12 @@
 /** Journal appends that report an error although the `file` store has their whole frame. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { BLOCK, Io, openMap, SECTOR, serve, share } from '../../../chaos/fixtures/served-volume.ts';
 import { ArchipelagoError, type Epoch, type ErrorCode } from '../../../src/base/index.ts';
 import { systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import { type BlockStore, storeCall } from '../../../src/blocker/index.ts';
 import { IO_READ, IO_WRITE } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../../blocker/support.ts';
-import { BLOCK, Io, openMap, SECTOR, serve, share } from './copy-on-write-support.ts';
 
 function run(served: ServedVolume, io: Io): Promise<Io> {
   return new Promise((resolve) => {

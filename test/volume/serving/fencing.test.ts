@@ -1,10 +1,10 @@
 /** The background scan that fences the blocks of a previous owner. */
 import { expect, test, vi } from 'vitest';
+import { Io, nextTurn, openMap, SIZE, serve } from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { silentLog } from '../../../src/base/index.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { IO_WRITE } from '../../../src/volume/device.ts';
-import { Io, nextTurn, openMap, SIZE, serve } from './copy-on-write-support.ts';
 
 test('a short stop of admission, as at each takeover, neither fails nor delays the scan', async () => {
   for (let ticks = 0; ticks < 30; ticks++) {

@@ -1,5 +1,7 @@
 /** Hot regions: what an owner marks, when they cool, and what a successor fences. */
 import { expect, test, vi } from 'vitest';
+import { HotVolume, range } from '../../../chaos/fixtures/hot-volume.ts';
+import { BLOCK, Io, nextTurn, SECTOR, share } from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Epoch, Prng } from '../../../src/base/index.ts';
 import type { StoreWaiter } from '../../../src/blocker/index.ts';
@@ -9,8 +11,6 @@ import { FencePacer } from '../../../src/volume/serving/fence-pacer.ts';
 import { LINGER_INTERVALS, MAX_LINGERING_REGIONS, REGION_BLOCKS } from '../../../src/volume/serving/hot-set.ts';
 import type { MergePolicy } from '../../../src/volume/serving/merge.ts';
 import { zeroTail } from '../../../src/volume/serving/truncation.ts';
-import { BLOCK, Io, nextTurn, SECTOR, share } from './copy-on-write-support.ts';
-import { HotVolume, range } from './hot-set-support.ts';
 
 /** One block in each of four regions. */
 const [A, B, C, D] = [3, 200, 400, 900] as const;

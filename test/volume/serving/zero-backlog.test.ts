@@ -1,9 +1,9 @@
 /** Zeroing requests that cover many blocks. */
 import { expect, it, vi } from 'vitest';
+import { BLOCK, Io, nextTurn, openMap, SECTOR, serve, share } from '../../../chaos/fixtures/served-volume.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, type VolumeIo } from '../../../src/volume/device.ts';
 import { MAX_PARTS_IN_FLIGHT, MAX_PARTS_PER_TURN } from '../../../src/volume/serving/zero-backlog.ts';
-import { BLOCK, Io, nextTurn, openMap, SECTOR, serve, share } from './copy-on-write-support.ts';
 
 const FILLED = 3 * MAX_PARTS_IN_FLIGHT;
 const BLOCKS = 10 * MAX_PARTS_PER_TURN;

@@ -1,6 +1,6 @@
 /** Faults of the members of a cluster, and of their versions. */
 import { join } from 'node:path';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../support/released.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../../../chaos/process/released.ts';
 import type { Cluster } from '../cluster.ts';
 import { LAUNCHER } from '../processes.ts';
 import { type Fault, freeze, pauseProcess, reconfigure, restart } from './fault.ts';

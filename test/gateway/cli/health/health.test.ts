@@ -1,12 +1,12 @@
 /** `health`, `status` and `node ls`, run in this process against the admin server. */
 import { Command } from 'commander';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { assessed, clusterOf } from '../../../../chaos/fixtures/health-facts.ts';
 import type { ClusterView, NodeView } from '../../../../src/api/admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/daemon/clock.ts';
 import { addHealthCommands } from '../../../../src/gateway/cli/health/health.ts';
 import { addNodeList, addStatusCommand } from '../../../../src/gateway/cli/health/status.ts';
-import { assessed, clusterOf } from '../../../support/health-facts.ts';
 import { type Served, serve } from '../../admin/serve.ts';
 
 const DOWN = { up: false };

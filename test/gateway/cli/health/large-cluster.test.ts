@@ -1,8 +1,8 @@
 /** `cluster status` with 300 nodes. */
 import { expect, it } from 'vitest';
+import { assessed } from '../../../../chaos/fixtures/health-facts.ts';
 import { briefClusterReport } from '../../../../src/gateway/cli/health/large-cluster.ts';
 import { clusterReport } from '../../../../src/gateway/cli/views.ts';
-import { assessed } from '../../../support/health-facts.ts';
 import { largeClusterView } from '../../../support/large-cluster.ts';
 
 const view = assessed(largeClusterView());

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { run } from '../../chaos/process/programs.ts';
+import { run } from './programs.ts';
 
 /** The version of each feature level, starting at 1. */
 const EARLIER = [

@@ -1,9 +1,9 @@
 /** Stores on the Ceph cluster of this run, without daemons. */
 import { randomUUID } from 'node:crypto';
-import { type CephCluster, NAMESPACE_PREFIX } from '../../../chaos/ceph/cluster.ts';
-import { silentLog } from '../../../src/base/index.ts';
-import { type NodeStore, openRadosStore, type RadosStoreOptions } from '../../../src/blocker/index.ts';
-import { systemClock } from '../../../src/daemon/clock.ts';
+import { silentLog } from '../../src/base/index.ts';
+import { type NodeStore, openRadosStore, type RadosStoreOptions } from '../../src/blocker/index.ts';
+import { systemClock } from '../../src/daemon/clock.ts';
+import { type CephCluster, NAMESPACE_PREFIX } from './cluster.ts';
 
 /** The location of a store, as plain data that can be passed to another process. */
 export type Place = Omit<RadosStoreOptions, 'clock' | 'log' | 'onBlocklisted'>;

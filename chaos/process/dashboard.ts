@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type Browser, chromium } from 'playwright-core';
-import type { Cluster } from '../../../chaos/process/cluster.ts';
-import type { AtEnd } from '../../../chaos/process/ending.ts';
+import type { Cluster } from './cluster.ts';
+import type { AtEnd } from './ending.ts';
 
 export interface RunningDashboard {
   /** Such as `http://127.0.0.1:41234`. */

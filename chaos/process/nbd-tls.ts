@@ -1,8 +1,8 @@
 /** Sets up NBD over TLS on node n1 with the commands and the configuration of the guide. */
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { run } from '../../../chaos/process/programs.ts';
-import { blocksOf } from '../../support/manual.ts';
+import { blocksOf } from '../fixtures/manual.ts';
+import { run } from './programs.ts';
 
 const GUIDE = 'docs/guides/virtual-machines.md';
 
