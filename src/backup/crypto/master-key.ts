@@ -1,5 +1,6 @@
 /** The random key of an encrypted target. It never changes; the user's key only wraps it. */
 import { createHmac, createSecretKey, type KeyObject, randomBytes, scrypt } from 'node:crypto';
+import { hashChunk } from './chunk-hash.ts';
 import { decrypt, decryptUnauthenticated, encrypt } from './cipher.ts';
 
 const KEY_BYTES = 32;
@@ -48,9 +49,9 @@ export class MasterKey {
     return Buffer.from(EXPORT_PREFIX + this.#secret.toString('hex'));
   }
 
-  /** Returns a chunk's name. The thread pool would need a copy of the data, which costs almost as much as the hash. */
-  hash(data: Uint8Array): string {
-    return createHmac('sha256', this.#nameKey).update(data).digest('hex');
+  /** Returns a chunk's name. */
+  hash(data: Uint8Array): Promise<string> {
+    return hashChunk(data, this.#nameKey);
   }
 
   /** Returns the MAC of a key slot, by which a process without the user's key can check it. */

@@ -1,10 +1,10 @@
 /** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
 import type { TargetAccess } from '../../api/backups/backups.ts';
 import { ArchipelagoError } from '../../base/index.ts';
+import { hashChunk } from '../crypto/chunk-hash.ts';
 import { encryptedSize, prefixSize } from '../crypto/cipher.ts';
 import { readKeyFile } from '../crypto/key-file.ts';
 import { KeyError } from './errors.ts';
-import { sha256 } from './format.ts';
 import { TargetIdentity } from './identity.ts';
 import type { TargetKeys } from './inspect.ts';
 import { forwardTo, type Transport, type TransportOptions, type Upload, withTransport } from './transport.ts';
@@ -59,7 +59,7 @@ function targetOver(transport: Transport, identity: TargetIdentity): Target {
     get isEncrypted() {
       return identity.isEncrypted;
     },
-    hash: async (data) => identity.master?.hash(data) ?? sha256(data),
+    hash: (data) => identity.master?.hash(data) ?? hashChunk(data),
     storedSize: (bytes) => (identity.isEncrypted && bytes > 0 ? encryptedSize(bytes) : bytes),
     async read(key, maxBytes) {
       if (!identity.isEncrypted) return transport.read(key, maxBytes);

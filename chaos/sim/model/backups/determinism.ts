@@ -19,6 +19,14 @@ export function makeDeterministic(): () => void {
   const random = new Prng(1);
   const replacements: [object, object][] = [
     [crypto, { randomBytes: (length: number) => Buffer.from(Array.from({ length }, () => random.below(256))) }],
+    [
+      crypto.subtle,
+      {
+        digest: async (_: string, data: Uint8Array) => crypto.hash('sha256', data, 'buffer'),
+        sign: async (_: string, key: crypto.webcrypto.CryptoKey, data: Uint8Array) =>
+          crypto.createHmac('sha256', crypto.KeyObject.from(key)).update(data).digest(),
+      },
+    ],
     [zlib, { zstdCompress: inMicrotask(zlib.zstdCompressSync), zstdDecompress: inMicrotask(zlib.zstdDecompressSync) }],
     [
       promises,
