@@ -66,6 +66,11 @@ export class NbdAlias {
     }
   }
 
+  /** Returns the directory of the common path if its clients reach this node, and otherwise null. */
+  servedDirectory(): string | null {
+    return this.config.nbd.socket === this.path || this.state() === 'own' ? dirname(this.path) : null;
+  }
+
   private hasSpecificPath(): boolean {
     const { name, nbd, dataDirectory } = this.config;
     if (nbd.socket === this.path) return false;

@@ -26,6 +26,7 @@ import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../daemon/flags.ts';
 import { FrontPort } from '../../daemon/front/port.ts';
 import { openLog } from '../../daemon/log.ts';
+import { NbdAlias } from '../../daemon/nbd-alias.ts';
 import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import { openStore, type StoreRole } from '../../daemon/open-store.ts';
@@ -39,7 +40,7 @@ import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
-import { writerPidsIn } from '../../services/nbd-clients/writer-pids.ts';
+import { WriterPidFiles } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
@@ -171,6 +172,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   });
   const peers = new Peers(config.name, net, (link: Link) => volumes.watchLink(link));
   const meter = new IoMeter(systemClock);
+  const hostDirectory = () => new NbdAlias(config).servedDirectory();
   const services = createDataServices({
     config,
     store,
@@ -182,7 +184,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     takeovers,
     bootId: journalBootId(config, bootId),
     hostBootId: bootId,
-    writerPids: writerPidsIn(home.path, `${bootId} ${config.clusterId}`, log),
+    writerPids: new WriterPidFiles({ directory: home.path, hostDirectory, bootId, clusterId: config.clusterId, log }),
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),

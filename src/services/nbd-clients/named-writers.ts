@@ -13,7 +13,7 @@ import {
 import type { Departure, Peer, WriterLog } from '../../gateway/nbd/client-exports.ts';
 import type { Command, VolumeRecord, WriterNote } from '../../registry/index.ts';
 import { AwaitedWriters, keyOf, type NameUse, type WriterProcess } from './awaited-writers.ts';
-import type { WriterPids } from './writer-pids.ts';
+import { FOREIGN_VOLUME, type WriterPids } from './writer-pids.ts';
 
 /** A client must be served without a leader too. */
 const RECORD_TIMEOUT_MS = 1000;
@@ -92,7 +92,8 @@ export class NamedWriters implements WriterLog {
     if (pid === null) return null;
     const lost = this.awaited.volumesOf(name, pid).find((other) => other !== id);
     if (lost === undefined || !this.options.reconnectsByItself(pid)) return null;
-    const message = `process ${pid} has attached id:${lost} as '${name}', but another volume has that name now`;
+    const volume = lost === FOREIGN_VOLUME ? 'a volume of another cluster' : `id:${lost}`;
+    const message = `process ${pid} has attached ${volume} as '${name}', but another volume has that name now`;
     return new ArchipelagoError('not-found', message, { hint: `restart the client, or attach id:${id}` });
   }
 

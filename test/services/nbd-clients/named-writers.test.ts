@@ -5,7 +5,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/awaited-writers.ts';
 import { NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
-import { writerPidsIn } from '../../../src/services/nbd-clients/writer-pids.ts';
+import { WriterPidFiles } from '../../../src/services/nbd-clients/writer-pids.ts';
 import { temporaryDirectory } from '../../backup/support.ts';
 import { DISK, newSlowCluster } from '../slow-cluster.ts';
 
@@ -17,6 +17,8 @@ async function withGuest() {
   const { commit, registry, livenessOf, api } = await newSlowCluster(6);
   const running = new Set([GUEST, TOOL]);
   const directory = temporaryDirectory();
+  const hostDirectory = temporaryDirectory();
+  const host = { directory, hostDirectory: () => hostDirectory, bootId: 'boot', clusterId: 'first' };
   const start = (...resumed: number[]) => {
     const clock = new ManualClock();
     let skippedMs = 0;
@@ -27,7 +29,7 @@ async function withGuest() {
       level: () => registry.level,
       livenessEpoch: () => livenessOf('n3').livenessEpoch,
       propose: async (command) => commit(command),
-      pids: writerPidsIn(directory, 'boot', silentLog),
+      pids: new WriterPidFiles({ ...host, log: silentLog }),
       processExists: (pid) => running.has(pid),
       reconnectsByItself: (pid) => pid === GUEST,
       clock: { nowMs: () => clock.nowMs() + skippedMs, wallMs: () => 0, setTimer: clock.setTimer.bind(clock) },
@@ -52,7 +54,7 @@ async function withGuest() {
   const node = start();
   const leave = node.attach(GUEST);
   await node.writers.whenRecorded();
-  return { node, leave, restart: start, running, api, directory };
+  return { node, leave, restart: start, running, api, directory, host };
 }
 
 test('a guest is awaited until it exits, whatever other clients write', async () => {
@@ -108,4 +110,23 @@ test('only a running guest is refused another volume of its name, also after a r
     expect(writers.reconnectError(other, 'other', peer(GUEST))).toBeNull();
     expect(writers.reconnectError(other, 'disk', peer(TOOL))).toBeNull();
   }
+});
+
+test('a reinstalled node refuses a guest of the lost cluster until it exits, though the volume id is equal', async () => {
+  const { restart, running, host } = await withGuest();
+  Object.assign(host, { directory: temporaryDirectory(), clusterId: 'second' });
+  const first = restart(TOOL);
+  await first.writers.whenRecorded();
+  const second = restart();
+  for (const { writers } of [first, second])
+    expect(writers.reconnectError(DISK, 'disk', peer(GUEST))?.message).toContain('another cluster');
+  running.delete(GUEST);
+  await second.isOnRecordAfter(250);
+  expect(second.writers.reconnectError(DISK, 'disk', peer(GUEST))).toBeNull();
+});
+
+test('the pids of an earlier boot refuse nobody', async () => {
+  const { restart, host } = await withGuest();
+  Object.assign(host, { clusterId: 'second', bootId: 'later' });
+  expect(restart().writers.reconnectError(DISK, 'disk', peer(GUEST))).toBeNull();
 });
