@@ -10,6 +10,7 @@ import { type ClusterContext, PARALLEL_LOOKUPS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { listManifestFiles } from '../manifest-files.ts';
 import { refuseOlderNode } from '../session.ts';
+import { ArchivedError, hasCode, isUnreadable } from '../target/errors.ts';
 import type { Target } from '../target/target.ts';
 import { lastIdOf } from './timeline.ts';
 
@@ -43,10 +44,15 @@ async function readRecentHeaders(target: Target): Promise<Header[]> {
   const files: { id: string; writtenMs: number }[] = [];
   await forEachBounded(await listManifestFiles(target), PARALLEL_LOOKUPS, async ({ id, stat }) =>
     // A file without a status counts as old.
-    files.push({ id, writtenMs: (await stat().catch(() => null))?.modifiedAtMs ?? 0 }),
+    files.push({ id, writtenMs: (await stat().catch(ignoreUnusable))?.modifiedAtMs ?? 0 }),
   );
   const recent = files.sort((a, b) => a.writtenMs - b.writtenMs).slice(-RECENT_MANIFESTS);
-  // An unreadable manifest must not prevent a backup.
-  const headers = await Promise.all(recent.map(({ id }) => readHeader(target, id).catch(() => null)));
+  const headers = await Promise.all(recent.map(({ id }) => readHeader(target, id).catch(ignoreUnusable)));
   return headers.filter((header) => header !== null);
+}
+
+/** A damaged or archived manifest must not prevent a backup. Any other error could hide a rollback. */
+function ignoreUnusable(error: unknown): null {
+  if (error instanceof ArchivedError || isUnreadable(error) || hasCode(error, 'io-error')) return null;
+  throw error;
 }

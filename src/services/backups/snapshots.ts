@@ -1,7 +1,7 @@
 /** The lifetime of the snapshots that backups take. */
-import { supports } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCOUNT_LABEL, BACKUP_SESSION_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, BACKUP_SESSION_LABEL, countSkippedIds, type VolumeRecord } from '../../registry/index.ts';
 import { retryCleanup } from '../volumes/cleanup.ts';
 import { disconnectClients } from '../volumes/clients.ts';
 import { removeIfUnused } from './sweeper.ts';
@@ -39,6 +39,12 @@ export async function releaseSnapshot(
 export async function skipKnownIds(cluster: ClusterAccess, lastKnownId = 0): Promise<void> {
   const { nextVolumeId, level } = cluster.registry;
   if (!supports(level, 'siteBackups') || lastKnownId < nextVolumeId) return;
+  if (nextVolumeId + countSkippedIds(nextVolumeId, lastKnownId) <= lastKnownId) {
+    const cause = `the target's backups of this cluster have used volume id ${lastKnownId}, which the cluster cannot reach`;
+    throw new ArchipelagoError('conflict', `${cause}, so restores would prefer them to a new backup`, {
+      hint: 'use a new target: the cluster was rolled back to before a recovery, or a recovered copy of it has used this one',
+    });
+  }
   await cluster.propose({ type: 'skipVolumeIds', lastForeignId: lastKnownId });
   await cluster.barrier();
 }
