@@ -61,7 +61,7 @@ it('keeps the chunks from before the damage', async () => {
   expect(await restoresAs(context.target, (await backUp(WRONG, DAMAGED)).id, RIGHT)).toBe(true);
 });
 
-it('fails if the check does, except on a node that lacks it', async () => {
+it('fails if the check does, and warns of a node that lacks it', async () => {
   const { routes, backUp } = await startNode();
   const failWith = (code: 'timeout' | 'not-found') => () => {
     throw new ArchipelagoError(code, 'no response');
@@ -69,5 +69,5 @@ it('fails if the check does, except on a node that lacks it', async () => {
   routes.snapshotDamage = failWith('timeout');
   await expect(backUp(RIGHT)).rejects.toThrow('no response');
   routes.snapshotDamage = failWith('not-found');
-  expect(await backUp(RIGHT)).toMatchObject({ warnings: [] });
+  expect(await backUp(RIGHT)).toMatchObject({ warnings: [expect.stringContaining('not checked for known damage')] });
 });

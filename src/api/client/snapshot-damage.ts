@@ -7,10 +7,18 @@ export type SnapshotDamage = Output<'snapshotDamage'>;
 
 export const NO_DAMAGE: SnapshotDamage = { problem: null, damagedBlocks: [], healedBlocks: [], healings: null };
 
-export function readDamage(client: AdminClient, snapshotId: string, signal: AbortSignal): Promise<SnapshotDamage> {
+export const uncheckedWarning = (name: string, cause = 'the node runs version 0.5.0 or older') =>
+  `'${name}' was not checked for known damage: ${cause}`;
+
+/** Returns null if the node cannot check the snapshot. */
+export function readDamage(
+  client: AdminClient,
+  snapshotId: string,
+  signal: AbortSignal,
+): Promise<SnapshotDamage | null> {
   return client.request('snapshotDamage', { name: `id:${snapshotId}` }, { signal }).catch((error: unknown) => {
     // Nodes up to 0.5.0 lack the route. The copy of a removed snapshot fails by itself.
-    if (error instanceof ArchipelagoError && error.code === 'not-found') return NO_DAMAGE;
+    if (error instanceof ArchipelagoError && error.code === 'not-found') return null;
     throw error;
   });
 }

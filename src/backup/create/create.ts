@@ -1,6 +1,6 @@
 /** Backs up a volume or a snapshot. */
 import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
-import { damageOfCopy, readDamage } from '../../api/client/snapshot-damage.ts';
+import { damageOfCopy, NO_DAMAGE, readDamage, uncheckedWarning } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
 import type { ClusterContext } from '../context.ts';
@@ -41,7 +41,9 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
     const { defects, keyWarnings } = outer.target.identity;
     if (outer.onWarning === undefined) warnings.push(...defects, ...keyWarnings);
     const currentDamage = () => readDamage(client, snapshot.id, context.signal);
-    const damage = await currentDamage();
+    const known = await currentDamage();
+    if (known === null) warnings.push(uncheckedWarning(session.value.volume));
+    const damage = known ?? NO_DAMAGE;
     const plan = await planBackup({ ...session.value, full, chunkSize, damage }, context, warnings);
     const identity = { snapshotId: snapshot.id, snapshotRoot: snapshot.root, snapshotAt: snapshot.createdAt };
     const source: BackupSource = {
@@ -49,7 +51,7 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
       header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule, run, part },
       read: (offset, length) => context.disk.read(offset, length),
       release: freeBuffer,
-      completeHeader: async () => damageFields(damageOfCopy(damage, await currentDamage())),
+      completeHeader: async () => damageFields(damageOfCopy(damage, (await currentDamage()) ?? damage)),
       async confirm() {
         // If the snapshot still exists, garbage collection has deleted none of the blocks that were read.
         await client.request('volumeUri', { name: `id:${snapshot.id}` });

@@ -82,6 +82,8 @@ export async function backUpSnapshots(request: SnapshotPartsRequest, outer: Clus
 /** A part from before the damage was found stays in use, because it may be the only intact copy. */
 async function isCurrent(part: Header, { client, signal }: ClusterContext): Promise<boolean> {
   const damage = await readDamage(client, part.snapshotId, signal);
+  // A new part would lose the mark of this one.
+  if (damage === null) return true;
   return outdatedBlocks(part, damage)?.length === 0 && (part.sourceDamage === undefined || damage.problem !== null);
 }
 

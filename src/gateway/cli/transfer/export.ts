@@ -4,7 +4,12 @@ import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../../api/client/client.ts';
 import { removePermanently } from '../../../api/client/permanent-removal.ts';
-import { damageOfCopy, readDamage, type SnapshotDamage } from '../../../api/client/snapshot-damage.ts';
+import {
+  damageOfCopy,
+  readDamage,
+  type SnapshotDamage,
+  uncheckedWarning,
+} from '../../../api/client/snapshot-damage.ts';
 import { TransferJob } from '../../../api/client/transfer-job.ts';
 import { onAbort } from '../../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../../base/index.ts';
@@ -57,10 +62,12 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   });
 }
 
-function describeDamage(name: string, before: SnapshotDamage | Error, after: SnapshotDamage | Error): string | null {
-  if (before instanceof Error) return `'${name}' was not checked for known damage: ${before.message}`;
+type DamageCheck = SnapshotDamage | Error | null;
+
+function describeDamage(name: string, before: DamageCheck, after: DamageCheck): string | null {
+  if (before === null || before instanceof Error) return uncheckedWarning(name, before?.message);
   // The export of a snapshot outlasts a restart of the node.
-  const { problem } = after instanceof Error ? before : damageOfCopy(before, after);
+  const { problem } = after instanceof Error ? before : damageOfCopy(before, after ?? before);
   return problem && `the image of '${name}' was taken of damaged data: ${problem}; see \`archipelago scrub status\``;
 }
 
