@@ -17,6 +17,8 @@ interface RunPlan {
   readonly isCut?: boolean;
   /** Written by version 0.5.0. */
   readonly isOld?: boolean;
+  /** The time by the clock of the target. */
+  readonly targetHour?: number;
 }
 
 export function history({ isGrouped = false } = {}) {
@@ -34,9 +36,13 @@ export function history({ isGrouped = false } = {}) {
     hours.set(await site.store(hour, id, { ...own, labels: labelsOf(id), settings: volume(id), ...fields }), hour);
   }
 
-  async function run(hour: number, { covered = [1, 2], stored = covered, damaged, isCut, isOld }: RunPlan = {}) {
+  async function run(
+    hour: number,
+    { covered = [1, 2], stored = covered, damaged, isCut, isOld, targetHour }: RunPlan = {},
+  ) {
     await context.target.identity.initialize();
     last = { hour, covered };
+    const earlier = new Set(site.files.files.keys());
     const volumes = covered.map((id) => volume(id, { labels: labelsOf(id) }));
     const write = async (time: number, summary: object) => {
       const catalog = catalogOf(time, { volumes, schedules, nextVolumeId: isOld ? undefined : nextId });
@@ -52,6 +58,9 @@ export function history({ isGrouped = false } = {}) {
       });
     const end = { finishedAt: at(hour + 0.5), isComplete: stored.length === covered.length, objects: 0 };
     if (!isCut) await write(hour + 0.5, end);
+    if (targetHour === undefined) return;
+    for (const key of site.files.files.keys())
+      if (!earlier.has(key)) site.files.modifiedAtMs.set(key, Date.parse(at(targetHour)));
   }
 
   const hoursOf = ({ headers }: { headers: Header[] }) => headers.map(({ id }) => hours.get(id));

@@ -31,11 +31,25 @@ it.each([
 
 it('keeps a removed volume for as long as a run that covers it', async () => {
   const { run, prune } = history();
-  await run(1);
+  await run(1, { targetHour: 1 });
+  await run(99, { covered: [1], stored: [], isCut: true });
   await run(100, { covered: [1] });
   expect(await prune({ keep: 2, keepRemovedDays: 1 })).toEqual([1, 1, 100]);
   await run(101, { covered: [1, 3], stored: [1] });
   expect(await prune({ keep: 2, keepRemovedDays: 1 })).toEqual([100, 101]);
+});
+
+it.each([
+  ['two runs have seen its age', [1, 2, 30, 31], [1, 2, 30, 31], false],
+  ['a common clock is ahead for one run', [1, 2, 3, 900], [1, 2, 3, 900], true],
+  ["the node's clock stays ahead", [1, 2, 900, 901], [1, 2, 3, 4], true],
+  ["the target's clock stays ahead", [1, 2, 3, 4], [1, 2, 900, 901], true],
+  ['a common clock was behind at its last backup', [900, 2, 902, 903], [900, 2, 902, 903], true],
+])('judges the last backup of a removed volume if %s', async (_, hours, targetHours, isKept) => {
+  const { run, prune } = history();
+  for (const [place, hour] of hours.entries())
+    await run(hour, { covered: place < 2 ? [1, 2] : [1], targetHour: targetHours[place]! });
+  expect((await prune({ keep: 1, keepRemovedDays: 1 })).includes(2)).toBe(isKept);
 });
 
 it('lists a run as incomplete once a backup of it is removed', async () => {

@@ -36,6 +36,8 @@ export interface TargetState {
   readonly damagedIds: ReadonlySet<string>;
   /** Otherwise a covered volume, too, keeps all backups unless the current run has made one. */
   readonly isFull: boolean;
+  /** The age of each manifest by the clock of the target. Only `keepRemovedDays` needs it. */
+  readonly agesMs: ReadonlyMap<string, number>;
 }
 
 const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
@@ -44,7 +46,7 @@ const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
  * Returns the ids of the expired backups. A volume keeps one backup of each run that the retention keeps, and also its
  * newest intact backup, and the newest one whose whole group is intact. Backups of damaged data displace neither.
  */
-export function expiredBackups({ backups, damagedIds, isFull }: TargetState, facts: RetentionFacts): string[] {
+export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetState, facts: RetentionFacts): string[] {
   const { schedule, startedAt, wallMs } = facts;
   const runs = [...Map.groupBy(ownHistory(backups, facts), runOf)];
   const end = runs.findIndex(([start]) => start === startedAt);
@@ -61,10 +63,12 @@ export function expiredBackups({ backups, damagedIds, isFull }: TargetState, fac
   const needed = new Set([...existing, ...facts.sourceIds]);
   const isNeeded = ({ clusterId, volumeId }: ScheduledBackup) => clusterId === facts.clusterId && needed.has(volumeId);
   const covered = new Set(facts.coveredIds);
+  // Either clock may be wrong.
+  const isOutdated = (backup: ScheduledBackup) =>
+    Math.min(wallMs - dateMsOf(backup, own, wallMs), agesMs.get(backup.id) ?? 0) / DAY_MS >
+    (schedule.keepRemovedDays ?? Infinity);
   return historiesOf(own, facts.clusterId, existing).flatMap(({ volumeId, history }) => {
-    const idleDays = (wallMs - dateMsOf(history.at(-1)!, own, wallMs)) / DAY_MS;
-    if (!history.some(isNeeded) && idleDays > (schedule.keepRemovedDays ?? Infinity))
-      return history.map(({ id }) => id);
+    if (!history.some(isNeeded) && history.every(isOutdated)) return history.map(({ id }) => id);
     const byRun = Map.groupBy(history, runOf);
     if (!byRun.has(startedAt) && !(isFull && covered.has(volumeId))) return [];
     // Damaged backups may lack different ranges.

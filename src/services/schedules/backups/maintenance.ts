@@ -1,16 +1,17 @@
 /** Verifies a target and applies a schedule's retention, in this order: the last good backup must stay. */
-import type { TargetContext } from '../../../backup/context.ts';
+import { PARALLEL_LOOKUPS, type TargetContext } from '../../../backup/context.ts';
 import { hasGoodData } from '../../../backup/groups.ts';
 import { listHeaders } from '../../../backup/history/list.ts';
-import { isVolumeBackup, type Timeline } from '../../../backup/history/timeline.ts';
+import { isVolumeBackup, startMsOf, type Timeline } from '../../../backup/history/timeline.ts';
 import type { Header } from '../../../backup/manifest.ts';
+import { findManifestFiles } from '../../../backup/manifest-files.ts';
 import { readIfIntact } from '../../../backup/site/catalog.ts';
 import { findNeededBackups } from '../../../backup/site/kept-runs.ts';
 import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention.ts';
 import { runsOf } from '../../../backup/site/runs.ts';
 import { summarizeDamage } from '../../../backup/verify/findings.ts';
 import { verifyBackups } from '../../../backup/verify/verify.ts';
-import { ArchipelagoError, plural } from '../../../base/index.ts';
+import { ArchipelagoError, forEachBounded, plural } from '../../../base/index.ts';
 import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
@@ -64,7 +65,7 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
 /** Returns the ids of the expired catalogs, and of the expired backups that no remaining run needs. */
 async function findExpired(
   timeline: Timeline,
-  { damagedIds, isFull }: Omit<TargetState, 'backups'>,
+  { damagedIds, isFull }: Pick<TargetState, 'damagedIds' | 'isFull'>,
   facts: RetentionFacts,
   context: TargetContext,
 ): Promise<string[]> {
@@ -72,11 +73,40 @@ async function findExpired(
   const { schedule, startedAt } = facts;
   const keep = (starts: string[]) => applyRetention(starts, schedule);
   const current = { scheduleId: schedule.scheduleId, startedAt };
-  const catalogs = expiredCatalogs(ownHistory(headers, facts), current, keep, damagedIds);
-  const backups = expiredBackups({ backups: headers.filter(isVolumeBackup), damagedIds, isFull }, facts);
+  const own = ownHistory(headers, facts);
+  const catalogs = expiredCatalogs(own, current, keep, damagedIds);
+  // A local target has the clock of the node, so ages count only up to the previous run.
+  const previous = own.findLast((header) => header.schedule!.run !== startedAt);
+  const wallMs = Math.min(facts.wallMs, previous ? startMsOf(previous) : 0);
+  const agesMs = await readAges(schedule.keepRemovedDays === undefined ? [] : own, context);
+  const state = { backups: headers.filter(isVolumeBackup), damagedIds, isFull, agesMs };
+  const backups = expiredBackups(state, { ...facts, wallMs });
   if (backups.length === 0) return catalogs;
   const needed = await findNeededBackups(timeline, new Set(catalogs), damagedIds, context);
   return [...catalogs, ...backups.filter((id) => !needed.has(id))];
+}
+
+/** Returns how long before the last of these manifests each one was written, by the clock of the target. */
+async function readAges(
+  headers: readonly Header[],
+  { target, onProgress }: TargetContext,
+): Promise<Map<string, number>> {
+  const ids = headers.map(({ id }) => id);
+  const times = new Map<string, number | undefined>();
+  await forEachBounded([...(await findManifestFiles(target, ids))], PARALLEL_LOOKUPS, async ([id, file]) => {
+    onProgress?.({ doneBytes: 0, totalBytes: null });
+    times.set(id, (await file.stat())?.modifiedAtMs);
+  });
+  const agesMs = new Map<string, number>();
+  const lastMs = times.get(ids.at(-1) ?? '') ?? 0;
+  let ageMs = 0;
+  for (const id of ids.toReversed()) {
+    const writtenMs = times.get(id) ?? Infinity;
+    // A file that is dated in the future is at least as old as the next one.
+    if (writtenMs <= lastMs) ageMs = lastMs - writtenMs;
+    agesMs.set(id, ageMs);
+  }
+  return agesMs;
 }
 
 export function headersOfRun(headers: readonly Header[], { call }: WorkerContext): Header[] {

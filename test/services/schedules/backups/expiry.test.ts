@@ -32,7 +32,8 @@ const FACTS = {
 function expired(text: string, isFull = false, settings = {}): string {
   const ids = text.split(' ');
   const state = { backups: ids.map(backupOf), damagedIds: new Set(ids.filter((id) => id.endsWith('!'))), isFull };
-  return expiredBackups(state, { ...FACTS, schedule: { ...FACTS.schedule, ...settings } })
+  const agesMs = new Map(ids.map((id) => [id, Infinity]));
+  return expiredBackups({ ...state, agesMs }, { ...FACTS, schedule: { ...FACTS.schedule, ...settings } })
     .sort()
     .join(' ');
 }
@@ -97,6 +98,6 @@ it('adopts only the catalogs of a cluster that has not run since the restore', (
 it('prunes nothing of a source cluster that was not declared lost', () => {
   const facts = { ...FACTS, adoptedClusterIds: ['third'] };
   const backups = ['B1', 'B2', 'B3', 'a5<B'].map(backupOf);
-  expect(expiredBackups({ backups, damagedIds: new Set(), isFull: true }, facts)).toEqual([]);
+  expect(expiredBackups({ backups, damagedIds: new Set(), isFull: true, agesMs: new Map() }, facts)).toEqual([]);
   expect(ownHistory(backups, facts)).toEqual(backups.slice(-1));
 });
