@@ -148,6 +148,8 @@ export const FEATURES = {
   commandRollback: 6,
   /** Every node reports its object traffic by account and bucket. */
   objectLoad: 6,
+  /** The findings of a scrub follow their volumes by id, whatever the names and dates. */
+  scrubIds: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

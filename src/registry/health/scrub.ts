@@ -1,6 +1,6 @@
 /** The state of the scrub, which verifies stored data. It is in the registry so that any leader can continue a run. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { FEATURES, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkTime } from '../names.ts';
@@ -44,13 +44,24 @@ export const scrubRecord = z.strictObject({
     .strictObject({
       startedAt: time,
       isPeriodic: z.boolean(),
+      /** At the start. The run may miss the snapshots from this id on. */
+      nextVolumeId: counter.optional(),
       progress,
       /** Why the run is stalled. The leader tries again later. */
       error: errorBody.nullable(),
     })
     .nullable(),
   /** The last complete run. */
-  last: z.strictObject({ run: counter, startedAt: time, finishedAt: time, findings }).nullable(),
+  last: z
+    .strictObject({
+      run: counter,
+      startedAt: time,
+      finishedAt: time,
+      findings,
+      /** `damaged` has the id that the name of each finding had at the end, or null. */
+      ids: z.strictObject({ nextAtStart: counter, damaged: z.array(counter.nullable()) }).optional(),
+    })
+    .nullable(),
   /** Set if the latest run was canceled. */
   canceledAt: time.nullable(),
 });
@@ -81,7 +92,8 @@ export const scrubCommands = {
       const { running } = before;
       if (running !== null && isPeriodic) return before.run;
       if (running?.isPeriodic === false) return state.putScrub({ ...before, running: { ...running, error: null } }).run;
-      const started = { startedAt, isPeriodic, progress: SCRUB_START, error: null };
+      const ids = supports(state.level, 'scrubIds') && { nextVolumeId: state.nextNumbers().nextVolumeId };
+      const started = { startedAt, isPeriodic, ...ids, progress: SCRUB_START, error: null };
       return state.putScrub({ ...before, run: before.run + 1, running: started, canceledAt: null }).run;
     },
     FEATURES.scrub,
@@ -101,7 +113,15 @@ export const scrubCommands = {
     counter,
     (state, { run, finishedAt, findings }) => {
       checkTime(finishedAt);
-      const last = { run, startedAt: runningScrub(state, run).startedAt, finishedAt, findings };
+      const { startedAt, nextVolumeId: nextAtStart } = runningScrub(state, run);
+      const damaged = findings.damaged.map(({ name }) => state.idOfName(name) ?? null);
+      const last = {
+        run,
+        startedAt,
+        finishedAt,
+        findings,
+        ...(nextAtStart !== undefined && { ids: { nextAtStart, damaged } }),
+      };
       dropUnusedDamage(state);
       return state.putScrub({ ...state.scrub(), running: null, last }).run;
     },

@@ -56,12 +56,15 @@ function describeBlocks([first, ...others]: readonly number[], blockBytes: numbe
   return `the block at byte ${first * blockBytes} ${verb} on record as ${isCertain ? '' : 'possibly '}damaged`;
 }
 
-/** A snapshot that a scrub may have missed has the findings of its volume. A newer holder of a name has none. */
-function findingsOf(registry: Records, snapshot: VolumeRecord) {
+/** A snapshot that a scrub may have missed has the findings of its volume. Without ids, that is any snapshot. */
+function findingsOf(registry: Records, { id, name, originId }: VolumeRecord) {
   const { last } = registry.scrub();
   if (last === null) return [];
-  const { originId, createdAt } = snapshot;
-  const volume = originId !== null && createdAt >= last.startedAt ? registry.byId(originId) : null;
-  const names = [snapshot, volume].flatMap((each) => (each && each.createdAt <= last.finishedAt ? each.name : []));
-  return last.findings.damaged.filter(({ name }) => names.includes(name));
+  const { findings, ids } = last;
+  if (ids === undefined) {
+    const names = [name, originId === null ? null : registry.byId(originId)?.name];
+    return findings.damaged.filter((finding) => names.includes(finding.name));
+  }
+  const subjects = originId !== null && id >= ids.nextAtStart ? [id, originId] : [id];
+  return findings.damaged.filter((_, place) => subjects.some((subject) => subject === ids.damaged[place]));
 }

@@ -1,35 +1,55 @@
 /** The damage that only the findings of a scrub show. `healed-blocks.system.test.ts` covers the damage record. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { NO_SCRUB, SCRUB_START } from '../../../src/registry/health/scrub.ts';
-import type { DamageEntry, VolumeRecord } from '../../../src/registry/index.ts';
+import { SCRUB_START } from '../../../src/registry/health/scrub.ts';
+import { type DamageEntry, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { snapshotDamage } from '../../../src/services/scrub/snapshot-damage.ts';
+import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
-const day = (number: number) => `2026-01-0${number}T00:00:00.000Z`;
 const COPIED = 'a write has copied damaged data to byte 512';
 
-function check(problem: string, entries: DamageEntry[] | null, { volumeDay = 1, snapshotDay = 6 } = {}) {
-  const findings = { ...SCRUB_START.findings, damaged: [{ kind: 'volume', name: 'vm', problem } as const] };
-  const registry = {
-    damageEntries: () => entries,
-    scrub: () => ({ ...NO_SCRUB, last: { run: 1, startedAt: day(3), finishedAt: day(4), findings } }),
-    byId: () => ({ name: 'vm', createdAt: day(volumeDay) }) as VolumeRecord,
+/** A scrub at `time` finds a problem in the volume `vm`. All volumes and snapshots are dated `NOON`. */
+function scrubbed(problem: string, level = LATEST_LEVEL, time = NOON) {
+  const harness = new RegistryHarness();
+  harness.do({ type: 'raiseLevel', level });
+  harness.startNode('n1');
+  const create = () => {
+    const { id } = harness.create('vm');
+    harness.acquire(id, 'n1');
+    return id;
   };
-  const snapshot = { kind: 'snapshot', name: 'vm@1', originId: 1, createdAt: day(snapshotDay) } as VolumeRecord;
-  return snapshotDamage(registry, () => Promise.reject(new ArchipelagoError('not-found', 'no page')), snapshot);
+  const id = create();
+  const before = harness.snapshot(id, 'before');
+  const run = harness.do({ type: 'beginScrub', startedAt: time, isPeriodic: false });
+  const during = harness.snapshot(id, 'during');
+  const findings = { ...SCRUB_START.findings, damaged: [{ kind: 'volume', name: 'vm', problem } as const] };
+  harness.do({ type: 'finishScrub', run, finishedAt: time, findings });
+  const check = (snapshot: VolumeRecord = during) =>
+    snapshotDamage(harness.registry, () => Promise.reject(new ArchipelagoError('not-found', 'no page')), snapshot);
+  return { harness, id, before, create, check };
 }
 
-it('passes copied damage to the later snapshots of that volume only', async () => {
-  expect(await check(COPIED, [])).toMatchObject({ problem: COPIED, damagedBlocks: [] });
-  expect(await check(COPIED, [], { snapshotDay: 2 })).toMatchObject({ problem: null });
-  expect(await check(COPIED, [], { volumeDay: 5 })).toMatchObject({ problem: null });
+it.each([2020, 2040])('passes copied damage to the later snapshots of that volume only, also in %d', async (year) => {
+  const time = `${year}-01-01T00:00:00.000Z`;
+  const { harness, id, before, create, check } = scrubbed(COPIED, LATEST_LEVEL, time);
+  expect(await check()).toMatchObject({ problem: COPIED, damagedBlocks: [] });
+  expect(await check(before)).toMatchObject({ problem: null });
+  harness.do({ type: 'rename', id, name: 'renamed' });
+  expect(await check(harness.snapshot(id, 'after'))).toMatchObject({ problem: COPIED });
+  expect(await check(harness.snapshot(create(), 'other'))).toMatchObject({ problem: null });
+
+  const older = scrubbed(COPIED, 5, time);
+  expect(older.harness.registry.scrub().last).not.toHaveProperty('ids');
+  expect(await older.check()).toMatchObject({ problem: COPIED });
 });
 
 it('uses other findings only without a damage record, which shows their healing', async () => {
-  expect(await check('bad block', null)).toMatchObject({ problem: 'bad block', damagedBlocks: null });
-  expect(await check('bad block', [])).toMatchObject({ problem: null });
+  expect(await scrubbed('bad block', 4).check()).toMatchObject({ problem: 'bad block', damagedBlocks: null });
+  expect(await scrubbed('bad block').check()).toMatchObject({ problem: null });
 });
 
 it('reports a missing map page as damage, not as a missing route', async () => {
-  await expect(check('', [{ isHealed: true } as DamageEntry])).rejects.toMatchObject({ code: 'corrupt' });
+  const { harness, check } = scrubbed('');
+  vi.spyOn(harness.registry, 'damageEntries').mockReturnValue([{ isHealed: true } as DamageEntry]);
+  await expect(check()).rejects.toMatchObject({ code: 'corrupt' });
 });
