@@ -27,11 +27,15 @@ export const isFarBehind = (chosen: Header, newer: Header) =>
 export function warnOfDates(ordered: readonly Header[]): string[] {
   const last = ordered.at(-1);
   if (last === undefined) return [];
-  const limitMs = Date.parse(last.snapshotAt) + CLOCK_TOLERANCE_MS;
+  // A restore gives an old snapshot a new id, which version 0.5.0 did not record.
+  const mayBeRestored = last.nextVolumeId === undefined && last.snapshotName && last.settings?.restoredFrom;
+  const limitMs = Date.parse(last.snapshotAt) + (mayBeRestored ? 0 : CLOCK_TOLERANCE_MS);
   const misdated = ordered.findLast(({ snapshotAt }) => Date.parse(snapshotAt) > limitMs);
   if (misdated === undefined) return [];
   const order = `${describeDated(last)} counts as newer than ${describeDated(misdated)}`;
-  const cause = 'a clock was wrong, unless the cluster was rolled back between them';
+  const cause = mayBeRestored
+    ? 'its snapshot may be an older one that was restored, so choose a backup by its id'
+    : 'a clock was wrong, unless the cluster was rolled back between them';
   return [`${last.nextVolumeId === undefined ? 'the order is in doubt: ' : ''}${order}; ${cause}`];
 }
 

@@ -55,8 +55,14 @@ export class Timeline {
   private readonly positions = new Map<string, Position>();
   /** By cluster. Lower ids order nothing. */
   private readonly firstReliableIds = new Map<string, number>();
+  /** The lowest id of each named snapshot, whose name and date survive a restore. */
+  private readonly originalIds = new Map<string, number>();
 
   constructor(headers: readonly Header[]) {
+    for (const header of headers.filter(({ snapshotName }) => snapshotName)) {
+      const key = snapshotKeyOf(header);
+      this.originalIds.set(key, Math.min(snapshotIdOf(header), this.originalIds.get(key) ?? Infinity));
+    }
     const byDate = headers.toSorted((a, b) => startMsOf(a) - startMsOf(b) || a.id.localeCompare(b.id));
     for (const [clusterId, own] of Map.groupBy(byDate, (header) => header.clusterId)) {
       this.firstReliableIds.set(clusterId, firstReliableIdOf(own));
@@ -85,6 +91,12 @@ export class Timeline {
     return this.positions.get(id)!.isKnown;
   }
 
+  /** Version 0.5.0 did not record that, but the target may still have the original. */
+  isRestoredSnapshot(header: Header): boolean {
+    if (header.nextVolumeId !== undefined || !header.snapshotName) return header.isRestoredSnapshot === true;
+    return snapshotIdOf(header) > this.originalIds.get(snapshotKeyOf(header))!;
+  }
+
   /** Returns the fields that place a new catalog after all others of its cluster. */
   nextCatalogOrder({ clusterId, at }: { clusterId: string; at: string }): z.output<typeof catalogOrder> {
     const catalogs = this.headers.filter((header) => header.clusterId === clusterId && header.part === 'catalog');
@@ -97,7 +109,7 @@ export class Timeline {
 
   private instantOf(header: Header): number {
     if (header.part === 'catalog') return Math.max(0, this.positions.get(header.id)!.nextId - 0.75);
-    return header.isRestoredSnapshot ? 0 : this.ifReliable(header, snapshotIdOf(header));
+    return this.isRestoredSnapshot(header) ? 0 : this.ifReliable(header, snapshotIdOf(header));
   }
 
   private ifReliable({ clusterId }: Header, id = 0): number {
@@ -143,6 +155,8 @@ export class Timeline {
 }
 
 const finalCatalog = z.object({ finishedAt: z.string() });
+
+const snapshotKeyOf = ({ clusterId, snapshotAt, snapshotName }: Header) => `${clusterId} ${snapshotAt} ${snapshotName}`;
 
 const compareDates = (a: Header, b: Header) => Date.parse(a.snapshotAt) - Date.parse(b.snapshotAt);
 

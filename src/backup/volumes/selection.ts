@@ -89,10 +89,10 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
   // A volume that has backups after the first one of its restored copy is still in use, as during a recovery drill.
   const isReplaced = (header: Header) => {
     const { id, clusterId, volumeId } = header;
-    const successor = named.find(
-      ({ settings, isRestoredSnapshot }) =>
-        !isRestoredSnapshot && settings?.restoredFrom?.clusterId === clusterId && settings.restoredFrom.id === volumeId,
-    );
+    const successor = named.find((each) => {
+      const source = each.settings?.restoredFrom;
+      return source?.clusterId === clusterId && source.id === volumeId && !listing.timeline.isRestoredSnapshot(each);
+    });
     if (successor === undefined) return false;
     return successor.settings?.restoredFrom?.backup === id || listing.timeline.compareData(successor, header) > 0;
   };

@@ -171,6 +171,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     schedule({}, { ok: false, failed: 1, failures: [{ volume: 'db', error: ERROR }] }),
   ],
   ['critical schedule-overdue', 'nightly', schedule({ overdue: true })],
+  ['critical schedule-overdue', 'nightly', schedule({ overdue: true, lastSuccessAt: day(365) })],
   ['warning schedule-empty', 'nightly', schedule({}, { succeeded: 0 })],
   ['warning schedule-paused', 'nightly', schedule({ paused: true })],
   [

@@ -1,6 +1,10 @@
 /** The order of runs and backups under wrong clocks. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { listBackups } from '../../../src/backup/history/list.ts';
+import * as objects from '../../../src/backup/objects/restore.ts';
+import { restoreSite } from '../../../src/backup/site/restore.ts';
+import { selectBackup } from '../../../src/backup/volumes/selection.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { history } from './history.ts';
 import { at, idOf, volume } from './support.ts';
 
@@ -55,6 +59,24 @@ it('does not take a restored snapshot for the latest, although its id is', async
   expect(await latest()).toEqual([4]);
 });
 
+it.each([true, false])(
+  'notices a restored snapshot that 0.5.0 has backed up; its part remains: %s',
+  async (hasPart) => {
+    const { context, backUp, latest } = history();
+    // The dates differ by less than those of ordinary clocks may.
+    const snapshot = { snapshotName: 'v1@old', snapshotAt: at(2.249), nextVolumeId: undefined };
+    if (hasPart) await backUp(1, 1, { ...snapshot, part: 'snapshot' });
+    await backUp(2, 1);
+    const backup = (await listBackups(context)).backups[0]!.id;
+    const settings = volume(2, { restoredFrom: { clusterId: 'c', id: '1', backup } });
+    await backUp(3, 2, { ...snapshot, volume: 'v1', settings });
+    const { warnings } = await selectBackup('latest:v1', {}, context);
+    expect([await latest(), warnings]).toEqual(
+      hasPart ? [[2], []] : [[3], [expect.stringMatching(/in doubt.*restored/)]],
+    );
+  },
+);
+
 it('selects a backup by its time without the fraction of a second', async () => {
   const { backUp, restored } = history();
   await backUp(1, 1);
@@ -78,4 +100,30 @@ it('does not take an unreadable manifest for older than a run from the future', 
   site.files.files.set(`manifests/${idOf(9)}`, Buffer.from('damaged'));
   await expect(site.contents()).rejects.toThrow('may be the newest');
   await expect(latest()).rejects.toThrow('may be the latest');
+});
+
+it('still doubts an old run once its wrong date has passed', async () => {
+  const { site, run } = history();
+  await run(9, { covered: [], isOld: true, targetHour: 1 });
+  await run(2, { covered: [], isOld: true, targetHour: 2 });
+  await expect(site.contents()).rejects.toThrow('is dated in the future');
+});
+
+it.each([
+  [1, ['demo:kid']],
+  [3, []],
+  [FUTURE, ['demo:kid']],
+])('restores no share from hour %d to a user whose key may be newer', async (hour, replaced) => {
+  const { site } = history();
+  const accounts = [{ name: 'demo', accountId: idOf(1) }];
+  await site.run(hour, { accounts, objects: { at: at(hour), parts: [], accounts } });
+  const responses: Record<string, object> = {
+    restoreAccounts: accounts,
+    listUsers: [{ account: 'demo', user: 'kid', keyChangedAt: at(2) }],
+  };
+  const request = async (name: string) => responses[name] ?? { level: LATEST_LEVEL, clusterId: 'c' };
+  const restore = vi.spyOn(objects, 'restoreObjects').mockResolvedValue(null as never);
+  onTestFinished(() => restore.mockRestore());
+  await restoreSite({ path: '/demo/box', withAccess: true }, { ...site.context, client: { request } } as never);
+  expect(restore.mock.lastCall![0].replacedUsers).toEqual(new Set(replaced));
 });

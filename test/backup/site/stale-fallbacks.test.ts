@@ -1,6 +1,8 @@
 /** A restore that would pass over days of newer backups does not succeed unasked. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
+import { runSiteRestore } from '../../../src/gateway/cli/backup/restore-site.ts';
+import * as runner from '../../../src/gateway/cli/backup/runner.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { history } from './history.ts';
 import { idOf, volume } from './support.ts';
@@ -44,4 +46,12 @@ it('fails for a split group only if a member comes from its backup', async () =>
   await site.run(2, { stored: [1] });
   expect((await plan(site, {}, [1])).failures).toEqual([expect.stringContaining('no backup from one instant')]);
   expect(await plan(site, {}, [1, 2])).toMatchObject({ ok: true });
+
+  const run = vi.spyOn(runner, 'runOnTarget');
+  onTestFinished(() => run.mockRestore());
+  run.mockImplementation((_call, _target, _name, request) => plan(site, request));
+  const command = (flags: object) =>
+    runSiteRestore({ args: [], options: { all: true, label: ['vm=db'], dryRun: true, ...flags } } as never);
+  expect(await command({})).toMatchObject({ exitStatus: 1, text: expect.stringContaining('from one instant') });
+  expect(await command({ iAcceptLoss: true })).toMatchObject({ exitStatus: 0 });
 });
