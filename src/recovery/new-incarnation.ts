@@ -25,12 +25,10 @@ import {
   propose,
   type Registry,
   shrinkDoubtOf,
-  type Token,
 } from '../registry/index.ts';
 import { sealLogs } from '../volume/index.ts';
 import { listAllLogs, listLogs } from './log-inspection.ts';
 import type { StatusRecords } from './other-nodes.ts';
-import type { UnconfirmedGrant } from './recovered/grants.ts';
 
 /** The surviving node's identity. It need not have been a member. */
 export type SurvivorIdentity = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses' | 'dataAddresses' | 'version'>;
@@ -47,10 +45,8 @@ export interface SurvivingNode {
   readonly registry: Registry;
   /** The node's Raft log, with `registry` as its state machine. */
   readonly survivor: Survivor;
-  /** The admin API tokens that must not survive. */
-  readonly revoked: readonly Token[];
-  /** The same for the grants of NBD clients. */
-  readonly revokedGrants?: readonly UnconfirmedGrant[];
+  /** The commands that revoke the credentials that must not survive. */
+  readonly revocations: readonly Command[];
 }
 
 /** Returns the number of the new incarnation. */
@@ -62,8 +58,7 @@ export async function startIncarnation({
   store,
   registry,
   survivor,
-  revoked,
-  revokedGrants = [],
+  revocations,
 }: SurvivingNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
@@ -84,8 +79,7 @@ export async function startIncarnation({
   if (registry.level < levelOf(recover)) await apply({ type: 'raiseLevel', level: levelOf(recover) });
   // Must precede `recover`, which erases the records' evidence of earlier owners and of pending shrinks.
   for (const mark of await findDoubtful(registry, store)) await apply(mark);
-  for (const { tokenId } of revoked) await apply({ type: 'removeToken', tokenId });
-  for (const { id, client } of revokedGrants) await apply({ type: 'revokeAccess', id, client });
+  for (const revocation of revocations) await apply(revocation);
   // The lost history may have used or revoked an invitation, and no registry backup records that.
   for (const { id } of registry.openInvitations(0)) await apply({ type: 'revokeInvitation', invitationId: id });
   await apply(recover);

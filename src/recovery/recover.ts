@@ -3,8 +3,8 @@
  * from that node's state or from the store's registry backup if that is newer.
  */
 import { join } from 'node:path';
-import { ArchipelagoError, assert, type Clock, pathExists, silentLog } from '../base/index.ts';
-import type { BackupParts, NodeStore } from '../blocker/index.ts';
+import { ArchipelagoError, assert, pathExists, silentLog } from '../base/index.ts';
+import type { NodeStore } from '../blocker/index.ts';
 import { startFile } from '../cluster/status-records/start-file.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { openStore } from '../daemon/open-store.ts';
@@ -12,24 +12,9 @@ import { refuseRemoved } from '../daemon/start-checks.ts';
 import type { Recovery } from '../gateway/cli/cluster/recover.ts';
 import { LevelStorage, Survivor } from '../raft/index.ts';
 import { type NodeRecord, Registry, withMember } from '../registry/index.ts';
-import { type OtherNode, startIncarnation } from './new-incarnation.ts';
-import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
-import { grantReport, unconfirmedGrants } from './recovered/grants.ts';
-import { tokenReport, unconfirmedTokens } from './recovered/tokens.ts';
-import { unconfirmedUsers, userReport } from './recovered/users.ts';
-import { findBackupsBefore, localBasesOf, storeBase } from './registry-backup/base.ts';
-import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
-import { readCopies } from './registry-backups.ts';
-
-export interface RecoveryEnvironment {
-  readonly clock: Clock;
-  /** The program's version. */
-  readonly version: string;
-  /** Replaces the store that node.toml configures. For the simulator. */
-  readonly openStore?: typeof openStore;
-  /** Replaces those in the data directory. For the simulator. */
-  readonly localBases?: BackupParts;
-}
+import type { OtherNode } from './new-incarnation.ts';
+import { prepareRecovery, type RecoveryEnvironment } from './preparation.ts';
+import { newestState, type SavedState, savedState } from './registry-backup/newest-state.ts';
 
 /** The node must be stopped. Without `acceptsLoss`, this only reports what would be lost. */
 export async function recover(
@@ -80,7 +65,7 @@ interface RecoveryInput {
 async function recoverFrom(
   { config, record, log, store }: RecoveryInput,
   acceptsLoss: boolean,
-  { clock, version, localBases = localBasesOf(config) }: RecoveryEnvironment,
+  environment: RecoveryEnvironment,
 ): Promise<Recovery> {
   const { name, clusterId } = config;
   const { index, indexTerm: term } = log.survivor;
@@ -89,53 +74,35 @@ async function recoverFrom(
     incarnation: log.registry.incarnation,
     index,
     term,
-    savedAt: new Date(clock.wallMs()).toISOString(),
+    savedAt: new Date(environment.clock.wallMs()).toISOString(),
   };
   const own = savedState(origin, [...log.registry.entries()]);
-  const parts = await readCopies(store.backups);
-  const { backups, problems } = findBackupsBefore((await store.incarnation()) + 1, parts, clusterId);
-  const newest = newestState(own, backups.map(stateOfBackup));
-  const others = othersOf(config, own.registry, newest.registry);
-  const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
+  const { peerId, controlAddresses, dataAddresses } = record;
+  const self = { name, peerId, controlAddresses, dataAddresses, version: environment.version };
+  const prepared = await prepareRecovery(config, store, environment, (stored) => {
+    const state = newestState(own, stored);
+    return { state, self, others: othersOf(config, own.registry, state.registry) };
+  });
+  const { state, problems, statusRecords, credentials } = prepared;
   const members = Array.from(statusRecords, ([member, record]) => ({
     name: member,
     missing: record === null ? null : Math.max(0, record.index - index),
   }));
-  const revokedGrants = unconfirmedGrants(newest, parts, await store.incarnation());
-  const users = unconfirmedUsers(newest, parts, await store.incarnation());
-  const revoked = unconfirmedTokens(newest, parts, await store.incarnation());
-  const source = newest === own ? 'node' : 'store';
+  const source = state === own ? 'node' : 'store';
   const found = {
     node: name,
     index,
     source,
     members,
     ...(problems.length > 0 && { problems }),
-    ...tokenReport(newest, revoked),
-    ...grantReport(revokedGrants),
-    ...userReport(users),
+    ...credentials,
   } as const;
-  await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
-  await storeBase(store.backups, localBases, (await store.incarnation()) + 1, newest);
-  if (newest !== own) await log.replace(newest, record);
-  const { peerId, controlAddresses, dataAddresses } = record;
-  const self = { name: record.name, peerId, controlAddresses, dataAddresses, version };
-  const { registry, survivor } = log;
-  return {
-    ...found,
-    incarnation: await startIncarnation({
-      config,
-      self,
-      others,
-      statusRecords,
-      store,
-      registry,
-      survivor,
-      revoked,
-      revokedGrants,
-    }),
-  };
+  const incarnation = await prepared.commit(async (start) => {
+    if (state !== own) await log.replace(state, record);
+    return start({ config, registry: log.registry, survivor: log.survivor });
+  });
+  return { ...found, incarnation };
 }
 
 /** The Raft log of the stopped node, applied to a registry. */

@@ -15,16 +15,10 @@ import type { Restoration } from '../gateway/cli/cluster/restore.ts';
 import { loadOrCreateIdentity } from '../net/index.ts';
 import { LevelStorage, Survivor } from '../raft/index.ts';
 import { Registry } from '../registry/index.ts';
-import { type OtherNode, type SurvivorIdentity, startIncarnation } from './new-incarnation.ts';
-import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
-import type { RecoveryEnvironment } from './recover.ts';
-import { grantReport, unconfirmedGrants } from './recovered/grants.ts';
-import { tokenReport, unconfirmedTokens } from './recovered/tokens.ts';
-import { unconfirmedUsers, userReport } from './recovered/users.ts';
-import { findBackupsBefore, localBasesOf, storeBase } from './registry-backup/base.ts';
+import type { OtherNode, SurvivorIdentity } from './new-incarnation.ts';
+import { type IncarnationStart, prepareRecovery, type RecoveryEnvironment } from './preparation.ts';
 import { decodeBackup } from './registry-backup/format.ts';
-import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
-import { readCopies } from './registry-backups.ts';
+import { isNewer, newestState, type SavedState, savedState } from './registry-backup/newest-state.ts';
 
 export interface RestoreEnvironment extends RecoveryEnvironment {
   /** Runs after the backup file is read and before the first write. It may drop root privileges. */
@@ -69,47 +63,23 @@ async function restoreFrom(
   config: NodeConfig,
   given: SavedState | null,
   store: NodeStore,
-  { clock, version, localBases = localBasesOf(config) }: RecoveryEnvironment,
+  environment: RecoveryEnvironment,
 ): Promise<Restoration> {
   const { name } = config;
-  const parts = await readCopies(store.backups);
-  const { backups, problems } = findBackupsBefore((await store.incarnation()) + 1, parts, config.clusterId);
-  const stored = backups.map(stateOfBackup);
-  const [newest = null] = stored;
+  const { version } = environment;
+  const prepared = await prepareRecovery(config, store, environment, async (stored, problems) => {
+    const state = given === null ? stored[0] : newestState(given, stored);
+    if (state === undefined) throw noBackup(problems);
+    const { peerId } = await loadOrCreateIdentity(config.identityFile);
+    const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };
+    // The backup in the store may have nodes that the file lacks.
+    const registries = [state, ...stored.slice(0, 1)].map(({ registry }) => registry);
+    return { state, self, others: othersOf(self, registries) };
+  });
+  const { state: saved, problems, others, credentials } = prepared;
+  const incarnation = await prepared.commit((start) => createRaftLog(config, saved, start));
+  const [newest = null] = prepared.stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
-  const saved = given === null ? newest : newestState(given, stored);
-  if (saved === null) {
-    const message =
-      problems.length === 0
-        ? 'the store has no registry backup'
-        : `the store has no readable registry backup: ${problems[0]}`;
-    throw new ArchipelagoError('not-found', message, {
-      hint: 'specify a backup file; see docs/guides/disaster-recovery.md',
-    });
-  }
-  const { peerId } = await loadOrCreateIdentity(config.identityFile);
-  const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };
-  // The backup in the store may have nodes that the file lacks.
-  const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
-  const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
-  await checkAllStopped(store, statusRecords, clock);
-  const revokedGrants = unconfirmedGrants(saved, parts, await store.incarnation());
-  const users = unconfirmedUsers(saved, parts, await store.incarnation());
-  const revoked = unconfirmedTokens(saved, parts, await store.incarnation());
-  await storeBase(store.backups, localBases, (await store.incarnation()) + 1, saved);
-  const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
-    startIncarnation({
-      config: { raftDirectory },
-      self,
-      others,
-      statusRecords,
-      store,
-      registry,
-      survivor,
-      revoked,
-      revokedGrants,
-    }),
-  );
   const records = [...saved.registry.volumes()].filter(({ importer }) => importer === null);
   const volumes = records.filter(({ kind }) => kind === 'volume');
   return {
@@ -123,17 +93,25 @@ async function restoreFrom(
     source: saved === given ? 'file' : 'store',
     problems,
     removed: others.map((other) => other.name),
-    ...tokenReport(saved, revoked),
-    ...grantReport(revokedGrants),
-    ...userReport(users),
+    ...credentials,
   };
 }
 
-/** Creates the node's Raft log in a temporary directory, lets `recoverInto` append to it, and renames it into place. */
+function noBackup([problem]: readonly string[]): ArchipelagoError {
+  const message =
+    problem === undefined
+      ? 'the store has no registry backup'
+      : `the store has no readable registry backup: ${problem}`;
+  return new ArchipelagoError('not-found', message, {
+    hint: 'specify a backup file; see docs/guides/disaster-recovery.md',
+  });
+}
+
+/** Creates the node's Raft log in a temporary directory, lets `start` append to it, and renames it into place. */
 async function createRaftLog(
   { name, raftDirectory }: NodeConfig,
   { origin, entries }: SavedState,
-  recoverInto: (survivor: Survivor, registry: Registry, directory: string) => Promise<number>,
+  start: IncarnationStart,
 ): Promise<number> {
   const directory = `${raftDirectory}.restoring`;
   rmSync(directory, { recursive: true, force: true });
@@ -144,7 +122,8 @@ async function createRaftLog(
   let incarnation: number;
   try {
     const registry = new Registry();
-    incarnation = await recoverInto(await Survivor.open(storage, registry), registry, directory);
+    const survivor = await Survivor.open(storage, registry);
+    incarnation = await start({ config: { raftDirectory: directory }, registry, survivor });
   } finally {
     await storage.close();
   }

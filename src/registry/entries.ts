@@ -38,7 +38,7 @@ interface EntryFormat<Value> {
   readonly keyOf: (value: Value) => string;
 }
 
-/** The record type of each kind of entry. Volume keys sort by id. */
+/** The record type of each kind of entry. Volume keys sort by id. Each field needs a fate in `recovery/fates`. */
 export interface Entries {
   readonly account: AccountIdentity;
   readonly counters: Counters;
@@ -60,7 +60,7 @@ export interface Entries {
   readonly volume: StoredVolume;
 }
 
-const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } = {
+export const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } = {
   account: { schema: accountIdentity, keyOf: ({ name }) => `a/${name}` },
   counters: { schema: counters, keyOf: () => 'c' },
   collection: { schema: gcRecord, keyOf: () => 'g' },

@@ -4,7 +4,7 @@ export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';
 export { commandBatches, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
-export { withMember } from './entries.ts';
+export { type Entries, withMember } from './entries.ts';
 export { gcSuspendedError } from './gc/gc.ts';
 export { scopeIdOf } from './gc/scopes.ts';
 export { logOf } from './generations.ts';

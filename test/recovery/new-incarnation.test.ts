@@ -52,7 +52,7 @@ async function recover(
       store,
       registry,
       survivor,
-      revoked: [],
+      revocations: [],
     });
     return registry;
   } finally {

@@ -9,18 +9,11 @@ import { ArchipelagoError, batchesOf, type Clock } from '../../base/index.ts';
 import type { BackupParts } from '../../blocker/index.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
-import { type Command, type CommandValues, DOUBT_LABEL, logOf, type Registry } from '../../registry/index.ts';
+import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
+import type { States } from '../fates/merge.ts';
+import { listDifferences } from '../fates/merge-rules.ts';
 import { baseSetOf, removeBases, withoutBases } from '../registry-backup/base.ts';
-import { limitChanges } from '../registry-backup/limit-changes.ts';
-import {
-  labelChanges,
-  newerS3Secret,
-  newerSecret,
-  revokedTokens,
-  type States,
-  userChanges,
-} from '../registry-backup/newer-changes.ts';
 import { isNewer, newestState, stateOfBackup } from '../registry-backup/newest-state.ts';
 import { findBackups } from '../registry-backup/reader.ts';
 import { readCopies } from '../registry-backups.ts';
@@ -151,16 +144,8 @@ function backupsIn(
   };
 }
 
-/** Without a base, either side of a difference may be the newer one, so only the operator can decide. */
 function describeSkipped(backup: Registry, current: Registry): string[] {
-  const states = { base: current, newer: backup, current };
-  const differences = Object.entries({
-    'users or keys': userChanges(states).length > 0,
-    tokens: revokedTokens(states).length > 0,
-    secrets: (newerSecret(states) ?? newerS3Secret(states)) !== null,
-    labels: labelChanges(states).some(({ labels }) => Object.keys(labels).some((key) => key !== DOUBT_LABEL)),
-    'I/O limits': limitChanges(states).length > 0,
-  }).flatMap(([subject, differs]) => (differs ? subject : []));
+  const differences = listDifferences(backup, current);
   if (differences.length === 0) return [];
   return [`the recovery's initial state is missing, and a registry backup differs in: ${differences.join(', ')}`];
 }

@@ -18,19 +18,15 @@ import {
   propose,
   Registry,
   shrinkDoubtOf,
-  type Token,
   type VolumeRecord,
 } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
-import { hasUserKey, userReport } from '../recovered/users.ts';
-import type { UserChange } from '../registry-backup/newer-changes.ts';
-import { withoutTransientFields } from '../registry-backup/update-known.ts';
+import { adoptedRecord } from '../fates/adopted-record.ts';
+import type { States } from '../fates/merge.ts';
+import type { MergeCommand, MergeRule } from '../fates/merge-rules.ts';
 
 export interface AdoptionStep {
-  readonly command:
-    | Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' | 'setS3Secret' | 'removeToken' }>
-    | Extract<Command, { type: 'limit' | 'protect' | 'purgeTrash' | 'restoreFromTrash' | 'setTrashRetention' }>
-    | UserChange;
+  readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'purgeTrash' | 'restoreFromTrash' }> | MergeCommand;
   /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;
 }
@@ -87,6 +83,10 @@ export class AdoptionDraft {
     this.registry.load(options.registry.entries());
   }
 
+  get outcome(): AdoptionSteps['outcome'] {
+    return this.result.outcome;
+  }
+
   finish(): AdoptionSteps {
     const { registry, result } = this;
     const { adopted, changed, gone } = result.outcome;
@@ -106,43 +106,20 @@ export class AdoptionDraft {
     return this.apply<Type>(this.result.ordered, command);
   }
 
-  reportUser(user: AdoptionSteps['outcome']['users'][number]): void {
-    this.result.outcome.users.push(user);
-  }
-
-  /** Reports the users that still have their key of one of these states. */
-  reportUnconfirmedUsers(states: readonly Registry[]): void {
-    const users = this.registry.users().filter((user) => states.some((state) => hasUserKey(state, user)));
-    Object.assign(this.result.outcome, userReport(users));
-  }
-
-  /** The recovered secret must not stay in use, because it may have been replaced after a leak. */
-  async rotateSecret(tokenSecret: string): Promise<void> {
-    if (!supports(this.registry.level, 'secretRotation')) {
-      return this.risk(
-        'the token signing secret was rotated after the recovered state, but the old one stays in use unless you ' +
-          'run `archipelago cluster upgrade --finish` first',
-      );
+  /** Applies what a newer backup has changed. Each rule sees the result of the previous ones. */
+  async merge(rules: Readonly<Record<string, MergeRule<MergeCommand>>>, states: States): Promise<void> {
+    for (const { commands, report, needs } of Object.values(rules)) {
+      const changes = commands(states);
+      if (needs !== undefined && !supports(this.registry.level, needs.feature)) {
+        if (needs.isLost?.(states.newer) ?? changes.length > 0)
+          this.risk(`${needs.loss} unless you run \`archipelago cluster upgrade --finish\` first`);
+        continue;
+      }
+      for (const command of changes) {
+        const result = await this.change<MergeCommand['type']>(command);
+        report?.(this, result, command);
+      }
     }
-    await this.change<'rotateSecret'>({ type: 'rotateSecret', tokenSecret });
-    this.result.outcome.secretRotated = true;
-  }
-
-  /** The S3 keys that users have were derived from this secret. */
-  async setS3Secret(secret: string): Promise<void> {
-    if (!supports(this.registry.level, 's3')) {
-      return this.risk(
-        'S3 keys were issued after the recovered state, and become invalid unless you run ' +
-          '`archipelago cluster upgrade --finish` first',
-      );
-    }
-    await this.change<'setS3Secret'>({ type: 'setS3Secret', secret, replace: true });
-    this.result.outcome.s3SecretChanged = true;
-  }
-
-  async revokeToken({ tokenId, name }: Token): Promise<void> {
-    await this.change<'removeToken'>({ type: 'removeToken', tokenId });
-    this.result.outcome.revokedTokens.push(name);
   }
 
   /** Records a possible loss that the operator must accept. */
@@ -162,7 +139,7 @@ export class AdoptionDraft {
     const name = this.freeName(record.name);
     const doubt = joinDoubts(importDoubtOf(record), shrinkDoubtOf(record), damage);
     const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
-    const volume = { ...withoutTransientFields(record, this.registry.level), name, epoch, labels };
+    const volume = { ...adoptedRecord(record, this.registry.level), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
     this.result.outcome.adopted.push({
       id: String(added.id),

@@ -27,18 +27,10 @@ import {
   type VolumeRecord,
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
+import type { States } from '../fates/merge.ts';
+import { ACCESS_MERGES, lacksSettingsOf, SETTING_MERGES } from '../fates/merge-rules.ts';
+import { reportStillUnconfirmed } from '../fates/unconfirmed.ts';
 import { planAdoption } from '../registry-backup/adoption-plan.ts';
-import { limitChanges } from '../registry-backup/limit-changes.ts';
-import {
-  labelChanges,
-  lacksSettingsOf,
-  newerS3Secret,
-  newerSecret,
-  revokedTokens,
-  type States,
-  type UserChange,
-  userChanges,
-} from '../registry-backup/newer-changes.ts';
 import { updateKnown } from '../registry-backup/update-known.ts';
 import { AdoptionDraft, type AdoptionSteps, type PlannerOptions } from './draft.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
@@ -103,10 +95,7 @@ export class AdoptionPlanner {
         this.draft.reportChange(before.name, after);
     }
     await trash.restoreRemaining(found);
-    for (const states of since.values()) {
-      await trash.applySettings({ ...states, current: registry });
-      await this.planNewer({ ...states, current: registry });
-    }
+    for (const states of since.values()) await this.planNewer({ ...states, current: registry });
     if (withoutBase.some((backup) => lacksSettingsOf(backup, registry)))
       draft.risk(
         'a registry backup has users, protection or a trash retention that this cluster lacks, ' +
@@ -123,7 +112,7 @@ export class AdoptionPlanner {
     for (const record of registry.volumes())
       if (record.name === foundName(record.id))
         draft.warn(record, 'if it was being imported or restored, it may be incomplete');
-    draft.reportUnconfirmedUsers(unconfirmed);
+    Object.assign(draft.outcome, reportStillUnconfirmed(registry, unconfirmed));
     const table = registry.table();
     if (table !== null && usersLostSince !== null) await draft.label(table, { [USERS_LOST_LABEL]: usersLostSince });
     return draft.finish();
@@ -131,20 +120,9 @@ export class AdoptionPlanner {
 
   /** Applies the changes from a newer backup that was not available to the recovery. */
   private async planNewer(states: States): Promise<void> {
-    for (const command of [...labelChanges(states), ...limitChanges(states)]) {
-      const record = await this.draft.change<'label' | 'limit'>(command);
-      this.draft.reportChange(record.name, record);
-    }
+    await this.draft.merge(SETTING_MERGES, states);
     await this.planMissedShrinks(states);
-    const secret = newerSecret(states);
-    if (secret !== null) await this.draft.rotateSecret(secret);
-    const s3Secret = newerS3Secret(states);
-    if (s3Secret !== null) await this.draft.setS3Secret(s3Secret);
-    for (const token of revokedTokens(states)) await this.draft.revokeToken(token);
-    for (const command of userChanges(states)) {
-      const { account, name } = await this.draft.change<UserChange['type']>(command);
-      this.draft.reportUser({ account, name, change: USER_CHANGES[command.type] });
-    }
+    await this.draft.merge(ACCESS_MERGES, states);
   }
 
   private async planMissedShrinks({ base, newer, current }: States): Promise<void> {
@@ -315,8 +293,6 @@ export class AdoptionPlanner {
 const foundName = (id: VolumeId) => `found-${id}`;
 
 const isHiddenSnapshot = ({ name }: VolumeRecord) => hiddenSnapshotEpoch(name) !== null;
-
-const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
 
 function doubtFrom({ problem, blocks }: MapReport, { sizeBytes, blockSizeBytes }: VolumeRecord): string | null {
   const hasGrown = blocks > Math.ceil(sizeBytes / blockSizeBytes);

@@ -14,7 +14,6 @@ import {
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
 import type { AdoptionPlan } from '../registry-backup/adoption-plan.ts';
-import type { States } from '../registry-backup/newer-changes.ts';
 import { type AdoptionDraft, type PlannerOptions, withSuffix } from './draft.ts';
 
 export class TrashAdoption {
@@ -43,9 +42,7 @@ export class TrashAdoption {
     const backedUp: VolumeRecord[] = [];
     for (const record of plan.backedUp)
       backedUp.push(isTrashed(record) && (await this.mustRestore(record, bases)) ? restored(record) : record);
-    const storable = (records: readonly VolumeRecord[]) =>
-      !supports(this.draft.registry.level, 'trash') ? records.map(({ protected: _, ...record }) => record) : records;
-    return { ...plan, backedUp: storable(backedUp), missedReverts: storable(plan.missedReverts.map(restored)) };
+    return { ...plan, backedUp, missedReverts: plan.missedReverts.map(restored) };
   }
 
   /** Restores the records that the update from the backups has left in the trash, such as those whose name is taken. */
@@ -59,27 +56,6 @@ export class TrashAdoption {
       if (wanted === undefined ? !(await this.wasUsed(record)) : isTrashed(wanted)) continue;
       const name = draft.freeName(wanted?.name ?? trashed.name);
       draft.reportChange(record.name, await draft.change<'restoreFromTrash'>({ type: 'restoreFromTrash', id, name }));
-    }
-  }
-
-  /** Applies the retention and the protection of a newer backup, unless they were changed since the recovery. */
-  async applySettings({ base, newer, current }: States): Promise<void> {
-    const { draft } = this;
-    const { retentionMs } = newer.trash();
-    const [before, now] = [base.trash().retentionMs, current.trash().retentionMs];
-    if (!supports(current.level, 'trash')) {
-      if (retentionMs > 0 || newer.sortedRecords().some((record) => record.protected))
-        draft.risk(
-          'the trash or volume protection was turned on after the recovered state, and stays off unless you run ' +
-            '`archipelago cluster upgrade --finish` first',
-        );
-      return;
-    }
-    if (now === before && retentionMs !== before) await draft.change({ type: 'setTrashRetention', retentionMs });
-    for (const { id, protected: was } of base.records()) {
-      const [wanted, record] = [newer.byId(id), current.byId(id)];
-      if (wanted === null || record === null || wanted.protected === was || record.protected !== was) continue;
-      draft.reportChange(record.name, await draft.change<'protect'>({ type: 'protect', id, isProtected: !was }));
     }
   }
 

@@ -13,6 +13,7 @@ import {
   type VolumeRecord,
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
+import { takesNewer } from '../fates/merge.ts';
 
 export interface AdoptionPlan {
   /** The records in the backups, ordered by id. Those already registered may have another name or size. */
@@ -80,10 +81,13 @@ function mergeBackups(backups: readonly Registry[], outdated: ReadonlyMap<number
 
 /** Returns the record with any rename or growth that `newer` has relative to `base`. */
 function withChanges(record: VolumeRecord, base: VolumeRecord, newer: VolumeRecord): VolumeRecord {
+  const states = { base, newer, current: record };
   const hasGrown =
-    logOf(newer) === logOf(record) && record.sizeBytes === base.sizeBytes && newer.sizeBytes > record.sizeBytes;
+    logOf(newer) === logOf(record) &&
+    takesNewer(states, ({ sizeBytes }) => sizeBytes) &&
+    newer.sizeBytes > record.sizeBytes;
   // The name also says whether the record is in the trash.
-  const { name, trashed } = record.name === base.name && !newer.trashed ? newer : record;
+  const { name, trashed } = takesNewer(states, (each) => each.name) && !newer.trashed ? newer : record;
   const { trashed: _, ...kept } = record;
   return {
     ...kept,

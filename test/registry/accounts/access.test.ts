@@ -1,6 +1,6 @@
 /** The commands for the grants of NBD clients. */
 import { expect, test } from 'vitest';
-import { withoutTransientFields } from '../../../src/recovery/registry-backup/update-known.ts';
+import { adoptedRecord } from '../../../src/recovery/fates/adopted-record.ts';
 import { cluster, ownedByA, volumeId } from '../../volume/ownership-support.ts';
 
 const grant = (client: string, fields = {}, id = volumeId()) =>
@@ -20,7 +20,7 @@ test('a volume has at most 64 grants, and one for each client', async () => {
 
 test('snapshots and adopted volumes inherit no grant, and a grant on a snapshot is read-only', async () => {
   (await ownedByA()).raiseLevel();
-  expect(withoutTransientFields(grant('host'), 4)).not.toHaveProperty('access');
+  expect(adoptedRecord(grant('host'), 4)).not.toHaveProperty('access');
   const { id, access } = await cluster.until(cluster.node('a').volumes.snapshot(volumeId(), 's'));
   expect(access).toBeUndefined();
   expect(() => grant('host', { snapshots: true }, id)).toThrow('has no snapshots');

@@ -1,8 +1,8 @@
 /** I/O limits in an adoption after a recovery. */
 import { expect, it } from 'vitest';
 import { Cluster } from '../../../chaos/sim/ownership/cluster.ts';
-import { limitChanges } from '../../../src/recovery/registry-backup/limit-changes.ts';
-import { withoutTransientFields } from '../../../src/recovery/registry-backup/update-known.ts';
+import { adoptedRecord } from '../../../src/recovery/fates/adopted-record.ts';
+import { SETTING_MERGES } from '../../../src/recovery/fates/merge-rules.ts';
 
 /** Returns a registry whose only volume has this IOPS limit, or one of the first feature level for null. */
 function limitedTo(iops: number | null) {
@@ -22,11 +22,12 @@ it.each([
   ['leaves an equal limit alone', 5, 5, 5, []],
   ['sets no limit below its feature level', null, 5, null, []],
 ])('%s', (_, base, newer, current, expected) => {
-  const changes = limitChanges({ base: limitedTo(base), newer: limitedTo(newer), current: limitedTo(current) });
+  const { commands } = SETTING_MERGES['volume.record.limits'];
+  const changes = commands({ base: limitedTo(base), newer: limitedTo(newer), current: limitedTo(current) });
   expect(changes.map(({ iops }) => iops)).toEqual(expected);
 });
 
 it('an adopted volume keeps its limits, unless an older version must be able to read the record', () => {
   const record = limitedTo(5).byName('v')!;
-  expect([3, 4].map((level) => withoutTransientFields(record, level).limits?.iops)).toEqual([undefined, 5]);
+  expect([3, 4].map((level) => adoptedRecord(record, level).limits?.iops)).toEqual([undefined, 5]);
 });

@@ -1,0 +1,203 @@
+/** For everything that `table.ts` merges in an adoption: the commands that apply a newer value, and their report. */
+import type { AdoptionView } from '../../api/admin.ts';
+import { assert, type Feature, supports } from '../../base/index.ts';
+import {
+  type Command,
+  type CommandValues,
+  DOUBT_LABEL,
+  type Registry,
+  type VolumeRecord,
+} from '../../registry/index.ts';
+import { type States, takesNewer } from './merge.ts';
+import type { AdoptionPath } from './table.ts';
+
+/** In the order in which a report lists them. */
+const SUBJECTS = ['users or keys', 'tokens', 'secrets', 'labels', 'I/O limits'] as const;
+const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
+
+type CommandOf<Type> = Extract<Command, { type: Type }>;
+type UserChange = CommandOf<keyof typeof USER_CHANGES>;
+
+interface MergeReport {
+  readonly outcome: Required<Pick<AdoptionView, 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'>>;
+  reportChange(was: string, record: VolumeRecord): void;
+}
+
+export interface MergeRule<Change extends Command> {
+  commands(states: States): Change[];
+  report?(report: MergeReport, result: CommandValues[Change['type']], command: Change): void;
+  /** Below the level of `feature`, the operator must accept `loss`: if `isLost`, by default if there are commands. */
+  readonly needs?: { readonly feature: Feature; readonly loss: string; isLost?(newer: Registry): boolean };
+  /** Without a base nothing is merged, and the report names the subjects that have a difference. */
+  readonly subject?: (typeof SUBJECTS)[number];
+  isDifference?(command: Change): boolean;
+  /** Without a base: true if `current` lacks something whose loss the operator must accept. */
+  lacks?(backup: Registry, current: Registry): boolean;
+}
+
+const rule = <Type extends Command['type']>(definition: MergeRule<CommandOf<Type>>) => definition;
+
+const reportVolume = (report: MergeReport, record: VolumeRecord) => report.reportChange(record.name, record);
+
+/** These rules run in this order, and before those for access. */
+export const SETTING_MERGES = {
+  'trash.retentionMs': rule<'setTrashRetention'>({
+    commands: (states) =>
+      takesNewer(states, (registry) => registry.trash().retentionMs)
+        ? [{ type: 'setTrashRetention', retentionMs: states.newer.trash().retentionMs }]
+        : [],
+    needs: {
+      feature: 'trash',
+      loss: 'the trash or volume protection was turned on after the recovered state, and stays off',
+      isLost: (newer) => newer.trash().retentionMs > 0 || newer.sortedRecords().some((record) => record.protected),
+    },
+    lacks: (backup, current) => backup.trash().retentionMs > current.trash().retentionMs,
+  }),
+
+  'volume.record.protected': rule<'protect'>({
+    commands: (states) =>
+      withNewerSetting(states, 'protected', 'trash').map(({ id, protected: isProtected = false }) => ({
+        type: 'protect',
+        id,
+        isProtected,
+      })),
+    report: reportVolume,
+    lacks: (backup, current) =>
+      current.sortedRecords().some((record) => !record.protected && backup.byId(record.id)?.protected),
+  }),
+
+  'volume.record.labels': rule<'label'>({
+    commands: (states) => commonRecords(states).flatMap(labelChanges),
+    report: reportVolume,
+    subject: 'labels',
+    isDifference: ({ labels }) => Object.keys(labels).some((key) => key !== DOUBT_LABEL),
+  }),
+
+  'volume.record.limits': rule<'limit'>({
+    commands: (states) =>
+      withNewerSetting(states, 'limits', 'ioLimits').map(({ id, limits }) => ({
+        type: 'limit',
+        id,
+        iops: 0,
+        bandwidth: 0,
+        burstSeconds: 0,
+        ...limits,
+      })),
+    report: reportVolume,
+    subject: 'I/O limits',
+  }),
+} satisfies Partial<Record<MergedPath, unknown>>;
+
+export const ACCESS_MERGES = {
+  /** The recovered secret may have been replaced after a leak. A cluster without one gets it with its first user. */
+  tokenSecret: rule<'rotateSecret'>({
+    commands(states) {
+      const { tokenSecret } = states.newer;
+      if (tokenSecret === null || states.base.tokenSecret === null) return [];
+      return takesNewer(states, (registry) => registry.tokenSecret) ? [{ type: 'rotateSecret', tokenSecret }] : [];
+    },
+    report({ outcome }) {
+      outcome.secretRotated = true;
+    },
+    needs: {
+      feature: 'secretRotation',
+      loss: 'the token signing secret was rotated after the recovered state, but the old one stays in use',
+    },
+    subject: 'secrets',
+  }),
+
+  /** The S3 keys that users have were derived from this secret. */
+  s3Secret: rule<'setS3Secret'>({
+    commands(states) {
+      const secret = states.newer.s3Secret;
+      if (secret === null) return [];
+      return takesNewer(states, ({ s3Secret }) => s3Secret) ? [{ type: 'setS3Secret', secret, replace: true }] : [];
+    },
+    report({ outcome }) {
+      outcome.s3SecretChanged = true;
+    },
+    needs: { feature: 's3', loss: 'S3 keys were issued after the recovered state, and become invalid' },
+    subject: 'secrets',
+  }),
+
+  token: rule<'removeToken'>({
+    commands: (states) =>
+      states.current
+        .tokens()
+        .filter(({ tokenId }) => takesNewer(states, (registry) => registry.token(tokenId) !== null))
+        .map(({ tokenId }) => ({ type: 'removeToken', tokenId })),
+    report: ({ outcome }, { name }) => outcome.revokedTokens.push(name),
+    subject: 'tokens',
+  }),
+
+  user: rule<UserChange['type']>({
+    commands: userChanges,
+    report: ({ outcome }, { account, name }, { type }) =>
+      outcome.users.push({ account, name, change: USER_CHANGES[type] }),
+    subject: 'users or keys',
+    lacks: (backup, current) => backup.users().some(({ account, name }) => !current.user(account, name)),
+  }),
+} satisfies Record<Exclude<MergedPath, keyof typeof SETTING_MERGES>, unknown>;
+
+type MergedPath = AdoptionPath<'merge' | 'revoke'>;
+export type MergeCommand = ReturnType<(typeof SETTING_MERGES & typeof ACCESS_MERGES)[MergedPath]['commands']>[number];
+
+const ALL_MERGES: readonly MergeRule<MergeCommand>[] = Object.values({ ...SETTING_MERGES, ...ACCESS_MERGES });
+
+/** Without a base, either side of a difference may be the newer one, so only the operator can decide. */
+export function listDifferences(backup: Registry, current: Registry): string[] {
+  const differs = ({ commands, isDifference = () => true }: MergeRule<MergeCommand>) =>
+    commands({ base: current, newer: backup, current }).some(isDifference);
+  return SUBJECTS.filter((subject) => ALL_MERGES.some((merge) => merge.subject === subject && differs(merge)));
+}
+
+/** Returns true if `current` lacks a user, or a setting that keeps data from deletion. It needs no base. */
+export function lacksSettingsOf(backup: Registry, current: Registry): boolean {
+  return ALL_MERGES.some(({ lacks }) => lacks?.(backup, current));
+}
+
+/** Returns the versions of each record that all three states have. */
+function commonRecords(states: States): States<VolumeRecord>[] {
+  return states.base.sortedRecords().flatMap((base) => {
+    const [newer, current] = [states.newer.recordById(base.id), states.current.recordById(base.id)];
+    return newer === null || current === null ? [] : { base, newer, current };
+  });
+}
+
+/** Returns the newer records whose setting applies. None applies in the trash, or below its feature level. */
+function withNewerSetting(states: States, field: keyof VolumeRecord, feature: Feature): VolumeRecord[] {
+  if (!supports(states.current.level, feature)) return [];
+  return commonRecords(states)
+    .filter(({ newer, current }) => !newer.trashed && !current.trashed)
+    .filter((records) => takesNewer(records, (record) => record[field]))
+    .map(({ newer }) => newer);
+}
+
+function labelChanges(records: States<VolumeRecord>): CommandOf<'label'>[] {
+  const { base, newer } = records;
+  // A key such as `constructor` must not find an inherited property.
+  const labelOf = ({ labels }: VolumeRecord, key: string) => (Object.hasOwn(labels, key) ? labels[key]! : null);
+  const changes = Object.keys({ ...base.labels, ...newer.labels })
+    .filter((key) => takesNewer(records, (record) => labelOf(record, key)))
+    .map((key) => [key, labelOf(newer, key)] as const);
+  return changes.length === 0 ? [] : [{ type: 'label', id: base.id, labels: Object.fromEntries(changes) }];
+}
+
+function userChanges(states: States): UserChange[] {
+  const { base, newer, current } = states;
+  const users = new Map([...base.users(), ...newer.users()].map((user) => [`${user.account}:${user.name}`, user]));
+  return [...users.values()].flatMap(({ account, name }): UserChange[] => {
+    const userIn = (registry: Registry) => registry.user(account, name);
+    const [before, wanted, now] = [base, newer, current].map(userIn);
+    // An interrupted adoption may have removed a user that it was about to add again with another role.
+    const wasInterrupted = !now && wanted && before && wanted.role !== before.role;
+    if (!wasInterrupted && !takesNewer(states, userIn)) return [];
+    const removal = { type: 'removeUser', account, name } as const;
+    if (!wanted) return [removal];
+    if (now?.role === wanted.role)
+      return [{ type: 'changeKey', account, name, keyHash: wanted.keyHash, changedAtMs: wanted.changedAtMs }];
+    const { tokenSecret } = newer;
+    assert(tokenSecret !== null, 'a registry with users has a token secret');
+    return [...(now ? [removal] : []), { type: 'addUser', user: wanted, tokenSecret }];
+  });
+}

@@ -1,0 +1,170 @@
+/**
+ * The fate of every kind of registry entry and of each of its fields, as `[recovery, adoption, site restore]`.
+ * `declaration.ts` defines the words.
+ *
+ * The table selects the fields of an adopted volume, and the rules that `merge-rules.ts` and `unconfirmed.ts` must
+ * have. Registry commands must replay as they were released, and a site's catalog is a stored format, so neither may
+ * depend on the table. `test/recovery/fates/table.test.ts` compares all three columns with what the real commands do.
+ */
+import type { Entries } from '../../registry/index.ts';
+import { type FateTable, type PathsIn, same } from './declaration.ts';
+
+const error = same('code', 'message', 'hint');
+const pageRef = same('generation', 'sequence', 'checksum', 'blocks');
+const gcScope = same('path', 'firstGeneration', 'source');
+const freed = same('freedObjects', 'freedBytes');
+const findings = {
+  ...same('objects', 'snapshots', 'unhashedSnapshots', 'bytes', 'damagedCount'),
+  damaged: same('kind', 'name', 'version', 'problem'),
+};
+
+// biome-ignore format: each fate stays on the line of its name
+export const FATES = {
+  volume: ['keep', 'copy', 'restore', {
+    record: {
+      id: ['keep', 'copy', 'translate'],
+      name: ['keep', 'update', 'restore'],
+      kind: ['keep', 'copy', 'restore'],
+      sizeBytes: ['keep', 'update', 'restore'],
+      blockSizeBytes: ['keep', 'copy', 'restore'],
+      createdAt: ['keep', 'copy', 'restore'],
+      originId: ['keep', 'copy', 'translate'],
+      ancestorIds: ['keep', 'copy', 'translate'],
+      image: ['keep', 'copy', 'restore'],
+      restoredFrom: ['keep', 'copy', 'translate', same('clusterId', 'id', 'backup')],
+      scheduled: ['keep', 'copy', 'omit', same('scheduleId', 'startedAt', 'name')],
+
+      // Reserved labels have their own rules.
+      labels: ['keep', 'merge', 'restore'],
+      limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
+      protected: ['keep', 'merge', 'restore'],
+      // The grants of a volume that the registry lacked could not be revoked since the recovery.
+      access: ['revoke', 'ignore', 'restore', same('client', 'readOnly', 'snapshots')],
+      trashed: ['keep', 'update', 'omit', {
+        ...same('name', 'removedAt', 'retentionMs', 'blocks'),
+        // The lost history may have restored the volume, so it never expires.
+        dueMs: ['keep', 'reset', 'omit'],
+      }],
+
+      root: ['keep', 'update', 'omit', pageRef],
+      reverted: ['keep', 'update', 'omit', same('snapshotId', 'epoch', 'logId')],
+      logEnd: ['keep', 'update', 'omit', same('segment', 'length')],
+      lostWrites: ['keep', 'copy', 'omit', same('epoch', 'noticedAt', 'told')],
+      gcScope: ['keep', 'ignore', 'omit', gcScope],
+      // Snapshots of the lost history may have closed these generations.
+      openGenerations: ['drop', 'ignore', 'omit'],
+      reservation: ['drop', 'ignore', 'omit', same('generation', 'epoch')],
+      uploads: ['drop', 'copy', 'omit'],
+
+      // Unfinished work may have finished since, so its volume becomes doubtful instead.
+      zeroFromBytes: ['drop', 'reset', 'omit'],
+      importer: ['drop', 'ignore', 'omit'],
+      staged: ['drop', 'ignore', 'omit'],
+
+      owner: ['drop', 'ignore', 'omit', same('node', 'epoch')],
+      epoch: ['reset', 'reset', 'omit'],
+      clean: ['reset', 'reset', 'omit'],
+      revoked: ['reset', 'reset', 'omit'],
+      // These change as with any forced removal of the other nodes. A lock stays.
+      hold: ['reset', 'ignore', 'omit', { mode: 'same', holders: same('node', 'livenessEpoch', 'sticky', 'opening') }],
+      writers: ['reset', 'ignore', 'omit', same('name', 'node', 'attached', 'awaited', 'displaced', 'bootId')],
+      sealBelow: ['reset', 'ignore', 'omit'],
+      expiredOwners: ['reset', 'ignore', 'omit'],
+      fenced: ['keep', 'ignore', 'omit'],
+      openings: ['keep', 'copy', 'omit'],
+      disconnected: ['keep', 'copy', 'omit', same('count', 'client')],
+    },
+    acquired: ['drop', 'ignore', 'omit', same('generation', 'clean')],
+    revisions: ['keep', 'ignore', 'omit', same('content', 'settings', 'snapshots')],
+    clientNodes: ['reset', 'ignore', 'omit'],
+  }],
+
+  token: ['revoke', 'revoke', 'restore', same('tokenId', 'name', 'role', 'secretHash', 'createdAtMs', 'expiresAtMs')],
+  // Revoking unconfirmed users would lock every tenant out.
+  user: ['report', 'merge', 'restore', {
+    ...same('account', 'name', 'role', 'keyHash', 'changedAtMs'),
+    s3KeyMask: ['keep', 'copy', 'translate'],
+  }],
+  tokenSecret: ['keep', 'merge', 'restore', same('secret')],
+  s3Secret: ['keep', 'merge', 'omit', same('secret')],
+  // The lost history may have passed the name to another tenant.
+  account: ['drop', 'ignore', 'restore', { ...same('name', 'accountId'), reserved: ['drop', 'ignore', 'omit'] }],
+  // It may have used or revoked an invitation, and no registry backup records that.
+  invitation: ['drop', 'ignore', 'omit', same('id', 'secretHash', 'expiresAtMs')],
+  // It may have ended a mute.
+  mute: ['drop', 'ignore', 'omit', same('code', 'mutedUntil', 'severity', 'count', 'checksums')],
+
+  trash: ['keep', 'ignore', 'omit', { clockMs: 'same', retentionMs: ['keep', 'merge', 'restore'] }],
+  schedule: ['keep', 'ignore', 'restore', {
+    ...same('scheduleId', 'name', 'labels', 'all', 'groupBy', 'cron', 'timeZone'),
+    ...same('keep', 'keepDaily', 'keepWeekly', 'keepMonthly', 'keepRemovedDays'),
+    ...same('parallel', 'bytesPerSecond', 'chunkBytes', 'verifyDays'),
+    target: same('location', 'id', 'encrypted'),
+    // A restored schedule is also paused until the confirmation of the restore.
+    paused: 'same',
+    // The lost history may have extended the retention. A site restore turns the suspension into a pause.
+    pruningSuspended: ['keep', 'reset', 'omit'],
+    createdAt: ['keep', 'ignore', 'omit'],
+    resumedAt: ['keep', 'ignore', 'omit'],
+    runningSince: ['keep', 'ignore', 'omit'],
+    lastSuccessAt: ['keep', 'ignore', 'omit'],
+    last: ['keep', 'ignore', 'omit', {
+      ...same('startedAt', 'finishedAt', 'succeeded', 'failed', 'pruned'),
+      failures: { volume: 'same', error },
+      bases: same('location', 'targetId', 'key'),
+      verification: same('targetId', 'cursor', 'at', 'chunks', 'damagedChunks', 'damagedBackups', 'damagedVolumes'),
+    }],
+  }],
+  siteRestore: ['keep', 'ignore', 'omit', {
+    ...same('startedAt', 'clusterId', 'isComplete', 'isConfirmed', 'scheduleIds', 'tokenIds', 'adoptedClusterIds'),
+  }],
+
+  // The recovering node registers as at any start. All others become removed nodes.
+  node: ['drop', 'ignore', 'omit', {
+    ...same('name', 'peerId', 'controlAddresses', 'dataAddresses', 'livenessEpoch', 'alive', 'version'),
+    ...same('zone', 'voter', 'drained', 'resumptions', 'host'),
+  }],
+  removedNode: ['keep', 'ignore', 'omit', same('name', 'peerId', 'controlAddresses')],
+  counters: ['reset', 'ignore', 'omit', {
+    ...same('nextVolumeId', 'nextGeneration'),
+    // A recovery raises it only to the level of its own command.
+    level: ['keep', 'ignore', 'omit'],
+  }],
+
+  collection: ['keep', 'ignore', 'omit', {
+    ...same('cycle', 'hasLeftovers'),
+    // GC would delete the data of the volumes that the registry lacks. A full scan follows the adoption.
+    suspended: ['reset', 'reset', 'omit'],
+    wanted: ['keep', 'reset', 'omit'],
+    running: ['drop', 'ignore', 'omit', {
+      ...same('cycle', 'node', 'livenessEpoch', 'startedAt'),
+      position: same('kind', 'cursor'),
+    }],
+    last: { ...same('cycle', 'node', 'startedAt', 'finishedAt', 'removals'), ...freed, error },
+    totals: { cycles: 'same', ...freed },
+  }],
+  // The scope may have volumes that the registry lacks.
+  removal: ['drop', 'ignore', 'omit', {
+    ...same('id', 'hasLog', 'hasOrphans', 'cycle'),
+    root: pageRef,
+    scope: gcScope,
+  }],
+  scrub: ['keep', 'ignore', 'omit', {
+    ...same('run', 'canceledAt'),
+    running: {
+      ...same('startedAt', 'isPeriodic', 'nextVolumeId'),
+      progress: { position: same('stage', 'key', 'offset'), damagedBlocks: same('generation', 'index'), findings },
+      error,
+    },
+    last: { ...same('run', 'startedAt', 'finishedAt'), findings, ids: same('nextAtStart', 'damaged') },
+  }],
+  damage: ['keep', 'ignore', 'omit', {
+    ...same('generation', 'index', 'sha256', 'failedDigest', 'samples', 'run', 'isHealed', 'nextVolumeId'),
+  }],
+} as const satisfies FateTable<Entries>;
+
+/** The paths, such as `volume.record.access`, that declare one of these fates in a recovery. */
+export type RecoveryPath<Word> = PathsIn<typeof FATES, readonly [Word, ...unknown[]]>;
+
+/** The same for an adoption. */
+export type AdoptionPath<Word> = PathsIn<typeof FATES, readonly [unknown, Word, ...unknown[]]>;

@@ -1,0 +1,107 @@
+/**
+ * The recovered state may be older than the revocation of a credential. A revocation waits for the leader's registry
+ * backup in the store, so a credential is confirmed only if the store's backups are intact, and each newer one has it.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Recovery } from '../../gateway/cli/cluster/recover.ts';
+import type { Command, Registry, User } from '../../registry/index.ts';
+import type { RecoveryPath } from './table.ts';
+
+type CredentialReport = Pick<Recovery, 'tokens' | 'revokedGrants' | 'unconfirmedUsers'>;
+
+interface ReportRule<Credential> {
+  list(registry: Registry): Credential[];
+  isIn(registry: Registry, credential: Credential): boolean;
+  /** Runs only if the state has a credential of this kind. */
+  report(unconfirmed: readonly Credential[], confirmed: readonly Credential[]): CredentialReport;
+}
+
+interface RevocationRule<Credential> extends ReportRule<Credential> {
+  revoke(credential: Credential): Command;
+}
+
+const revoking = <Credential>(rule: RevocationRule<Credential>) => rule;
+const reporting = <Credential>(rule: ReportRule<Credential>) => rule;
+
+const REVOKED: Record<RecoveryPath<'revoke'>, RevocationRule<unknown>> = {
+  token: revoking({
+    list: (registry) => registry.tokens(),
+    isIn: (registry, { tokenId }) => registry.token(tokenId) !== null,
+    revoke: ({ tokenId }) => ({ type: 'removeToken', tokenId }),
+    report: (revoked, kept) => ({
+      tokens: { kept: kept.map(({ name }) => name), revoked: revoked.map(({ name }) => name) },
+    }),
+  }),
+
+  'volume.record.access': revoking({
+    list: (registry) =>
+      registry
+        .sortedRecords()
+        .flatMap(({ id, name, trashed, access = [] }) =>
+          access.map((grant) => ({ id, volume: trashed?.name ?? name, grant })),
+        ),
+    // A changed grant may have been reduced.
+    isIn: (registry, { id, grant }) =>
+      registry.recordById(id)?.access?.some((each) => isDeepStrictEqual(each, grant)) === true,
+    revoke: ({ id, grant }) => ({ type: 'revokeAccess', id, client: grant.client }),
+    report: (revoked) =>
+      revoked.length === 0
+        ? {}
+        : { revokedGrants: revoked.map(({ volume, grant }) => ({ volume, client: grant.client })) },
+  }),
+};
+
+const REPORTED: Record<RecoveryPath<'report'>, ReportRule<unknown>> = {
+  user: reporting<User>({
+    list: (registry) => registry.users(),
+    isIn: (registry, { account, name, keyHash }) => registry.user(account, name)?.keyHash === keyHash,
+    report: (users) =>
+      users.length === 0 ? {} : { unconfirmedUsers: users.map(({ account, name }) => ({ account, name })) },
+  }),
+};
+
+/**
+ * For a recovery. `loadNewer` returns the store's backups that are newer than `state`, or null if the store can confirm
+ * nothing. It decodes them, and so runs only if there is a credential.
+ */
+export function reviewCredentials(state: Registry, loadNewer: () => readonly Registry[] | null) {
+  const newer = Object.values({ ...REVOKED, ...REPORTED }).some((rule) => rule.list(state).length > 0)
+    ? loadNewer()
+    : null;
+  const revocations: Command[] = [];
+  const report: CredentialReport = {};
+  const review = (rule: ReportRule<unknown>) =>
+    reportUnconfirmed(
+      rule,
+      state,
+      report,
+      (credential) => newer?.every((backup) => rule.isIn(backup, credential)) === true,
+    );
+  for (const rule of Object.values(REVOKED))
+    for (const credential of review(rule)) revocations.push(rule.revoke(credential));
+  for (const rule of Object.values(REPORTED)) review(rule);
+  return { revocations, report };
+}
+
+/** For an adoption: reports the credentials that are still as in a recovered state that the store does not confirm. */
+export function reportStillUnconfirmed(current: Registry, states: readonly Registry[]): CredentialReport {
+  const report: CredentialReport = {};
+  for (const rule of Object.values(REPORTED))
+    reportUnconfirmed(rule, current, report, (credential) => !states.some((state) => rule.isIn(state, credential)));
+  return report;
+}
+
+/** Adds the unconfirmed credentials of one kind to `report`, and returns them. */
+function reportUnconfirmed<Credential>(
+  rule: ReportRule<Credential>,
+  registry: Registry,
+  report: CredentialReport,
+  isConfirmed: (credential: Credential) => boolean,
+): Credential[] {
+  const all = rule.list(registry);
+  const { confirmed = [], unconfirmed = [] } = Object.groupBy(all, (each) =>
+    isConfirmed(each) ? 'confirmed' : 'unconfirmed',
+  );
+  if (all.length > 0) Object.assign(report, rule.report(unconfirmed, confirmed));
+  return unconfirmed;
+}
