@@ -52,6 +52,8 @@ const LAYERS = { ...COMPONENTS, ...NODE_LAYERS, node: Object.keys({ ...COMPONENT
 const LIBRARIES = [...STORAGE, 'rpc'];
 
 const WEB = 'src/gateway/dashboard/web/';
+/** The only file of base that browsers load. */
+const LABELS = '^src/base/labels\\.ts$';
 
 const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
@@ -92,7 +94,7 @@ export default {
       from: { path: '^src/([^/]+)/' },
       to: {
         path: `^src/(${LIBRARIES.join('|')})/`,
-        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/registry/generations\\.ts$'],
+        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/registry/generations\\.ts$', LABELS],
       },
     },
     {
@@ -137,7 +139,7 @@ export default {
       severity: 'error',
       from: { path: `^${WEB}` },
       to: {
-        pathNot: [`^${WEB}`, '^src/api/', '(^|/)node_modules/(preact|@preact|uplot|eventsource-parser)/'],
+        pathNot: [`^${WEB}`, '^src/api/', LABELS, '(^|/)node_modules/(preact|@preact|uplot|eventsource-parser)/'],
         dependencyTypesNot: ['type-only'],
       },
     },

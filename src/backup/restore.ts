@@ -4,14 +4,13 @@
  */
 import type { VolumeView } from '../api/admin.ts';
 import type { LostRange, RestoredVolume } from '../api/backups/restore-views.ts';
-import { ArchipelagoError } from '../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { salvaging } from './salvage/salvage.ts';
 import { damageWarnings } from './source-damage.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
-import { ACCOUNT_LABEL } from './volumes/labels.ts';
 import { requireManifest } from './volumes/reading.ts';
 import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
 import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsRequest } from './volumes/settings.ts';

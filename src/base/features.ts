@@ -148,6 +148,8 @@ export const FEATURES = {
   commandRollback: 6,
   /** Every node reports its object traffic by account and bucket. */
   objectLoad: 6,
+  /** Safety marks, such as the label of a doubtful volume, do not count towards the 64 labels of a volume. */
+  extraLabels: 6,
   /** The findings of a scrub follow their volumes by id, whatever the names and dates. */
   scrubIds: 6,
 } as const;

@@ -46,6 +46,31 @@ export {
 } from './ids.ts';
 export { type Installation, installation } from './installation.ts';
 export { isJournal, JOURNAL_PREFIXES } from './journal.ts';
+export {
+  ACCOUNT_LABEL,
+  BACKUP_BASE_LABEL,
+  BACKUP_PART_LABEL,
+  BACKUP_SESSION_LABEL,
+  CLAIM_LABEL,
+  CLONE_SOURCE_LABEL,
+  DOUBT_LABEL,
+  EXPORT_LABEL,
+  FORMATTING_LABEL,
+  GANETI_LABEL,
+  GROUP_LABEL,
+  INDEX_DAMAGE_LABEL,
+  labelPolicy,
+  labelRemovals,
+  MOUNTED_LABEL,
+  ORIGIN_LABEL,
+  RECOVERED_LABEL,
+  REMOVING_LABEL,
+  reservedPrefixOf,
+  SNAPSHOT_LABEL,
+  UNFINISHED_LABEL,
+  USAGE_LABEL,
+  USERS_LOST_LABEL,
+} from './labels.ts';
 export { type Log, silentLog } from './log.ts';
 export { isLoopback } from './loopback.ts';
 export {
@@ -85,6 +110,7 @@ export { type ChunkRead, readAhead } from './read-ahead.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { refuseUnmounted, systemctl, unitProperties } from './systemctl.ts';
+export { backupSnapshotName, formatTemplateName, replayCloneName, temporaryKindOf } from './temporary.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML, plural } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';

@@ -5,20 +5,22 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Epoch } from '../base/index.ts';
+import { FEATURES } from '../base/index.ts';
 import type { BlockStore, NodeStore } from '../blocker/index.ts';
 import { startFile } from '../cluster/status-records/start-file.ts';
 import { encodeStatusRecord, voteOf } from '../cluster/status-records/status-record.ts';
 import type { NodeConfig } from '../daemon/config.ts';
+import type { Recovery } from '../gateway/cli/cluster/recover.ts';
 import type { Survivor } from '../raft/index.ts';
 import {
   allDoubtsOf,
   type Command,
-  canBeMarked,
   doubtLabel,
   hadLog,
   INCARNATION_RANGE,
   joinDoubts,
   LOG_IS_MISSING,
+  labelsFit,
   levelOf,
   logOf,
   type NodeRecord,
@@ -75,10 +77,12 @@ export async function startIncarnation({
     await apply({ type: 'removeNode', ...other, force: true });
   }
   const recover = { type: 'recover', incarnation } as const;
-  // A raise cannot be undone, so recovery goes no higher than its own command requires.
-  if (registry.level < levelOf(recover)) await apply({ type: 'raiseLevel', level: levelOf(recover) });
   // Must precede `recover`, which erases the records' evidence of earlier owners and of pending shrinks.
-  for (const mark of await findDoubtful(registry, store)) await apply(mark);
+  const { marks, upgrade } = await planMarks(registry, store);
+  // A raise cannot be undone, so recovery goes no higher than its own commands require.
+  const level = upgrade?.level ?? levelOf(recover);
+  if (registry.level < level) await apply({ type: 'raiseLevel', level });
+  for (const mark of marks) await apply(mark);
   for (const revocation of revocations) await apply(revocation);
   // The lost history may have used or revoked an invitation, and no registry backup records that.
   for (const { id } of registry.openInvitations(0)) await apply({ type: 'revokeInvitation', invitationId: id });
@@ -114,12 +118,25 @@ export async function stopAllOwners(store: BlockStore, incarnation: number): Pro
 /**
  * Returns the commands that mark doubtful volumes. One whose log is missing was removed or reverted after this state,
  * or the store lost the log. Unless marked, it could be served as empty.
+ *
+ * Below `extraLabels`, a volume may have no place for the mark, and no label can be removed without a quorum.
+ * `upgrade` then has the level that the marks need.
  */
-async function findDoubtful(registry: Registry, store: NodeStore): Promise<Command[]> {
+export async function planMarks(
+  registry: Registry,
+  store: NodeStore,
+): Promise<{ marks: Command[] } & Pick<Recovery, 'upgrade'>> {
   const logs = new Set(await listLogs(store));
-  return [...registry.records()].filter(canBeMarked).flatMap((record) => {
+  const marks: Command[] = [];
+  const volumes: string[] = [];
+  for (const record of registry.records()) {
     const reason = hadLog(record) && !logs.has(logOf(record)) ? LOG_IS_MISSING : shrinkDoubtOf(record);
     const doubt = reason && joinDoubts(allDoubtsOf(record), shrinkDoubtOf(record), reason);
-    return doubt === null ? [] : { type: 'label', id: record.id, labels: doubtLabel(doubt) };
-  });
+    // An import leaves the registry in the recovery.
+    if (doubt === null || record.importer !== null) continue;
+    const labels = doubtLabel(doubt);
+    marks.push({ type: 'label', id: record.id, labels });
+    if (!labelsFit(registry.level, record.labels, labels)) volumes.push((record.trashed ?? record).name);
+  }
+  return { marks, ...(volumes.length > 0 && { upgrade: { level: FEATURES.extraLabels, volumes } }) };
 }

@@ -6,7 +6,7 @@ import type { NodeConfig } from '../daemon/config.ts';
 import type { openStore } from '../daemon/open-store.ts';
 import type { Registry } from '../registry/index.ts';
 import { reviewCredentials } from './fates/unconfirmed.ts';
-import { type SurvivingNode, startIncarnation } from './new-incarnation.ts';
+import { planMarks, type SurvivingNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import { findBackupsBefore, localBasesOf, storeBase, withoutBases } from './registry-backup/base.ts';
 import { isNewer, type SavedState, stateOfBackup } from './registry-backup/newest-state.ts';
@@ -51,13 +51,14 @@ export async function prepareRecovery(
   );
   const { revocations, report } = reviewCredentials(state.registry, () => newerStates(state, parts, incarnation));
   await checkAllStopped(store, statusRecords, clock);
+  const { upgrade } = await planMarks(state.registry, store);
   return {
     state,
     stored,
     problems,
     others,
     statusRecords,
-    credentials: report,
+    effects: { ...report, ...(upgrade && { upgrade }) },
     /** The base must be stored first: without it, `gc adopt` could apply an older backup to the new incarnation. */
     async commit(withLog: (start: IncarnationStart) => Promise<number>): Promise<number> {
       await storeBase(store.backups, localBases, (await store.incarnation()) + 1, state);

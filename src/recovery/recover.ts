@@ -83,7 +83,7 @@ async function recoverFrom(
     const state = newestState(own, stored);
     return { state, self, others: othersOf(config, own.registry, state.registry) };
   });
-  const { state, problems, statusRecords, credentials } = prepared;
+  const { state, problems, statusRecords, effects } = prepared;
   const members = Array.from(statusRecords, ([member, record]) => ({
     name: member,
     missing: record === null ? null : Math.max(0, record.index - index),
@@ -95,7 +95,7 @@ async function recoverFrom(
     source,
     members,
     ...(problems.length > 0 && { problems }),
-    ...credentials,
+    ...effects,
   } as const;
   if (!acceptsLoss) return { ...found, incarnation: null };
   const incarnation = await prepared.commit(async (start) => {

@@ -76,7 +76,7 @@ async function restoreFrom(
     const registries = [state, ...stored.slice(0, 1)].map(({ registry }) => registry);
     return { state, self, others: othersOf(self, registries) };
   });
-  const { state: saved, problems, others, credentials } = prepared;
+  const { state: saved, problems, others, effects } = prepared;
   const incarnation = await prepared.commit((start) => createRaftLog(config, saved, start));
   const [newest = null] = prepared.stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
@@ -93,7 +93,7 @@ async function restoreFrom(
     source: saved === given ? 'file' : 'store',
     problems,
     removed: others.map((other) => other.name),
-    ...credentials,
+    ...effects,
   };
 }
 

@@ -1,3 +1,14 @@
+export {
+  ACCOUNT_LABEL,
+  BACKUP_BASE_LABEL,
+  BACKUP_PART_LABEL,
+  BACKUP_SESSION_LABEL,
+  backupSnapshotName,
+  DOUBT_LABEL,
+  EXPORT_LABEL,
+  GROUP_LABEL,
+  RECOVERED_LABEL,
+} from '../base/index.ts';
 export type { Token } from './accounts/tokens.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
@@ -28,7 +39,7 @@ export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
 export { LATEST_LEVEL, supportsLevel } from './levels.ts';
 export { refuseProtected } from './lookup.ts';
 export { rewordError } from './messages.ts';
-export { checkSize, isHidden, MAX_LABELS } from './names.ts';
+export { checkSize, isHidden } from './names.ts';
 export { drainEndedError, resumptionsOf } from './nodes/drains.ts';
 export { SMALL_CLUSTER_NODES } from './nodes/membership.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
@@ -65,18 +76,11 @@ export { checkNewSchedule, snapshotOfRun, snapshotsOfSchedule } from './schedule
 export { withSettings } from './schedules/settings.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export {
-  BACKUP_BASE_LABEL,
-  BACKUP_PART_LABEL,
-  BACKUP_SESSION_LABEL,
-  backupSnapshotName,
   isBackupBase,
   isBackupSnapshot,
-  RECOVERED_LABEL,
 } from './volumes/backup-snapshots.ts';
 export {
   allDoubtsOf,
-  canBeMarked,
-  DOUBT_LABEL,
   doubtLabel,
   doubtOf,
   importDoubtOf,
@@ -86,9 +90,8 @@ export {
   refuseDoubtful,
   shrinkDoubtOf,
 } from './volumes/doubt.ts';
-export { EXPORT_LABEL } from './volumes/export-snapshots.ts';
-export { GROUP_LABEL, type GroupPoint } from './volumes/group-snapshots.ts';
+export { type GroupPoint } from './volumes/group-snapshots.ts';
 export type { IdLookup } from './volumes/indexes.ts';
 export type { IoLimits } from './volumes/io-limits.ts';
+export { labelsFit } from './volumes/labels.ts';
 export { isTrashed, type TrashedRecord } from './volumes/trash-records.ts';
-export { ACCOUNT_LABEL } from './volumes/volumes.ts';

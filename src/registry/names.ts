@@ -48,12 +48,11 @@ export function checkBlockSize(blockSizeBytes: number): void {
   refuseProblem(`block size ${blockSizeBytes}`, blockSizeProblem(blockSizeBytes));
 }
 
-/** Checks the complete label set of a volume. */
-export function checkLabels(labels: Readonly<Record<string, string>>): void {
-  const entries = Object.entries(labels);
-  if (entries.length > MAX_LABELS)
-    throw invalid(`${entries.length} labels are too many`, `a volume has at most ${MAX_LABELS}; remove some first`);
-  for (const [key, value] of entries) {
+/** Checks a complete label set, of which `count` labels count towards the limit. */
+export function checkLabels(labels: Readonly<Record<string, string>>, count = Object.keys(labels).length): void {
+  if (count > MAX_LABELS)
+    throw invalid(`${count} labels are too many`, `a volume has at most ${MAX_LABELS}; remove some first`);
+  for (const [key, value] of Object.entries(labels)) {
     refuseProblem(`label key ${quote(key)}`, labelKeyProblem(key));
     refuseProblem(`value ${quote(value)} of label ${quote(key)}`, labelValueProblem(value));
   }

@@ -4,14 +4,14 @@
  * those generations, and closes them once no upload in them can still be committed.
  */
 import { z } from 'zod';
-import { type Epoch, FEATURES, MIN_BLOCK_BYTES, supports, type VolumeId } from '../base/index.ts';
+import { ACCOUNT_LABEL, type Epoch, FEATURES, MIN_BLOCK_BYTES, supports, type VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { scopeOfObjectClone, scopeOfSnapshot } from './gc/scopes.ts';
 import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, quote } from './names.ts';
 import { counter, epoch, generation, pageRef, type StoredVolume, time, volumeId, volumeRecord } from './records.ts';
 import type { State } from './state.ts';
-import { ACCOUNT_LABEL, addVolume, checkNew } from './volumes/volumes.ts';
+import { addVolume, checkNew } from './volumes/volumes.ts';
 
 /** Not a valid volume name, so it cannot collide with one. */
 export const OBJECT_INDEX_NAME = '/files';

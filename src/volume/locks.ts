@@ -1,5 +1,5 @@
 /** Decides from a volume's record which nodes' clients may change it. All clients may read it. */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, REMOVING_LABEL } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 
 /**
@@ -15,12 +15,7 @@ export function isOpenSince({ hold }: Pick<VolumeRecord, 'hold'>, node: string, 
   return hold?.holders.some((holder) => holder.node === node && holder.opening === opening) ?? false;
 }
 
-/**
- * A host device reconnects at once, so disconnecting it does not help a removal. While a volume has this label, only
- * nodes that have it open serve host devices. The Ganeti provider sets it.
- */
-export const REMOVING_LABEL = 'archipelago/removing';
-
+/** A host device reconnects at once, so disconnecting it does not help a removal. */
 export function refusesHostDevices({ labels, hold }: Pick<VolumeRecord, 'labels' | 'hold'>, node: string): boolean {
   return labels[REMOVING_LABEL] !== undefined && !hold?.holders.some((holder) => holder.node === node);
 }

@@ -1,5 +1,13 @@
 /** The directory of all volumes and snapshots in this process, and the devices that clients attach to. */
-import { ArchipelagoError, type Epoch, nextTurn, type PageRef, settleAll, type VolumeId } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  type Epoch,
+  nextTurn,
+  type PageRef,
+  REMOVING_LABEL,
+  settleAll,
+  type VolumeId,
+} from '../base/index.ts';
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -27,7 +35,7 @@ import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGen
 import { type DiffPage, type DiffRequest, diffPage } from './inspection/diff.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
-import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
+import { isOpenSince, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
 import { releaseVolume } from './operations.ts';
 import { type HandOverResult, handOverVolume } from './ownership/handover.ts';

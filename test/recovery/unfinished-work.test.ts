@@ -51,13 +51,6 @@ it('keeps the volume and the snapshots of an unfinished restore, and warns of th
   expect(await read('monday')).toEqual(DATA);
 });
 
-it('needs consent to serve an unfinished import that cannot take the mark', async () => {
-  const { beginImport, lose, adopt } = await setUp();
-  await beginImport('disk', Object.fromEntries(Array.from({ length: 64 }, (_, index) => [`key${index}`, 'x'])));
-  await lose();
-  await expect(adopt()).rejects.toThrow('too many labels');
-});
-
 it('a later recovery adds its reason to the mark', async () => {
   const { run, api, propose, record, beginImport, lose, adopt } = await setUp();
   await beginImport('disk');

@@ -3,7 +3,7 @@ import type { VolumeSettings } from '../../../src/api/volumes/descriptions.ts';
 import type { Header } from '../../../src/backup/manifest.ts';
 import type { StoredRow } from '../../../src/backup/objects/rows.ts';
 import type { Catalog } from '../../../src/backup/site/catalog.ts';
-import { ACCOUNT_LABEL } from '../../../src/backup/volumes/labels.ts';
+import { ACCOUNT_LABEL } from '../../../src/base/index.ts';
 
 export const ID = '0123456789abcdef';
 const TIME = '2026-01-31T12:00:00.000Z';

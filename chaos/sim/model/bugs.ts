@@ -1,5 +1,6 @@
 /** Mistakes that the model scenario must find. Each replaces a method of the product for one run. */
 import type { Epoch } from '../../../src/base/index.ts';
+import { USERS_LOST_LABEL } from '../../../src/base/index.ts';
 import type { RegistryBackupPart } from '../../../src/cluster/recovery-messages.ts';
 import { Marking } from '../../../src/mapper/gc/marking.ts';
 import { OpenMap } from '../../../src/mapper/index.ts';
@@ -13,7 +14,6 @@ import { ObjectService } from '../../../src/objects/index.ts';
 import { tombstoneEntry } from '../../../src/objects/object-codec.ts';
 import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';
-import { USERS_LOST_LABEL } from '../../../src/recovery/adoption/lost-users.ts';
 import { AdoptionPlanner } from '../../../src/recovery/adoption/planner.ts';
 import { findBackups } from '../../../src/recovery/registry-backup/reader.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';

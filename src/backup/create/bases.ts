@@ -1,11 +1,9 @@
 /** The label of a base snapshot, which is also the cluster's record of a volume's last backup. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, BACKUP_BASE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import { sha256 } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
 
-const BASE_LABEL = 'archipelago/backup-base.';
-const PART_LABEL = 'archipelago/backup-part.';
 const TIMEOUT_MS = 5000;
 
 /**
@@ -21,12 +19,12 @@ export async function targetKeyOf(target: Target, isEncrypted = target.isEncrypt
 export const counterpartOf = (key: string) => key.slice(0, -1) + (Number.parseInt(key.slice(-1), 16) ^ 1).toString(16);
 
 export async function baseLabelOf(target: Target, isEncrypted = target.isEncrypted): Promise<string> {
-  return BASE_LABEL + (await targetKeyOf(target, isEncrypted));
+  return BACKUP_BASE_LABEL + (await targetKeyOf(target, isEncrypted));
 }
 
 /** Returns the label of the named snapshots that site backups have stored. */
 export async function partLabelOf(target: Target, isEncrypted: boolean): Promise<string> {
-  return PART_LABEL + (await targetKeyOf(target, isEncrypted));
+  return BACKUP_PART_LABEL + (await targetKeyOf(target, isEncrypted));
 }
 
 /**

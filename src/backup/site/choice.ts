@@ -4,10 +4,10 @@
  */
 import { z } from 'zod';
 import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
+import { ACCOUNT_LABEL } from '../../base/index.ts';
 import { completeGroups, groupKeyOf, hasGoodData } from '../groups.ts';
 import { describeDated, isFarBehind } from '../history/order-doubts.ts';
 import type { Header } from '../manifest.ts';
-import { ACCOUNT_LABEL } from '../volumes/labels.ts';
 import type { RestoreSource } from './source.ts';
 
 export interface Candidates {

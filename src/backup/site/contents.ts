@@ -1,10 +1,10 @@
 /** Derives the state of a site from its catalogs and from the manifests that were finished up to a point in time. */
 import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
+import { ACCOUNT_LABEL } from '../../base/index.ts';
 import { isVolumeBackup, runIdOf, type Timeline } from '../history/timeline.ts';
 import type { Header } from '../manifest.ts';
 import { sha256 } from '../target/format.ts';
 import { describeBackup } from '../volumes/items.ts';
-import { ACCOUNT_LABEL } from '../volumes/labels.ts';
 import { chooseBackups } from './choice.ts';
 import { objectPartsOf, snapshotPartsOf } from './runs.ts';
 import type { CatalogedRun, RestoreSource } from './source.ts';

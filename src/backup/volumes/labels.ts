@@ -1,12 +1,5 @@
 /** Decides which labels of a backup a restored volume may get. */
-
-export const ACCOUNT_LABEL = 'archipelago/account';
-export const DOUBT_LABEL = 'archipelago/doubtful';
-export const CLAIM_LABEL = 'kubernetes/claim';
-/** Ganeti finds a disk by this label, so two volumes must not have the same value. */
-export const GANETI_LABEL = 'ganeti.volume';
-/** The values are volume ids, which mean other volumes in another cluster. */
-const ID_LABELS = ['archipelago/group', 'kubernetes/clone-of'];
+import { labelPolicy } from '../../base/index.ts';
 
 type Labels = Record<string, string>;
 
@@ -17,16 +10,13 @@ export const filterLabels = (labels: Labels, keeps: (key: string) => boolean): L
   Object.fromEntries(Object.entries(labels).filter(([key]) => keeps(key)));
 
 /** Returns true for the labels that attach a volume to an instance or a claim. */
-export const isBinding = (key: string) => key.startsWith('ganeti.') || key.startsWith('kubernetes/');
-
-/** The other internal labels describe mounts, sessions and backups of the old volume. */
-const isLasting = (key: string) =>
-  key.startsWith('archipelago/') ? key === ACCOUNT_LABEL || ID_LABELS.includes(key) : key !== 'kubernetes/unfinished';
+export const isBinding = (key: string) => labelPolicy(key).restore === 'binding';
 
 /** `foreignCluster` is the id of the backup's cluster, or null if that is this one. */
 export function restorableLabels(labels: Labels, foreignCluster: string | null): Labels {
-  const kept = filterLabels(labels, isLasting);
-  for (const key of ID_LABELS)
-    if (foreignCluster !== null && /^\d{1,16}$/.test(kept[key] ?? '')) kept[key] = handleOf(foreignCluster, kept[key]!);
+  const kept = filterLabels(labels, (key) => labelPolicy(key).restore !== 'drop');
+  if (foreignCluster === null) return kept;
+  for (const [key, value] of Object.entries(kept))
+    if (labelPolicy(key).isVolumeId && /^\d{1,16}$/.test(value)) kept[key] = handleOf(foreignCluster, value);
   return kept;
 }

@@ -1,7 +1,7 @@
 /** Compares the items of a restore with the volumes that the cluster has. */
 import type { RestoredItem } from '../../api/backups/restore-views.ts';
 import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
-import { forEachBounded } from '../../base/index.ts';
+import { ACCOUNT_LABEL, CLAIM_LABEL, DOUBT_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { refuseOlderNode } from '../session.ts';
@@ -9,16 +9,7 @@ import { damageWarnings } from '../source-damage.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import type { RestoreItem } from './items.ts';
-import {
-  ACCOUNT_LABEL,
-  CLAIM_LABEL,
-  DOUBT_LABEL,
-  filterLabels,
-  GANETI_LABEL,
-  handleOf,
-  isBinding,
-  restorableLabels,
-} from './labels.ts';
+import { filterLabels, handleOf, isBinding, restorableLabels } from './labels.ts';
 
 export interface PlannedItem {
   /** With the labels that it will get. */

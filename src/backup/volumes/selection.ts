@@ -1,13 +1,13 @@
 /** Finds the backups that `latest:VOLUME` or a group stands for. Several clusters and tenants may share a target. */
 import { BACKUP_ID } from '../../api/backups/views.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterContext, TargetContext } from '../context.ts';
 import { groupKeyOf, hasGoodData } from '../groups.ts';
 import { listHeaders } from '../history/list.ts';
 import { describeDated, isFarBehind, predates, warnOfDates } from '../history/order-doubts.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
-import { ACCOUNT_LABEL, handleOf } from './labels.ts';
+import { handleOf } from './labels.ts';
 
 export const LATEST = 'latest:';
 const MAX_NAMED = 5;

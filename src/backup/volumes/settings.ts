@@ -2,10 +2,11 @@
 import type { Publication } from '../../api/backups/restore-sessions.ts';
 import type { RestoredVolume } from '../../api/backups/restore-views.ts';
 import type { VolumeRow } from '../../api/volumes/volumes.ts';
+import { ACCOUNT_LABEL, GANETI_LABEL, labelPolicy } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header } from '../manifest.ts';
 import { describeBackup } from './items.ts';
-import { ACCOUNT_LABEL, filterLabels, GANETI_LABEL, isBinding, restorableLabels } from './labels.ts';
+import { filterLabels, isBinding, restorableLabels } from './labels.ts';
 
 export interface SettingsRequest {
   readonly account?: string | undefined;
@@ -28,7 +29,7 @@ export async function chooseSettings(
   const old = describeBackup(header);
   const recorded = filterLabels(
     restorableLabels(old.labels, header.clusterId),
-    (key) => !key.startsWith('archipelago/'),
+    (key) => labelPolicy(key).restore !== 'site',
   );
   // Under another name it is a copy, which must not take the place of the original.
   const isReplacement = name === old.name && old.kind === 'volume';

@@ -3,15 +3,12 @@ import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
 import { type CloneOrigin, cloneOrigin } from '../../api/client/clone-origin.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, ORIGIN_LABEL } from '../../base/index.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { checkEarlierClone, cloneSnapshot, type NewClone } from './cloning.ts';
 import { StatusError } from './errors.ts';
 import type { CapacityRange } from './messages.ts';
 import { isInRange, sizeIn } from './sizes.ts';
-
-/** Identifies the clone for a retry after the snapshot's name has gone, or has passed to a newer snapshot. */
-const ORIGIN_LABEL = 'kubernetes/origin';
 
 export async function cloneClassOrigin(
   api: AdminRequest,

@@ -6,14 +6,11 @@ import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
 import { removePermanently } from '../../api/client/permanent-removal.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, CLONE_SOURCE_LABEL } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
 import type { CapacityRange } from './messages.ts';
 import { isInRange } from './sizes.ts';
-
-const SOURCE_LABEL = 'kubernetes/clone-of';
-export const ACCOUNT_LABEL = 'archipelago/account';
 
 export interface NewClone {
   readonly name: string;
@@ -31,7 +28,7 @@ export async function cloneVolume(
   const snapshotName = `clone-${source.id}-${name}`;
   const removeSnapshot = () => removePermanently(api, snapshotName);
   const before = await findVolume(api, name);
-  if (before?.labels[SOURCE_LABEL] === source.id) {
+  if (before?.labels[CLONE_SOURCE_LABEL] === source.id) {
     await removeSnapshot();
     if (account !== undefined && before.labels[ACCOUNT_LABEL] !== account)
       throw new StatusError(
@@ -51,7 +48,7 @@ export async function cloneVolume(
     if (ArchipelagoError.from(error, 'cloning').code === 'exists') await removeSnapshot();
     throw error;
   });
-  const labelled = await api('labelVolume', { name: `id:${clone.id}`, body: { [SOURCE_LABEL]: source.id } });
+  const labelled = await api('labelVolume', { name: `id:${clone.id}`, body: { [CLONE_SOURCE_LABEL]: source.id } });
   await removeSnapshot();
   return labelled;
 }
@@ -85,7 +82,8 @@ export async function cloneOfDeleted(
   kind: 'volume' | 'snapshot',
 ): Promise<VolumeView | null> {
   const clone = sourceId === null ? null : await findVolume(api, name);
-  return clone?.kind === 'volume' && (kind === 'snapshot' ? clone.originId : clone.labels[SOURCE_LABEL]) === sourceId
+  return clone?.kind === 'volume' &&
+    (kind === 'snapshot' ? clone.originId : clone.labels[CLONE_SOURCE_LABEL]) === sourceId
     ? clone
     : null;
 }

@@ -8,7 +8,7 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { requireFeature } from '../../base/index.ts';
+import { ACCOUNT_LABEL, requireFeature, temporaryKindOf, UNFINISHED_LABEL } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import {
@@ -20,14 +20,7 @@ import {
   isForSeveralNodes,
 } from './capabilities.ts';
 import { cloneClassOrigin } from './class-origin.ts';
-import {
-  ACCOUNT_LABEL,
-  checkEarlierClone,
-  cloneOfDeleted,
-  cloneSnapshot,
-  cloneVolume,
-  type NewClone,
-} from './cloning.ts';
+import { checkEarlierClone, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
 import { claimLabels, snapshotLabels } from './labels.ts';
 import { list } from './lists.ts';
@@ -47,8 +40,6 @@ import { clusterIn, find, get, numberOf, topologyOf, volumeIdOf } from './volume
 const DEFAULT_SIZE_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
 const MIN_XFS_BYTES = 300 * 2 ** 20;
-/** CreateVolume created this volume, and has not returned it yet. */
-const UNFINISHED_LABEL = 'kubernetes/unfinished';
 
 type Controller = Methods<'Controller'>;
 
@@ -123,7 +114,7 @@ function volumeMethods(
 /** A volume that existed before the claim has data of its own, and must survive a refusal. */
 async function isNewOrUnfinished(api: AdminRequest, name: string): Promise<boolean> {
   const volume = await findVolume(api, name);
-  return volume === null || volume.labels[UNFINISHED_LABEL] === volume.id;
+  return volume === null || temporaryKindOf(volume) === 'claim';
 }
 
 async function removingIfRefused(api: AdminRequest, { id }: VolumeView, prepare: () => Promise<void>): Promise<void> {

@@ -1,15 +1,14 @@
 /** The labels from which Kubernetes resources can be rebuilt after both the site and Kubernetes were lost. */
-import { labelValueProblem, MAX_LABEL_VALUE_BYTES } from '../../base/index.ts';
+import {
+  CLAIM_LABEL,
+  labelValueProblem,
+  MAX_LABEL_VALUE_BYTES,
+  SNAPSHOT_LABEL,
+  USAGE_LABEL,
+} from '../../base/index.ts';
 import { FILE_SYSTEMS } from '../host-device/file-system-names.ts';
 import { accessModeOf, fileSystemOf, KUBERNETES_ACCESS_MODES } from './capabilities.ts';
 import type { VolumeCapability } from './messages.ts';
-
-/** NAMESPACE/NAME of a volume's PersistentVolumeClaim. */
-export const CLAIM_LABEL = 'kubernetes/claim';
-/** NAMESPACE/NAME of a snapshot's VolumeSnapshot. */
-export const SNAPSHOT_LABEL = 'kubernetes/snapshot';
-/** TYPE:ACCESS_MODES[:MOUNT_OPTIONS], such as `block:ReadWriteMany` or `xfs:ReadWriteOnce:discard,noatime`. */
-export const USAGE_LABEL = 'kubernetes/usage';
 
 /** The type of a claim that accepts any file system. */
 const ANY_FILE_SYSTEM = 'filesystem';

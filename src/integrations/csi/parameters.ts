@@ -2,13 +2,12 @@
 import { status } from '@grpc/grpc-js';
 import { parseOrigin } from '../../api/client/clone-origin.ts';
 import { LIMIT_OPTIONS, parseLimits } from '../../api/text/io-limits.ts';
-import { labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
+import { labelKeyProblem, labelValueProblem, refuseProblem, reservedPrefixOf } from '../../base/index.ts';
 import { StatusError } from './errors.ts';
 
 const PARAMETERS = new Set(['account', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS]);
 const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
-const RESERVED_LABEL_PREFIXES = ['archipelago/', 'ganeti.', 'kubernetes/'];
-/** A volume has at most 64 labels, including the reserved ones. */
+/** A volume has at most 64 labels, including those of the driver. */
 const MAX_LABELS = 56;
 
 const invalid = (message: string) => new StatusError(status.INVALID_ARGUMENT, message);
@@ -36,7 +35,7 @@ function parseLabels(text: string): Record<string, string> {
     if (value === undefined) throw invalid(`${subject} has no value; use the form KEY=VALUE,KEY=VALUE`);
     refuseProblem(subject, labelKeyProblem(key));
     refuseProblem(`the value of ${subject}`, labelValueProblem(value));
-    const prefix = RESERVED_LABEL_PREFIXES.find((each) => key.startsWith(each));
+    const prefix = reservedPrefixOf(key);
     if (prefix !== undefined) throw invalid(`${subject} is reserved; choose a key that does not start with ${prefix}`);
     if (labels.has(key)) throw invalid(`${subject} is given twice`);
     labels.set(key, value);

@@ -9,15 +9,20 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, isSystemError, MIN_BLOCK_BYTES, SECTOR_BYTES } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  FORMATTING_LABEL,
+  formatTemplateName,
+  isSystemError,
+  MIN_BLOCK_BYTES,
+  SECTOR_BYTES,
+} from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import type { FileSystemName } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';
 import { run } from './programs.ts';
 import { findVolume, removeTemporary } from './temporary-volumes.ts';
 
-/** Version 0.3.0 ran mkfs on the volume itself, and set this label while it ran. */
-const OLD_ATTEMPT_LABEL = 'archipelago/formatting';
 /** The first page has the superblock of ext4 and of XFS. */
 const PAGE_BYTES = 4096;
 const READ_BYTES = 1024 * 1024;
@@ -55,7 +60,7 @@ export async function format(
       await eraseInterruptedAttempt(api, target, client, file);
       await cleanUpFormatting(api, devices, volume);
       const size = client.sizeBytes;
-      const body = { name: templateName(volume), size, blockSize: templateBlockBytes(size) };
+      const body = { name: formatTemplateName(volume.id), size, blockSize: templateBlockBytes(size) };
       const template = await api('createVolume', { body });
       try {
         await makeFileSystem(devices, template, fileSystem);
@@ -79,16 +84,12 @@ export async function cleanUpFormatting(
   devices: HostDevices,
   volume: FormatTarget['volume'],
 ): Promise<void> {
-  if (volume.labels[OLD_ATTEMPT_LABEL] !== undefined)
-    await api('labelVolume', { name: `id:${volume.id}`, body: { [OLD_ATTEMPT_LABEL]: null } });
-  const template = await findVolume(api, templateName(volume));
+  if (volume.labels[FORMATTING_LABEL] !== undefined)
+    await api('labelVolume', { name: `id:${volume.id}`, body: { [FORMATTING_LABEL]: null } });
+  const template = await findVolume(api, formatTemplateName(volume.id));
   if (template === null) return;
   await devices.detach(template.id);
   await removeTemporary(api, template.name);
-}
-
-function templateName({ id }: Pick<VolumeView, 'id'>): string {
-  return `archipelago-format-${id}`;
 }
 
 /** mkfs scatters small writes, and the copy reads each block that has one. A volume has at most 2^32 blocks. */
@@ -104,7 +105,8 @@ async function eraseInterruptedAttempt(
 ): Promise<void> {
   // A program that has the device open may have data in the host's page cache.
   await file.sync();
-  const attempt = (await findVolume(api, templateName(volume))) ?? (await snapshotOldAttempt(api, volume, client));
+  const attempt =
+    (await findVolume(api, formatTemplateName(volume.id))) ?? (await snapshotOldAttempt(api, volume, client));
   if (attempt === null) return refuseData(volume, client, null);
   await withClient(api, attempt.id, async (source) => {
     await refuseData(volume, client, source);
@@ -132,7 +134,7 @@ async function snapshotOldAttempt(
 
 /** mkfs.ext4 writes the first page last, so data in that page is not from an interrupted run. */
 async function mayBeOldAttempt({ labels }: FormatTarget['volume'], client: NbdClient): Promise<boolean> {
-  if (labels[OLD_ATTEMPT_LABEL] !== 'ext4') return false;
+  if (labels[FORMATTING_LABEL] !== 'ext4') return false;
   for await (const { offsetBytes } of pagesWithData(client)) return offsetBytes > 0;
   return false;
 }

@@ -6,10 +6,7 @@
 
 import type { HoldView, VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError } from '../../base/index.ts';
-
-/** The value is `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */
-const LABEL = 'archipelago/mounted';
+import { ArchipelagoError, MOUNTED_LABEL } from '../../base/index.ts';
 
 /** The node's previous open mode, which `releaseMountLock` restores. */
 const EARLIER = {
@@ -61,7 +58,7 @@ export async function takeMountLock(api: AdminRequest, volume: LockableVolume, i
   );
   if (opened === null) return { opening: undefined, isNew: false };
   const earlier = earlierOpen(hold, node);
-  const body = { [LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}` };
+  const body = { [MOUNTED_LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}` };
   await api('labelVolume', { name: `id:${id}`, body }).catch(async (error: unknown) => {
     await restore(api, id, earlier);
     throw error;
@@ -71,13 +68,14 @@ export async function takeMountLock(api: AdminRequest, volume: LockableVolume, i
 
 /** Releases the open, but only if `takeMountLock` took the current one for the node behind `api`. */
 export async function releaseMountLock(api: AdminRequest, { id, labels, hold }: LockableVolume): Promise<void> {
-  const [volumeId, node, opening, earlier = ''] = labels[LABEL]?.split(' ') ?? [];
+  const [volumeId, node, opening, earlier = ''] = labels[MOUNTED_LABEL]?.split(' ') ?? [];
   if (volumeId !== id || node !== (await api('identity')).name) return;
   const isCurrent = hold.mode === 'exclusive' && String(hold.openings[node]) === opening;
   if (isCurrent && Object.hasOwn(EARLIER, earlier)) await restore(api, id, earlier as Earlier);
   // Another host may have taken the volume and replaced the label since the close.
   const now = await api('volumeInfo', { name: `id:${id}` });
-  if (now.labels[LABEL] === labels[LABEL]) await api('labelVolume', { name: `id:${id}`, body: { [LABEL]: null } });
+  if (now.labels[MOUNTED_LABEL] === labels[MOUNTED_LABEL])
+    await api('labelVolume', { name: `id:${id}`, body: { [MOUNTED_LABEL]: null } });
 }
 
 function earlierOpen({ mode, nodes, sticky }: HoldView, node: string): Earlier {

@@ -1,4 +1,5 @@
 import type { AdminRequest } from '../../api/client/client.ts';
+import { replayCloneName } from '../../base/index.ts';
 import type { HostDevices } from './host-devices.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 
@@ -7,7 +8,7 @@ import { removeTemporary } from './temporary-volumes.ts';
  * mount on this host has left.
  */
 export async function attachReplayClone(api: AdminRequest, devices: HostDevices, id: string): Promise<string> {
-  const name = `archipelago-replay-${id}-${(await api('identity')).name}`;
+  const name = replayCloneName(id, (await api('identity')).name);
   const snapshotName = `${name}@source`;
   await devices.detachStandIn(id);
   for (const leftover of [name, snapshotName]) await removeTemporary(api, leftover);

@@ -4,16 +4,24 @@
  */
 
 import type { AdoptionView } from '../../api/admin.ts';
-import { type Clock, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  FEATURES,
+  MAX_VOLUME_NAME_BYTES,
+  requireFeature,
+  supports,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import {
   allDoubtsOf,
   type Command,
   type CommandValues,
-  canBeMarked,
   doubtLabel,
   importDoubtOf,
   joinDoubts,
+  labelsFit,
   logOf,
   propose,
   Registry,
@@ -138,7 +146,7 @@ export class AdoptionDraft {
       record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
     const name = this.freeName(record.name);
     const doubt = joinDoubts(importDoubtOf(record), shrinkDoubtOf(record), damage);
-    const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
+    const labels = { ...record.labels, ...(doubt !== null && markOf(record, doubt)) };
     const volume = { ...adoptedRecord(record, this.registry.level), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
     this.result.outcome.adopted.push({
@@ -170,6 +178,7 @@ export class AdoptionDraft {
     steps: AdoptionStep[],
     command: Extract<AdoptionStep['command'], { type: Type }>,
   ): Promise<CommandValues[Type]> {
+    this.checkLabelLimit(command);
     const log = { propose: async (bytes: Uint8Array) => this.registry.apply(bytes, 0, 0).result };
     const value = await propose<Type>(log, command as never);
     steps.push({ command, expected: 'id' in value ? logOf(value as VolumeRecord) : null });
@@ -179,8 +188,8 @@ export class AdoptionDraft {
   /** Marks a registered volume as doubtful. Its earlier reasons stay. */
   async doubt(record: VolumeRecord, reason: string): Promise<void> {
     const current = this.registry.recordById(record.id) ?? record;
-    const labels = this.markOf(current, reason);
-    if (labels !== null && allDoubtsOf({ labels }) !== allDoubtsOf(current)) await this.label(record, labels);
+    const labels = markOf(current, reason);
+    if (allDoubtsOf({ labels }) !== allDoubtsOf(current)) await this.label(record, labels);
   }
 
   async label({ id }: VolumeRecord, labels: Record<string, string | null>): Promise<void> {
@@ -195,14 +204,21 @@ export class AdoptionDraft {
     return this.options.registry.recordById(id) === null ? this.result.marks : this.result.ordered;
   }
 
-  private markOf(record: VolumeRecord, reason: string): Record<string, string> | null {
-    if (canBeMarked(record)) return doubtLabel(joinDoubts(allDoubtsOf(record), reason) ?? reason);
-    this.risk(
-      `${record.kind} '${record.name}' has too many labels to be marked as doubtful, and ` +
-        `would be served although ${reason}`,
-    );
-    this.reportDoubt(record, reason);
-    return null;
+  /** No consent replaces a safety mark. Nodes may have joined, so only the operator raises the level. */
+  private checkLabelLimit(command: AdoptionStep['command']): void {
+    if (command.type !== 'adopt' && command.type !== 'label') return;
+    const { registry } = this;
+    const record = command.type === 'adopt' ? command.volume : registry.recordById(command.id);
+    const changes = command.type === 'label' ? command.labels : {};
+    // `adopt` leaves the labels of a registered volume unchanged.
+    if (record === null || (command.type === 'adopt' && registry.recordById(record.id) !== null)) return;
+    if (labelsFit(registry.level, record.labels, changes)) return;
+    const problem = `${record.kind} '${(record.trashed ?? record).name}' would have too many labels`;
+    if (labelsFit(FEATURES.extraLabels, record.labels, changes))
+      requireFeature(registry.level, 'extraLabels', `${problem} with its safety marks, so its adoption`);
+    throw new ArchipelagoError('invalid-argument', `${problem} with those of the registry backup`, {
+      hint: 'remove the labels that it has got since the recovery, and run this command again',
+    });
   }
 
   reportChange(was: string, { id, name, kind, sizeBytes: size }: VolumeRecord): void {
@@ -228,6 +244,10 @@ export class AdoptionDraft {
     this.risk(reason);
     this.giveUp(subject, reason);
   }
+}
+
+function markOf(record: VolumeRecord, reason: string): Record<string, string> {
+  return doubtLabel(joinDoubts(allDoubtsOf(record), reason) ?? reason);
 }
 
 export function withSuffix(name: string, suffix: string): string {

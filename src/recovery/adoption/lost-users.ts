@@ -4,11 +4,10 @@
  * records the time from which users are lost. It is cleared before any user is removed or any account is purged,
  * because an account without users may then be a closed one.
  */
+
+import { USERS_LOST_LABEL } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';
-
-/** The label's value is the time of the restored state, in ISO 8601. */
-export const USERS_LOST_LABEL = 'archipelago/users-lost-since';
 
 export function hasLostUsers(registry: Pick<Registry, 'table'>, account: { readonly createdAtMs: number }): boolean {
   const since = registry.table()?.labels[USERS_LOST_LABEL];

@@ -5,7 +5,7 @@
  * incomplete, and no client has opened it since the recovery. Any other damaged volume stays, and is marked as
  * doubtful.
  */
-import { ArchipelagoError, MIN_BLOCK_BYTES, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, MIN_BLOCK_BYTES, USERS_LOST_LABEL, type VolumeId } from '../../base/index.ts';
 import type { MapReport } from '../../cluster/recovery-messages.ts';
 import type { SnapshotReferences } from '../../objects/index.ts';
 import {
@@ -33,7 +33,6 @@ import { reportStillUnconfirmed } from '../fates/unconfirmed.ts';
 import { planAdoption } from '../registry-backup/adoption-plan.ts';
 import { updateKnown } from '../registry-backup/update-known.ts';
 import { AdoptionDraft, type AdoptionSteps, type PlannerOptions } from './draft.ts';
-import { USERS_LOST_LABEL } from './lost-users.ts';
 import { keepTemporaryRecords } from './temporary-records.ts';
 import { TrashAdoption } from './trash.ts';
 

@@ -1,12 +1,12 @@
 /** Commands for the object gateway's users, each of which belongs to an account, and for cloning into an account. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { ACCOUNT_LABEL, FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
 import { counter, type User, userRecord, volumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
-import { ACCOUNT_LABEL, volumeCommands } from '../volumes/volumes.ts';
+import { volumeCommands } from '../volumes/volumes.ts';
 
 const KEY_HASH = /^[!-~]{1,255}$/;
 const HEX_256 = /^[0-9a-f]{64}$/;

@@ -5,11 +5,12 @@
 import { type Epoch, FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
-import { checkBlockSize, checkLabels, checkSize, checkTime } from '../names.ts';
+import { checkBlockSize, checkSize, checkTime } from '../names.ts';
 import { hiddenSnapshotEpoch, OBJECT_INDEX_NAME } from '../object-index.ts';
 import { gcRecord, type StoredVolume, type VolumeRecord, volumeRecord } from '../records.ts';
 import { suspendPruning } from '../schedules/schedules.ts';
 import type { State } from '../state.ts';
+import { checkVolumeLabels } from '../volumes/labels.ts';
 import { cancelExpiries, intoTrash } from '../volumes/trash.ts';
 import { trashProblem } from '../volumes/trash-records.ts';
 import { checkFree } from '../volumes/volumes.ts';
@@ -48,7 +49,7 @@ export const adoptionCommands = {
       }
       const problem = trashProblem(volume);
       if (problem !== null) throw refusal('invalid-argument', `volume ${volume.id} cannot be adopted: ${problem}`);
-      checkLabels(volume.labels);
+      checkVolumeLabels(state.level, volume.labels);
       checkTime(volume.createdAt);
       const isSnapshot = volume.kind === 'snapshot';
       const epoch = (isSnapshot ? 0 : Math.max(volume.epoch, first)) as Epoch;

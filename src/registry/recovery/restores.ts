@@ -3,12 +3,12 @@
  * snapshots. Those are imports too: they are hidden, and disappear with their importer unless they are published.
  */
 import { z } from 'zod';
-import { type Epoch, FEATURES } from '../../base/index.ts';
+import { ACCOUNT_LABEL, type Epoch, FEATURES } from '../../base/index.ts';
 import { MAX_GRANTS } from '../accounts/access.ts';
 import { command } from '../command.ts';
 import { INCARNATION_RANGE } from '../incarnations.ts';
 import { liveNode, refusal, volumeOf } from '../lookup.ts';
-import { checkLabels, checkTime, quote } from '../names.ts';
+import { checkTime, quote } from '../names.ts';
 import { objectIndexCommands } from '../object-index.ts';
 import {
   accessGrant,
@@ -25,7 +25,8 @@ import {
   volumeRecord,
 } from '../records.ts';
 import type { State } from '../state.ts';
-import { ACCOUNT_LABEL, checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
+import { checkVolumeLabels } from '../volumes/labels.ts';
+import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
 
 const geometry = { sizeBytes: z.number(), blockSizeBytes: z.number() };
 
@@ -130,7 +131,7 @@ function checkPublication(state: State, { id, name, labels, accountId, access, c
   const { record } = volumeOf(state, id);
   if (record.importer === null) throw refusal('conflict', `${record.kind} ${quote(record.name)} is not being restored`);
   if (name !== record.name) checkNew(state, name);
-  checkLabels(labels);
+  checkVolumeLabels(state.level, labels);
   checkTime(createdAt);
   if (lostAt !== null) checkTime(lostAt);
   if (access.length > MAX_GRANTS || new Set(access.map(({ client }) => client)).size < access.length)

@@ -2,11 +2,9 @@
  * Doubtful volumes: a recovery kept them but could not verify their data. They are not served until an operator
  * decides. The flag is a label, so that it also works at feature level 3. The label's value lists the reasons.
  */
-import { ArchipelagoError, MAX_LABEL_VALUE_BYTES } from '../../base/index.ts';
-import { MAX_LABELS } from '../names.ts';
+import { ArchipelagoError, DOUBT_LABEL, MAX_LABEL_VALUE_BYTES } from '../../base/index.ts';
 import type { VolumeRecord } from '../records.ts';
 
-export const DOUBT_LABEL = 'archipelago/doubtful';
 /** A volume with this reason cannot be opened at all, so that an empty log never replaces the missing one. */
 export const LOG_IS_MISSING = 'its log is missing';
 
@@ -57,11 +55,6 @@ export function importDoubtOf({ importer, staged }: VolumeRecord): string | null
 export function shrinkDoubtOf({ zeroFromBytes }: VolumeRecord): string | null {
   if (zeroFromBytes === null) return null;
   return `its shrink to ${zeroFromBytes} bytes had not finished, so a grow or a larger clone may show old data`;
-}
-
-/** Returns false if the volume cannot take the label because it already has the maximum number. */
-export function canBeMarked(record: VolumeRecord): boolean {
-  return doubtOf(record) !== null || Object.keys(record.labels).length < MAX_LABELS;
 }
 
 /** Returns the label for a reason, sanitized and truncated to a valid value. */

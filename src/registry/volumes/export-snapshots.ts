@@ -1,12 +1,9 @@
 /** The temporary snapshots of exports. */
 
-import { FEATURES } from '../../base/index.ts';
+import { EXPORT_LABEL, FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { node, volumeRecord } from '../records.ts';
 import { volumeCommands } from './volumes.ts';
-
-/** The value is the node that must remove the snapshot. */
-export const EXPORT_LABEL = 'archipelago/export';
 
 export const exportSnapshotCommands = {
   /** Like `snapshot`. The same command sets the label, so no crash leaves a temporary snapshot without it. */

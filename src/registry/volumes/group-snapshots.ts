@@ -1,13 +1,10 @@
 /** The command that publishes the snapshots of several volumes, all or none. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { FEATURES, GROUP_LABEL } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { epoch, type Frozen, generation, pageRef, time, volumeId, volumeRecord } from '../records.ts';
 import { checkSnapshot, volumeCommands } from './volumes.ts';
-
-/** Marks the snapshots of one group. The value is the id of the first. */
-export const GROUP_LABEL = 'archipelago/group';
 
 const groupPoint = z.strictObject({ id: volumeId, epoch, generation, root: pageRef.nullable() });
 

@@ -1,10 +1,10 @@
 /** The stored state of the trash, and the index of its records. */
 import { z } from 'zod';
 import type { VolumeId } from '../../base/index.ts';
+import { ACCOUNT_LABEL } from '../../base/index.ts';
 import { IdGroups } from '../id-groups.ts';
 import { RecordOrder } from '../record-order.ts';
 import { counter, type Frozen, type VolumeRecord } from '../records.ts';
-import { ACCOUNT_LABEL } from './volumes.ts';
 
 export const trashRecord = z.strictObject({
   /** 0 if removals are permanent. */

@@ -7,7 +7,7 @@
  * therefore cannot empty the trash, and downtime does not count.
  */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { FEATURES, labelRemovals } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, removableVolume, storedVolumeOf, update, volumeOf } from '../lookup.ts';
 import { checkTime, isHidden, quote } from '../names.ts';
@@ -15,11 +15,9 @@ import { withoutOwner } from '../ownership/ownerships.ts';
 import { withOwnersStopped } from '../ownership/seal-requests.ts';
 import { counter, epoch, time, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
+import { changedLabels } from './labels.ts';
 import { nameInTrash, type TrashedRecord, trashRecord } from './trash-records.ts';
 import { checkNew } from './volumes.ts';
-
-/** These labels describe a removal in progress and a hold, which both end in the trash. */
-const TRANSIENT_LABELS = ['archipelago/removing', 'archipelago/mounted'];
 
 export const trashCommands = {
   /**
@@ -121,7 +119,7 @@ export function intoTrash(live: VolumeRecord, trashed: TrashedRecord['trashed'])
     ...record,
     name: nameInTrash(record.id, trashed),
     hold: null,
-    labels: Object.fromEntries(Object.entries(record.labels).filter(([key]) => !TRANSIENT_LABELS.includes(key))),
+    labels: changedLabels(record.labels, labelRemovals(record, 'trash') ?? {}),
     disconnected: { count: (record.disconnected?.count ?? 0) + 1, client: null },
     trashed,
   };

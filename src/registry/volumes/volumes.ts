@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import {
+  ACCOUNT_LABEL,
   type ArchipelagoError,
   type Epoch,
   FEATURES,
@@ -31,7 +32,7 @@ import {
   update,
   volumeOf,
 } from '../lookup.ts';
-import { checkBlockSize, checkLabels, checkSize, checkTime, checkVolumeName, quote } from '../names.ts';
+import { checkBlockSize, checkSize, checkTime, checkVolumeName, quote } from '../names.ts';
 import { sealingExpiredOwners } from '../ownership/seal-requests.ts';
 import {
   epoch,
@@ -47,10 +48,9 @@ import {
 } from '../records.ts';
 import { renamingWriters, reservedNameError } from '../reserved-names.ts';
 import type { State } from '../state.ts';
+import { changedLabels, checkVolumeLabels } from './labels.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
-/** The account whose `snapshots` container shows a snapshot as an object. */
-export const ACCOUNT_LABEL = 'archipelago/account';
 const MAX_ANCESTOR_IDS = 7;
 const name = z.string();
 /** Any number passes the schema. Valid sizes are a registry rule, so an invalid one gives an error result. */
@@ -74,7 +74,7 @@ export const volumeCommands = {
     (state, { name, sizeBytes, blockSizeBytes, labels, importer, createdAt }) => {
       checkBlockSize(blockSizeBytes);
       checkSize(sizeBytes, blockSizeBytes);
-      checkLabels(labels);
+      checkVolumeLabels(state.level, labels);
       checkTime(createdAt);
       checkNew(state, name);
       // If the importing node has restarted since, nothing would ever finish or remove the volume.
@@ -302,13 +302,8 @@ export const volumeCommands = {
     volumeRecord,
     (state, command) => {
       const volume = storedVolumeOf(state, command.id);
-      const labels = new Map(Object.entries(volume.record.labels));
-      for (const [key, value] of Object.entries(command.labels)) {
-        if (value === null) labels.delete(key);
-        else labels.set(key, value);
-      }
-      const merged = Object.fromEntries(labels);
-      checkLabels(merged);
+      const merged = changedLabels(volume.record.labels, command.labels);
+      checkVolumeLabels(state.level, merged);
       return update(state, volume, { labels: sortedLabels(merged) });
     },
   ),

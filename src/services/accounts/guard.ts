@@ -5,8 +5,9 @@
  */
 import type { AdminHandlers, RequestContext } from '../../api/handlers.ts';
 import { requireRole } from '../../api/roles.ts';
+import { labelPolicy } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCOUNT_LABEL, BACKUP_BASE_LABEL, DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, type VolumeRecord } from '../../registry/index.ts';
 
 type Guarded = Pick<AdminHandlers, 'createVolume' | 'cloneSnapshot' | 'labelVolume' | 'revertVolume'>;
 
@@ -43,12 +44,8 @@ export function guardAccounts<Handlers extends Guarded>(cluster: ClusterAccess, 
 }
 
 function checkLabels(labels: object, { principal }: RequestContext): void {
-  if (Object.hasOwn(labels, ACCOUNT_LABEL)) requireRole(principal, 'admin', SETS_ACCOUNT);
-  // Removing this label accepts the result of a recovery.
-  if (Object.hasOwn(labels, DOUBT_LABEL)) requireRole(principal, 'admin', `changing the label '${DOUBT_LABEL}'`);
-  // Setting such a label causes the event of a finished backup.
-  const base = Object.keys(labels).find((key) => key.startsWith(BACKUP_BASE_LABEL));
-  if (base !== undefined) requireRole(principal, 'admin', `changing the label '${base}'`);
+  for (const key of Object.keys(labels))
+    requireRole(principal, labelPolicy(key).role, key === ACCOUNT_LABEL ? SETS_ACCOUNT : `changing the label '${key}'`);
 }
 
 const accountOf = ({ labels }: VolumeRecord) => labels[ACCOUNT_LABEL] || null;

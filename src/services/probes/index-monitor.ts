@@ -1,12 +1,11 @@
 /** Derives the state of the object index from the requests and checks that the index process serves. */
 import type { IndexProbe } from '../../api/probes.ts';
-import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, INDEX_DAMAGE_LABEL, type Log, withTimeout } from '../../base/index.ts';
 import { INDEX_PROBE } from '../../cluster/index-methods.ts';
 import type { IndexCall } from '../../cluster/protocol.ts';
 import { FailureHistory } from '../../daemon/failure-history.ts';
 import type { IndexOwner, IndexReport } from '../../objects/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
-import { INDEX_DAMAGE_LABEL } from './index-state.ts';
 
 /** A request counts as stalled after this many samples. Its client has given up by then. */
 const STALLED_SAMPLES = 20;

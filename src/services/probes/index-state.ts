@@ -1,13 +1,8 @@
 /** Combines the registry's record of the object index with the probes of the nodes. */
 import type { ClusterView, NodeView } from '../../api/admin.ts';
 import type { IndexProbe } from '../../api/probes.ts';
+import { INDEX_DAMAGE_LABEL } from '../../base/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-
-/**
- * Marks the index as damaged until a repair or a clean check, on any node. A label outlasts restarts and failovers, and
- * works at every feature level. Its value is the reason.
- */
-export const INDEX_DAMAGE_LABEL = 'archipelago/damaged';
 
 const FAULTS: readonly (IndexProbe['state'] | undefined)[] = ['no-owner', 'hung', 'failing'];
 

@@ -1,17 +1,18 @@
 /** The volumes that a schedule covers, and their groups. */
 import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, temporaryKindOf } from '../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 
 type Selection = Pick<Schedule, 'labels' | 'all'>;
 
-/** Hosts create these while they format or mount another volume. Their snapshots would never be pruned. */
-const TEMPORARY_VOLUME = /^archipelago-(format-\d+$|replay-\d+-)/;
-
 export function covers({ labels, all }: Selection, volume: VolumeRecord): boolean {
   if (volume.kind !== 'volume' || !isListed(volume)) return false;
-  if (all) return !TEMPORARY_VOLUME.test(volume.name);
+  if (all) {
+    // Hosts create these while they format or mount another volume. Their snapshots would never be pruned.
+    const kind = temporaryKindOf(volume);
+    return kind !== 'format' && kind !== 'replay';
+  }
   for (const key in labels) if (volume.labels[key] !== labels[key]) return false;
   return true;
 }

@@ -6,7 +6,7 @@
 import type { VolumeView } from '../../api/admin.ts';
 import type { Input, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError, supports, temporaryKindOf } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { EXPORT_LABEL, incarnationOf, type VolumeRecord } from '../../registry/index.ts';
 import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
@@ -58,9 +58,13 @@ export class ExportSnapshots {
     cleanUpInBackground(cluster, async () => {
       await cluster.barrier();
       const record = cluster.registry.byName(name);
-      if (record?.kind === 'snapshot' && record.labels[EXPORT_LABEL] === cluster.node && !this.active.has(name))
-        await this.cleanUp(record);
+      if (record !== null && this.isLeftover(record)) await this.cleanUp(record);
     });
+  }
+
+  private isLeftover(record: VolumeRecord): boolean {
+    const isOwn = temporaryKindOf(record) === 'export' && record.labels[EXPORT_LABEL] === this.cluster.node;
+    return isOwn && !this.active.has(record.name);
   }
 
   private async beginOfSnapshot(name: string, connection: AbortSignal): Promise<Stream<VolumeView>> {
@@ -80,8 +84,8 @@ export class ExportSnapshots {
       .byIds(registry.indexes.byLabel(EXPORT_LABEL).ids(node))
       // A recovery may have lost the rename or the protection of an earlier one.
       .filter(({ id }) => incarnationOf(id) === registry.incarnation)
-      .filter(({ kind, name }) => kind === 'snapshot' && !this.active.has(name));
-    // A node of 0.4.0 renames a snapshot without removing its label.
+      .filter((record) => this.isLeftover(record));
+    // Before the upgrade, version 0.4.0 may have renamed a snapshot without removing its label.
     const mayBeRenamed = (name: string) => !supports(registry.level, 'exportSnapshots') && !GENERATED_NAME.test(name);
     await Promise.all(leftovers.map((snapshot) => this.cleanUp(snapshot, { isKept: mayBeRenamed(snapshot.name) })));
   }

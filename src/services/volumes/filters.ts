@@ -2,13 +2,11 @@
 import type { VolumeState } from '../../api/admin.ts';
 import { combineTests, type FilterValues, valuesOf } from '../../api/filters.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, type VolumeId, volumeIdIn } from '../../base/index.ts';
+import { ArchipelagoError, temporaryKindOf, type VolumeId, volumeIdIn } from '../../base/index.ts';
 import {
   ACCOUNT_LABEL,
   doubtOf,
-  EXPORT_LABEL,
   type IdLookup,
-  isBackupSnapshot,
   isHidden,
   type Registry,
   type VolumeRecord,
@@ -41,7 +39,8 @@ export function isListed({ name, importer }: VolumeRecord): boolean {
 
 /** Returns true for a snapshot that a backup or an export has taken for its own use. */
 export function isInternal(record: VolumeRecord): boolean {
-  return record.kind === 'snapshot' && (EXPORT_LABEL in record.labels || isBackupSnapshot(record));
+  const kind = temporaryKindOf(record);
+  return kind === 'backup' || kind === 'export';
 }
 
 /** Like `queryFilter`, for the records that lists show. */

@@ -1,12 +1,10 @@
 /** The changes with which an operator keeps a temporary snapshot: a rename, a protection, a restore from the trash. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, labelRemovals } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type Command,
-  EXPORT_LABEL,
   isBackupBase,
   isBackupSnapshot,
-  RECOVERED_LABEL,
   type Registry,
   type VolumeRecord,
 } from '../../registry/index.ts';
@@ -14,23 +12,19 @@ import { type ChangeRequest, changeVolume, isStale } from './changing.ts';
 
 type KeepingType = 'rename' | 'protect' | 'restoreFromTrash';
 
-/** These labels let a cleanup remove or unprotect a snapshot. */
-const TEMPORARY_LABELS = [EXPORT_LABEL, RECOVERED_LABEL];
-
-/** Like `proposeChange`. The labels are removed first, so that no crash leaves them on a kept snapshot. */
+/** Like `proposeChange`. Temporary marks are removed first, so that no crash leaves them on a kept snapshot. */
 export function proposeKeeping(
   cluster: ClusterAccess,
   request: Pick<ChangeRequest, 'volume' | 'signal'>,
   commandFor: (record: VolumeRecord) => Command & { type: KeepingType },
 ): Promise<VolumeRecord> {
   return changeVolume(cluster, { ...request, retryOn: isStale }, async (change) => {
-    const { id, kind, labels } = change.record;
+    const { id, kind } = change.record;
     const command = commandFor(change.record);
     if (kind === 'snapshot' && 'name' in command && !mayKeepName(cluster.registry, change.record, command.name))
       refuseBackupName(command.name, command.type === 'restoreFromTrash' ? restoreHint(id) : undefined);
-    const keys = TEMPORARY_LABELS.filter((key) => kind === 'snapshot' && key in labels);
-    if (keys.length > 0)
-      await change.propose({ type: 'label', id, labels: Object.fromEntries(keys.map((key) => [key, null])) });
+    const labels = labelRemovals(change.record, 'keeping');
+    if (labels !== null) await change.propose({ type: 'label', id, labels });
     return change.propose<KeepingType>(command);
   });
 }

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, type Clock, isSystemError, pathExists } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, GANETI_LABEL, isSystemError, pathExists } from '../../base/index.ts';
 import { loadConfig } from '../../daemon/config.ts';
 import { ALIAS_MARKER, NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
@@ -159,7 +159,7 @@ async function checkOrphans(request: AdminRequest, { disks }: GanetiConfig): Pro
   const known = new Set(Object.values(disks).map((disk) => disk.logical_id?.[1]));
   const orphans = (await listInPages(request, { kind: 'volume', fields: 'name,labels' })).filter(({ name, labels }) => {
     // An interrupted `create` leaves a volume with Ganeti's name for the disk, and without the label.
-    const disk = labels['ganeti.volume'] ?? /^[\da-f-]{36}\.ext\.disk\d+$/.exec(name)?.[0];
+    const disk = labels[GANETI_LABEL] ?? /^[\da-f-]{36}\.ext\.disk\d+$/.exec(name)?.[0];
     return disk !== undefined && !known.has(disk);
   });
   if (orphans.length === 0) return [];

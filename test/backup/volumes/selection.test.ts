@@ -5,6 +5,7 @@ import type { AdminClient } from '../../../src/api/client/client.ts';
 import { encodeManifest, type Header, readHeader } from '../../../src/backup/manifest.ts';
 import { describeBackup } from '../../../src/backup/volumes/items.ts';
 import { selectBackup, selectGroup } from '../../../src/backup/volumes/selection.ts';
+import { LARGEST_LABELS } from '../../support/labels.ts';
 import { contextOf, imageOf, sourceOf } from '../support.ts';
 
 const HEADER = { ...sourceOf(imageOf(1)).header, dataBytes: 0 };
@@ -74,7 +75,7 @@ it('fits the largest labels, grants and image path into a header', async () => {
   const keys = Array.from({ length: 64 }, (_, place) => String(place).padEnd(63, 'x'));
   const access = keys.map((key) => ({ client: `${key}x`, readOnly: false, snapshots: false }));
   const settings = { ...successor.settings, access, image: '\x01'.repeat(64 + 256 + 1024) };
-  const labels = Object.fromEntries(keys.map((key) => [key, text]));
+  const labels = LARGEST_LABELS;
   const { target } = await contextWith([{ volume: text, snapshotName: text, labels, settings }]);
   expect(await readHeader(target, idOf(1))).toMatchObject({ labels, settings: { access } });
 });

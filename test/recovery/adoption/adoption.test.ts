@@ -3,7 +3,14 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
 import { GcFixture } from '../../../chaos/fixtures/gc.ts';
-import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type Epoch,
+  silentLog,
+  USERS_LOST_LABEL,
+  type VolumeId,
+} from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { backupPartsInMemory } from '../../../src/blocker/memory-backup-parts.ts';
 import type { KeptSnapshotQuery, MapSource } from '../../../src/cluster/recovery-messages.ts';
@@ -12,7 +19,6 @@ import { bareEntry } from '../../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
 import { objectEntry } from '../../../src/objects/object-codec.ts';
 import { adopt } from '../../../src/recovery/adoption/adoption.ts';
-import { USERS_LOST_LABEL } from '../../../src/recovery/adoption/lost-users.ts';
 import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from '../../../src/recovery/log-inspection.ts';
 import { storeBase } from '../../../src/recovery/registry-backup/base.ts';
 import { type BackupOrigin, changesText } from '../../../src/recovery/registry-backup/format.ts';
@@ -494,24 +500,6 @@ it('clears the mark of a volume whose log was restored', async () => {
   lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
   expect(await lost.adoptAsPlanned()).toMatchObject({ doubtful: [] });
   expect(lost.marks()).toEqual({});
-});
-
-it('requires consent to serve a doubtful volume that has too many labels for the mark', async () => {
-  const lost = new Lost();
-  const id = await lost.volume('disk');
-  lost.harness.registry.do({
-    type: 'label',
-    id,
-    labels: Object.fromEntries(Array.from({ length: 64 }, (_, key) => [key, ''])),
-  });
-  await lost.copy();
-  await lost.store.removeLog(id);
-  lost.recover();
-  await expect(lost.adopt()).rejects.toMatchObject({
-    code: 'conflict',
-    message: expect.stringContaining('too many labels'),
-  });
-  expect(await lost.adoptAsPlanned(true)).toMatchObject({ doubtful: [{ name: 'disk' }] });
 });
 
 it("verifies the volumes of an old backup file, which does not count as the store's backup", async () => {

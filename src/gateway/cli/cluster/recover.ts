@@ -6,7 +6,7 @@ import { type RevokedGrant, revokedGrantLines } from '../accounts/access.ts';
 import { type RecoveredTokens, recoveredTokenLines } from '../accounts/token.ts';
 import { type UnconfirmedUser, unconfirmedUserLines } from '../accounts/unconfirmed-users.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
-import { unusedBackupLines } from './restore.ts';
+import { unusedBackupLines, upgradeLines } from './restore.ts';
 import { startCommand } from './start-command.ts';
 
 export interface Recovery {
@@ -28,6 +28,8 @@ export interface Recovery {
   readonly tokens?: RecoveredTokens;
   readonly revokedGrants?: readonly RevokedGrant[];
   readonly unconfirmedUsers?: readonly UnconfirmedUser[];
+  /** The feature level that the recovery needs to mark these volumes as doubtful. Absent if their marks fit. */
+  readonly upgrade?: { readonly level: number; readonly volumes: readonly string[] };
 }
 
 /** Without `acceptsLoss` this is a dry run. */
@@ -53,7 +55,11 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
     local: true,
     async run({ options, asJson }) {
       const found = await recover(options.config, options.iAcceptLoss === true);
-      const report = [missingChangesTable(found), ...unusedBackupLines(found.problems)].join('\n');
+      const report = [
+        missingChangesTable(found),
+        ...unusedBackupLines(found.problems),
+        ...upgradeLines(found.upgrade),
+      ].join('\n');
       if (found.incarnation !== null) return { json: found, text: `${report}\n\n${nextSteps(found, options.config)}` };
       const revoked = found.tokens?.revoked ?? [];
       const tokens = revoked.length === 0 ? '' : `The recovery would revoke these tokens: ${revoked.join(', ')}.\n\n`;

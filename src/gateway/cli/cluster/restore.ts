@@ -9,6 +9,7 @@ import { type RecoveredTokens, recoveredTokenLines } from '../accounts/token.ts'
 import { type UnconfirmedUser, unconfirmedUserLines } from '../accounts/unconfirmed-users.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { userOption } from './host-setup.ts';
+import type { Recovery } from './recover.ts';
 import { startCommand } from './start-command.ts';
 
 export interface Restoration {
@@ -32,6 +33,7 @@ export interface Restoration {
   readonly tokens?: RecoveredTokens;
   readonly revokedGrants?: readonly RevokedGrant[];
   readonly unconfirmedUsers?: readonly UnconfirmedUser[];
+  readonly upgrade?: Recovery['upgrade'];
 }
 
 /** If `file` is null, restores the registry backup in the store. `user` is the value of --user. */
@@ -72,6 +74,7 @@ function report(
     tokens,
     revokedGrants,
     unconfirmedUsers,
+    upgrade,
   }: Restoration,
   configFile: string,
 ): string {
@@ -92,6 +95,7 @@ function report(
     ...recoveredTokenLines(tokens),
     ...revokedGrantLines(revokedGrants),
     ...unconfirmedUserLines(unconfirmedUsers),
+    ...upgradeLines(upgrade),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,
@@ -105,4 +109,14 @@ export function unusedBackupLines(problems: readonly string[] = []): string[] {
     '',
     `Not used, and possibly newer than the restored state: ${visible(problem)}`,
   ]);
+}
+
+export function upgradeLines(upgrade: Recovery['upgrade']): string[] {
+  if (upgrade === undefined) return [];
+  const { level, volumes } = upgrade;
+  return [
+    '',
+    `The recovery raises the feature level to ${level}, so nodes of older versions cannot join. At a lower level,`,
+    `these volumes have too many labels to be marked as doubtful: ${volumes.join(', ')}.`,
+  ];
 }

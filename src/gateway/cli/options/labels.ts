@@ -1,12 +1,16 @@
 /** Labels on the command line. */
 import type { VolumeView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
-import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../../base/index.ts';
+import {
+  ACCOUNT_LABEL,
+  ArchipelagoError,
+  labelKeyProblem,
+  labelValueProblem,
+  refuseProblem,
+} from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { quoted } from '../../../terminal/text.ts';
 import { repeatable } from './repeated-options.ts';
-
-export const ACCOUNT_LABEL = 'archipelago/account';
 
 export type Labels = Record<string, string>;
 

@@ -1,5 +1,6 @@
 /** `archipelago volume import` and `export`. Their implementations are imported lazily. */
 import { type Command, Option } from 'commander';
+import { ACCOUNT_LABEL } from '../../../base/index.ts';
 import { IMAGE_FORMATS, type ImageFormat } from '../../../images/formats.ts';
 import { descriptorOf } from '../../../images/locations.ts';
 import { warn } from '../../../terminal/output.ts';
@@ -7,7 +8,7 @@ import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
-import { ACCOUNT_LABEL, labelOption, parseLabels } from '../options/labels.ts';
+import { labelOption, parseLabels } from '../options/labels.ts';
 import { blockSizeOption, parseBlockSize, parseSize, sizeField } from '../options/sizes.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
 import type { ProgressForm } from '../progress.ts';

@@ -2,9 +2,10 @@
  * Rebuilds the resources of a lost Kubernetes cluster from the labels of volumes and snapshots. The driver never
  * receives their deletion policies, so all get Retain.
  */
-import { ACCOUNT_LABEL } from '../cloning.ts';
+
+import { ACCOUNT_LABEL, CLAIM_LABEL, SNAPSHOT_LABEL, USAGE_LABEL } from '../../../base/index.ts';
 import { DRIVER_NAME } from '../identity.ts';
-import { CLAIM_LABEL, parseReference, parseUsage, SNAPSHOT_LABEL, USAGE_LABEL } from '../labels.ts';
+import { parseReference, parseUsage } from '../labels.ts';
 import type { Inventory, InventoryItem } from './inventory.ts';
 import { nodeAffinityOf, Replacements } from './replacements.ts';
 import { formatQuantity } from './resources.ts';

@@ -2,6 +2,7 @@
 
 import type { VolumeInfoView } from '../../../../../api/admin.ts';
 import { formerNameText } from '../../../../../api/text/former-names.ts';
+import { DOUBT_LABEL } from '../../../../../base/labels.ts';
 import { formatBytes, formatList, plainText, sentence } from '../../format.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
@@ -9,7 +10,6 @@ import { Button, Notice, Time } from '../../ui.ts';
 import { tick } from '../../visibility.ts';
 import { checkVolume, migrations } from './changing.tsx';
 import { acceptVolume } from './destroying.tsx';
-import { DOUBT_LABEL } from './target.ts';
 
 /** How long a change of the owner is announced. */
 const RECENT_MS = 60_000;

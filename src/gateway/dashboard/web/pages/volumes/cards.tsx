@@ -8,6 +8,7 @@ import type {
   UsageView,
   VolumeInfoView,
 } from '../../../../../api/admin.ts';
+import { ACCOUNT_LABEL } from '../../../../../base/labels.ts';
 import { api } from '../../api.ts';
 import { formatBytes, formatCount, formatList, plural, sentence } from '../../format.ts';
 import type { Resource } from '../../resource.ts';
@@ -42,16 +43,7 @@ import {
   revertVolume,
 } from './destroying.tsx';
 import { describeLimits } from './limits.tsx';
-import {
-  ACCOUNT_LABEL,
-  childrenLink,
-  familyLink,
-  imageLink,
-  listLink,
-  ofVolume,
-  type Target,
-  volumeLink,
-} from './target.ts';
+import { childrenLink, familyLink, imageLink, listLink, ofVolume, type Target, volumeLink } from './target.ts';
 
 const MAX_SHOWN_EVENTS = 8;
 const MAX_SHOWN_CHILDREN = 10;

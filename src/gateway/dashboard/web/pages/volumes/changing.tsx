@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { Output, VolumeView } from '../../../../../api/admin.ts';
 import { parseNewSize } from '../../../../../api/text/quantities.ts';
+import { DOUBT_LABEL, labelPolicy } from '../../../../../base/labels.ts';
 import { api } from '../../api.ts';
 import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../format.ts';
 import { can } from '../../session.ts';
@@ -21,7 +22,7 @@ import {
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField } from './fields.tsx';
-import { ACCOUNT_LABEL, addressOf, DOUBT_LABEL, fetchInfo, type Target } from './target.ts';
+import { addressOf, fetchInfo, type Target } from './target.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());
@@ -89,7 +90,7 @@ export function renameVolume(volume: Target): void {
 }
 
 export function editLabels(volume: Target & Pick<VolumeView, 'labels'>): void {
-  const isEditable = (key: string) => key !== DOUBT_LABEL && (key !== ACCOUNT_LABEL || can('addUser'));
+  const isEditable = (key: string) => key !== DOUBT_LABEL && (labelPolicy(key).role !== 'admin' || can('addUser'));
   const before = Object.fromEntries(Object.entries(volume.labels).filter(([key]) => isEditable(key)));
   const submit = async ({ labels = '' }: FormValues) => {
     const body = labelChanges(before, labels);

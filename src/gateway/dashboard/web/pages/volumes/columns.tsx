@@ -1,5 +1,6 @@
 /** The columns of the volume list. They depend on the kind of its rows. */
 import type { VolumeOrder } from '../../../../../api/admin.ts';
+import { CLAIM_LABEL } from '../../../../../base/labels.ts';
 import { formatBytes, formatCount, plainText, plural } from '../../format.ts';
 import { labelLines } from '../../texts.ts';
 import { type Column, Icon, Name, Time } from '../../ui.ts';
@@ -8,8 +9,6 @@ import { schedulesSummary } from './coverage.tsx';
 import type { Listing, Row, Statistics } from './listing.ts';
 import { ClientsCell, IopsCell, LatencyCell } from './live-cells.tsx';
 import { childrenLink, volumeLink } from './target.ts';
-
-const CLAIM_LABEL = 'kubernetes/claim';
 
 type ListColumn = Column<Row> & { sortKey?: VolumeOrder };
 

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { FamilyView, VolumeInfoView } from '../../../../../api/admin.ts';
+import { DOUBT_LABEL } from '../../../../../base/labels.ts';
 import { api } from '../../api.ts';
 import { nowMs } from '../../clock.ts';
 import { formatBytes } from '../../format.ts';
@@ -24,7 +25,7 @@ import { disconnectClients, removeVolume, revertVolume } from './destroying.tsx'
 import { editLimits } from './limits.tsx';
 import { MissingNodes } from './list.tsx';
 import { toggleProtection } from './protecting.tsx';
-import { DOUBT_LABEL, fetchFamily, fetchInfo, isNotFound } from './target.ts';
+import { fetchFamily, fetchInfo, isNotFound } from './target.ts';
 
 /** Attaching and detaching cause no event. */
 const INFO_EVERY_MS = 5000;

@@ -3,9 +3,6 @@ import type { VolumeRow } from '../../../../../api/admin.ts';
 import { ApiError, api } from '../../api.ts';
 import { hasRole } from '../../session.ts';
 
-export const ACCOUNT_LABEL = 'archipelago/account';
-export const DOUBT_LABEL = 'archipelago/doubtful';
-
 /** What an action applies to. The name is the one that the user saw. */
 export type Target = Pick<VolumeRow, 'id' | 'name' | 'kind'>;
 
