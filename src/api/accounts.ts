@@ -7,8 +7,8 @@ const userView = (z: Zod) =>
   z.object({
     account: z.string(),
     user: z.string(),
-    operator: z.boolean().describe('the user may access every account'),
-    member: z.boolean().describe('the user may do only what container ACLs allow, even in their own account'),
+    operator: z.boolean().describe('a superuser, who may access every account'),
+    member: z.boolean().describe('a restricted user, who has only what ACLs, bucket policies and shares grant'),
     keyChangedAt: timestamp(z),
   });
 
@@ -97,8 +97,8 @@ export const accountOperations = {
       z.strictObject({
         account: accountName(z),
         user: z.string(),
-        operator: flag(z, 'allow access to every account'),
-        member: flag(z, 'allow only what container ACLs allow'),
+        operator: flag(z, 'create a superuser, with access to every account'),
+        member: flag(z, 'create a restricted user, limited to what ACLs, bucket policies and shares grant'),
         key: userKey(z),
         reuse: flag(z, 'take over the objects, metadata and volumes of an account that has no user'),
       }),
@@ -148,7 +148,7 @@ export const accountOperations = {
   },
   listAccounts: {
     route: 'GET /v1/accounts',
-    summary: 'List every account that has a user, a volume or a container, with its space usage',
+    summary: 'List every account that has a user, a volume or a bucket, with its space usage',
     role: 'reader',
     response: (z) => z.array(accountView(z)),
   },

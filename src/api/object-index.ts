@@ -13,18 +13,18 @@ const indexCheckView = (z: Zod) =>
     problemCount: z.number(),
     lost: z
       .array(z.object({ kind: z.string(), from: z.string().nullable(), to: z.string().nullable() }))
-      .describe('key ranges as ACCOUNT/CONTAINER/NAME; `to` is exclusive unless it equals `from`; null is unbounded'),
+      .describe('key ranges as ACCOUNT/BUCKET/NAME; `to` is exclusive unless it equals `from`; null is unbounded'),
     lostRecords: z.number().describe('records in those ranges, including those that the journal replaces'),
     journalLost: z.boolean().describe('changes since the last checkpoint may be lost, for any key'),
-    ownerOnly: z.array(z.string()).describe('the first 500 accounts and containers whose metadata and ACLs are lost'),
+    ownerOnly: z.array(z.string()).describe('the first 500 accounts and buckets whose metadata and ACLs are lost'),
     ownerOnlyCount: z.number(),
     doubt: z.string().nullable().describe('why a recovery marked the index as doubtful; a repair removes the mark'),
     suspectManifests: z
       .array(
         z.object({
-          path: z.string().describe('ACCOUNT/CONTAINER/NAME'),
+          path: z.string().describe('ACCOUNT/BUCKET/NAME'),
           version: z.string().nullable().describe('null for the current object'),
-          segments: z.string().describe('CONTAINER/PREFIX'),
+          segments: z.string().describe('BUCKET/PREFIX'),
           writer: z.string().nullable().describe('ACCOUNT:USER; null for an anonymous client'),
           writerRemoved: z.boolean(),
         }),

@@ -18,7 +18,7 @@ const findings = (z: Zod) => ({
     .array(
       z.object({
         kind: z.enum(['object', 'version', 'snapshot', 'volume']),
-        name: z.string().describe('/ACCOUNT/CONTAINER/NAME for an object or a version'),
+        name: z.string().describe('/ACCOUNT/BUCKET/NAME for an object or a version'),
         version: z.string().optional(),
         problem: z.string(),
       }),

@@ -76,7 +76,7 @@ export const storeSchema = z.discriminatedUnion('kind', [
 
 const nbdSchema = z.strictObject({
   socket: path.default('nbd.sock').describe('The Unix socket of the NBD server'),
-  group: group.describe("The group of that socket. Its members can access all volumes. Defaults to the node's group"),
+  group: group.describe("The group of that socket. Its users can access all volumes. Defaults to the node's group"),
   mode: mode.describe('The mode of that socket. Connecting requires write permission'),
   listen: hostAndPort.optional().describe('HOST:PORT for NBD over TCP. Disabled when absent'),
   cert: path.optional().describe('The TLS certificate chain for TCP, in PEM. With it, every TCP client must use TLS'),
@@ -92,7 +92,7 @@ const nbdSchema = z.strictObject({
 const httpSchema = z.strictObject({
   socket: path.default('admin.sock').describe('The Unix socket of the admin API'),
   group: group.describe(
-    "The group of that socket. Its members have full administrative access. Defaults to the node's group",
+    "The group of that socket. Its users have full administrative access. Defaults to the node's group",
   ),
   mode: mode.describe('The mode of that socket'),
   listen: hostAndPort.optional().describe('HOST:PORT for the admin API over TCP. Disabled when absent'),
@@ -157,7 +157,7 @@ const objectsSchema = z.strictObject({
     .max(1_000_000)
     .optional()
     .describe("The rate limit for each account's requests to this node, over all processes. No limit when absent"),
-  accountContainers: accountLimit(10_000, 'containers and buckets'),
+  accountContainers: accountLimit(10_000, 'buckets'),
   accountOpenUploads: accountLimit(100_000, 'open multipart and hashmap uploads'),
   accountPostedHashes: accountLimit(1_000_000, 'blocks in the open hashmap uploads'),
   accountSnapshotCopies: accountLimit(10_000, 'snapshot copies among the objects'),

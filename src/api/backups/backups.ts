@@ -112,7 +112,7 @@ export const backupOperations = {
         ...targetFields(z).shape,
         ...asOfFields(z).shape,
         ...bandwidthFields(z).shape,
-        group: z.string().min(1).max(512).describe("its id or suffix, a member's backup id, or latest:VOLUME"),
+        group: z.string().min(1).max(512).describe('its id or suffix, one of its backup ids, or latest:VOLUME'),
         suffix: z.string().max(255).optional().describe('is appended to the name of each volume'),
         ...restoreOptions(z),
       }),

@@ -64,7 +64,7 @@ export const backupSessionOperations = {
   },
   beginBackupGroup: {
     route: 'POST /v1/backup-groups',
-    summary: 'Take a group snapshot to back up; when the connection closes, the members without a backup are removed',
+    summary: 'Take a group snapshot to back up; when the connection closes, its snapshots without a backup are removed',
     kind: 'stream',
     status: 201,
     body: (z) => z.strictObject({ volumes: z.array(volumeName(z)).min(1).max(MAX_GROUP_VOLUMES) }),

@@ -41,7 +41,7 @@ export const volumeFilters = (z: Zod) =>
     account: repeatable(z, accountName(z)),
     state: repeatable(z, z.enum(VOLUME_STATES)).describe('if repeated, all must match'),
     image: repeatable(z, z.string().max(MAX_OBJECT_PATH_LENGTH)).describe(
-      'only the descendants of these objects, as /ACCOUNT/CONTAINER/NAME',
+      'only the descendants of these objects, as /ACCOUNT/BUCKET/NAME',
     ),
     without: repeatable(z, z.enum(COVERAGE_GAPS)).describe(
       'only volumes without an active schedule, an active backup schedule, or a backup on record; since 0.5.0',
@@ -84,7 +84,7 @@ const familyMember = (z: Zod) =>
     parentId: z.string().nullable(),
     depth: z.number().describe('the number of its ancestors in this response'),
     children: z.number().describe('the number of its children, including those that this response omits'),
-    kind: z.enum([...VOLUME_KINDS, 'removed']).describe('a removed member appears while it has descendants'),
+    kind: z.enum([...VOLUME_KINDS, 'removed']).describe('a removed entry appears while it has descendants'),
     name: z.string().nullable(),
     size: z.number().nullable(),
     owner: z.string().nullable(),
@@ -99,8 +99,8 @@ const familyView = (z: Zod) =>
     image: z.string().nullable().describe('the object from which the family was cloned; null if none is recorded'),
     total: z.number().describe('the number of volumes and snapshots in the whole family'),
     clones: z.number().describe('the number of volumes that descend from the requested one'),
-    roots: z.number().describe('the number of members without a parent, such as the clones of the image'),
-    omittedAncestors: z.number().describe('the number of generations above the first member'),
+    roots: z.number().describe('the number of entries without a parent, such as the clones of the image'),
+    omittedAncestors: z.number().describe('the number of generations above the first entry'),
     members: z.array(familyMember(z)).describe('depth first, with siblings in the order of their creation'),
   });
 
@@ -125,7 +125,7 @@ export const volumeQueryOperations = {
           .min(1)
           .max(MAX_FAMILY_MEMBERS)
           .default(DEFAULT_FAMILY_MEMBERS)
-          .describe('the number of members, nearest first; the line of ancestors is included regardless'),
+          .describe('the number of entries, nearest first; the line of ancestors is included regardless'),
       }),
     response: familyView,
   },

@@ -103,7 +103,7 @@ const holdView = (z: Zod) =>
       .describe('`exclusive`: only `holder` may write; `locked`: the ownership cannot move either; null: not open'),
     holder: z.string().nullable().describe('null unless the mode is `exclusive` or `locked`'),
     nodes: z.array(z.string()).describe('the nodes that have the volume open'),
-    sticky: z.array(z.string()).describe('the members of `nodes` that keep it open across a restart'),
+    sticky: z.array(z.string()).describe('those of `nodes` that keep it open across a restart'),
     openings: z.record(z.string(), z.number()).describe('per node, a number that changes with each new open'),
     fenced: z.array(z.string()).describe('nodes whose lock was broken; they cannot write until they open it again'),
   });
@@ -241,7 +241,7 @@ export const volumeOperations = {
     query: createQuery,
     body: (z) =>
       cloneBody(z).extend({
-        file: z.string().describe('the object, as /ACCOUNT/CONTAINER/NAME'),
+        file: z.string().describe('the object, as /ACCOUNT/BUCKET/NAME'),
         format: z
           .enum(['auto', 'raw'])
           .default('auto')

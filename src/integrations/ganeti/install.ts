@@ -41,7 +41,7 @@ bandwidth The limit on bytes read and written per second, such as 100M; 0 remove
 burst How much unused allowance of its limits the disk may save, such as 30s
 iops The limit on requests per second; 0 removes it
 labels The volume's labels, as KEY=VALUE, separated by semicolons or commas
-origin The snapshot or object:/ACCOUNT/CONTAINER/NAME to clone a new disk from; no data is copied
+origin The snapshot or object:/ACCOUNT/BUCKET/NAME to clone a new disk from; no data is copied
 origin_format raw: use the bytes of an object unchanged; auto (the default): detect an image format such as qcow2
 origin_size Not needed: the size is taken from the snapshot
 reuse_data true: take the volume that has the disk's name, with its data; removing the disk keeps the volume

@@ -31,7 +31,7 @@ const COMMANDS: Readonly<Record<string, readonly [help: string, ...Argument[]]>>
   create: [
     'create volume',
     ['-s', '--size', { type: 'int', nargs: '?', help: 'set size in MB for new volume' }],
-    ['--snap', { nargs: '?', help: 'create from snapshot, or from object:/ACCOUNT/CONTAINER/NAME' }],
+    ['--snap', { nargs: '?', help: 'create from snapshot, or from object:/ACCOUNT/BUCKET/NAME' }],
     [
       '--format',
       { choices: ['auto', 'raw'], help: "raw: use an object's bytes unchanged; default: detect the format" },

@@ -29,11 +29,14 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     summary: 'Create an account, or add a user to one, and print the key',
     details:
       'The key is shown only once; `account s3` prints the S3 keys again. ' +
-      'By default the user has full access to the account.',
+      'By default the user is an account admin, with full access to the account.',
     options: [
       new Option('--user <name>', 'user name').default(FIRST_USER),
       new Option('--operator', 'create a superuser, with access to all accounts and snapshots'),
-      new Option('--member', 'limit the user to what ACLs, bucket policies and shares grant').conflicts('operator'),
+      new Option(
+        '--member',
+        'create a restricted user, limited to what ACLs, bucket policies and shares grant',
+      ).conflicts('operator'),
       new Option(
         '--reuse',
         'take over the objects, metadata and volumes of an account that has no user; ' +

@@ -26,7 +26,8 @@ export function addTokenCommands(program: Command, session: CliSession): void {
     usage: 'create <name>',
     summary: 'Create a token with a role',
     details:
-      'A reader sees the status, lists and metrics. An operator also manages volumes. An admin can do everything. ' +
+      'The `reader` role sees the status, lists and metrics. The `operator` role also manages volumes. ' +
+      'The `admin` role can do everything. ' +
       'The token is printed once, and works on every node that has http.listen. Requires feature level 4.',
     options: [
       new Option('--role <role>', 'what the token may do').choices(ROLES).makeOptionMandatory(),

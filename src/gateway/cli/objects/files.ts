@@ -20,7 +20,7 @@ interface ChangeFlags {
 }
 
 const DESTINATION =
-  'An object goes into the destination if that is a container or ends with a slash, and a folder stands for its ' +
+  'An object goes into the destination if that is a bucket or ends with a slash, and a folder stands for its ' +
   'content. Objects in the destination are replaced.';
 
 const recursiveOption = () => new Option('-r, --recursive', 'include all objects below the path');
@@ -35,8 +35,8 @@ export function addObjectFileCommands(objects: Command, session: CliSession): vo
 function addListCommand(objects: Command, session: CliSession): void {
   addLeaf<{ versions?: true; shallow?: true }>(objects, session, {
     usage: 'ls <path>',
-    summary: 'List the objects at or below a path, or the containers of an account',
-    details: `The path is object:/ACCOUNT[/CONTAINER[/NAME]]. ${CREDENTIALS}`,
+    summary: 'List the objects at or below a path, or the buckets of an account',
+    details: `The path is object:/ACCOUNT[/BUCKET[/NAME]]. ${CREDENTIALS}`,
     options: [
       new Option('--versions', 'also list old versions and delete markers, newest first'),
       new Option('--shallow', 'list subfolders instead of their content'),
@@ -93,7 +93,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
   addLeaf<ChangeFlags>(objects, session, {
     usage: 'rm <path...>',
     summary: 'Delete objects, folders or a version',
-    details: `A deletion can be undone only in a container with versioning. The container itself stays. ${CREDENTIALS}`,
+    details: `A deletion can be undone only in a bucket with versioning. The bucket itself stays. ${CREDENTIALS}`,
     options: [recursiveOption(), versionOption('permanently delete this version or delete marker')],
     local: true,
     examples: ['objects rm object:/demo/images/old.raw', 'objects rm object:/demo/photos/2019 --recursive'],
@@ -119,7 +119,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
 function addVersioningCommand(objects: Command, session: CliSession): void {
   addLeaf(objects, session, {
     usage: 'versioning <container> [state]',
-    summary: 'Show or set whether a container keeps replaced and deleted objects',
+    summary: 'Show or set whether a bucket keeps replaced and deleted objects',
     details:
       'The state is on or off. Old versions count towards the quota, ' +
       `and stay until you delete them. ${CREDENTIALS}`,

@@ -24,7 +24,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
     usage: 'check',
     summary: 'Verify the object index in the store',
     details:
-      "Reads the index's log and every page, and cross-checks containers, counts, snapshot references and expiry " +
+      "Reads the index's log and every page, and cross-checks buckets, counts, snapshot references and expiry " +
       'keys against the object records. It does not read object data. Clients are served during the check. On ' +
       'damage it prints the lost key ranges and exits with status 1. It also lists the dynamic manifests whose ' +
       'writers may not read their segments; those do not change the exit status.',
@@ -38,9 +38,9 @@ export function addObjectCommands(program: Command, session: CliSession): void {
     usage: 'repair',
     summary: 'Discard the damaged parts of the object index and rebuild the rest',
     details:
-      'Drops only records that are provably missing or corrupt, and prints the lost key ranges. A container ' +
-      'whose ACLs are lost becomes owner-only. Object requests wait while a damaged index is rewritten. Without ' +
-      '--i-accept-loss it changes nothing, and exits with status 1 on damage.',
+      'Drops only records that are provably missing or corrupt, and prints the lost key ranges. Only account admins ' +
+      'keep access to a bucket whose ACLs are lost, unless it has a policy. Object requests wait while a damaged ' +
+      'index is rewritten. Without --i-accept-loss it changes nothing, and exits with status 1 on damage.',
     options: [
       new Option('--i-accept-loss', 'perform the repair; garbage collection then deletes the data of the lost objects'),
     ],

@@ -28,7 +28,7 @@ function addSetCommand(share: Command, session: CliSession): void {
     isDefault: true,
     summary: 'Grant, revoke or show access to an object or folder',
     details:
-      'The word `set` is optional. The path has the form object:/ACCOUNT/CONTAINER/NAME. <who> is an account, ' +
+      'The word `set` is optional. The path has the form object:/ACCOUNT/BUCKET/NAME. <who> is an account, ' +
       'ACCOUNT:USER, a group of your account, or * for every user. Grants add to the earlier ones of the same ' +
       `path, and replace those of the folders above it. ${CREDENTIALS}`,
     options: [
@@ -62,7 +62,7 @@ function addListCommand(share: Command, session: CliSession): void {
   addLeaf(share, session, {
     usage: 'ls',
     summary: 'List your shares and groups, and what is shared with you',
-    details: `Container ACLs are not listed. ${CREDENTIALS}`,
+    details: `Swift ACLs are not listed. ${CREDENTIALS}`,
     local: true,
     examples: ['share ls'],
     async run({ clock }) {
@@ -83,8 +83,8 @@ function addGroupCommand(share: Command, session: CliSession): void {
   addLeaf<{ revoke?: true }>(share, session, {
     usage: 'group <name> [members...]',
     summary: 'Create, extend or show a group of your account',
-    details: `A member is an account or ACCOUNT:USER. A change applies to all shares with the group. ${CREDENTIALS}`,
-    options: [new Option('--revoke', 'remove the members; without members, remove the group')],
+    details: `Each entry is an account or ACCOUNT:USER. A change applies to all shares with the group. ${CREDENTIALS}`,
+    options: [new Option('--revoke', 'remove the given entries; without any, remove the group')],
     local: true,
     examples: ['share group team demo:carl other:bob', 'share group team other:bob --revoke'],
     async run({ args, rest, options, clock }) {

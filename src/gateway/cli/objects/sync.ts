@@ -27,8 +27,8 @@ export function addSyncCommand(program: Command, session: CliSession): void {
     usage: 'sync <from> <to>',
     summary: 'Upload or download only the changed blocks of a file or folder',
     details:
-      'One side is a local path, and the other is object:/ACCOUNT/CONTAINER[/NAME]. A folder is synchronized by ' +
-      'its content. A file goes into the destination if that is a container or a local folder, or ends with a ' +
+      'One side is a local path, and the other is object:/ACCOUNT/BUCKET[/NAME]. A folder is synchronized by ' +
+      'its content. A file goes into the destination if that is a bucket or a local folder, or ends with a ' +
       'slash. Files are compared by checksum, holes are preserved, and an interrupted transfer resumes when you ' +
       'run the command again. A renamed file is not transferred again. ' +
       `Symbolic links and special files are skipped. ${CREDENTIALS}`,

@@ -31,7 +31,7 @@ export function addListCommand(volume: Command, session: CliSession): void {
       repeatable('--state <state>', 'list only entries in this state', VOLUME_STATES),
       repeatable('--label <key=value>', 'list only volumes and snapshots with this label'),
       repeatable('--origin <volume>', 'list only snapshots of this volume, or clones of this snapshot'),
-      repeatable('--image <object>', 'list only descendants of object:/ACCOUNT/CONTAINER/NAME'),
+      repeatable('--image <object>', 'list only descendants of object:/ACCOUNT/BUCKET/NAME'),
       repeatable(
         '--without <protection>',
         'list only volumes without an active schedule, an active backup schedule, or a backup on record',
