@@ -91,7 +91,7 @@ export const FEATURES = {
   largeObjects: 4,
   /** Shared objects, groups and public links. */
   sharing: 4,
-  /** Quotas of accounts and containers. */
+  /** Quotas of accounts and buckets. */
   quotas: 4,
   /** Object versions. */
   versioning: 4,
@@ -116,7 +116,7 @@ export const FEATURES = {
   gcSkips: 5,
   /** The record of damaged blocks. */
   damageRecord: 5,
-  /** Limits on what an account can create besides objects and containers. */
+  /** Limits on what an account can create besides objects and buckets. */
   accountLimits: 5,
   /** Pending hashmap uploads. */
   pendingUploads: 5,

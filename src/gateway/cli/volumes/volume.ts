@@ -99,7 +99,7 @@ function addCloneCommand(volume: Command, session: CliSession): void {
     summary: 'Create a copy-on-write clone of a snapshot or stored object',
     details:
       'No data is copied. If --size is larger than the source, the remainder reads as zeros. To clone an object, ' +
-      'give object:/ACCOUNT/CONTAINER/NAME instead of a snapshot. An object in a format that `volume import` ' +
+      'give object:/ACCOUNT/BUCKET/NAME instead of a snapshot. An object in a format that `volume import` ' +
       'supports, such as qcow2, is unpacked once, by its first clone; later clones share the result. Without ' +
       '--account, the clone inherits the account of its source, unless the source is an object that other ' +
       'accounts can read.',
