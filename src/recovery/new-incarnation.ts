@@ -67,6 +67,8 @@ export async function startIncarnation({
   for (const record of statusRecords.values()) survivor.passTerm(record?.term ?? 0);
   await stopAllOwners(store, incarnation);
   const apply = (command: Command) => propose(survivor, command);
+  // Must precede the changes of nodes, which remove unfinished imports: one of those may have a grant.
+  for (const revocation of revocations) await apply(revocation);
   // Register this node first: the last node cannot be removed, and this voids its ownerships. Unfinished imports
   // leave the registry with their nodes, and `gc adopt` takes them from the recovery's base.
   await apply({ type: 'startNode', ...self });
@@ -83,7 +85,6 @@ export async function startIncarnation({
   const level = upgrade?.level ?? levelOf(recover);
   if (registry.level < level) await apply({ type: 'raiseLevel', level });
   for (const mark of marks) await apply(mark);
-  for (const revocation of revocations) await apply(revocation);
   // The lost history may have used or revoked an invitation, and no registry backup records that.
   for (const { id } of registry.openInvitations(0)) await apply({ type: 'revokeInvitation', invitationId: id });
   await apply(recover);

@@ -27,3 +27,12 @@ describe.each([
     expect((await newestStoredState(run))!.index > before!.index).toBe(!refuses);
   });
 });
+
+it('recovers a state with an unconfirmed grant on an unfinished import, which returns without it', async () => {
+  const { api, record, beginImport, lose, adopt } = await setUp();
+  await beginImport('disk');
+  await api('grantAccess', { name: 'disk', body: { client: 'host', readOnly: false, snapshots: false } });
+  await lose(undefined, 'missing');
+  await adopt(true);
+  expect(record('disk').access).toBeUndefined();
+});

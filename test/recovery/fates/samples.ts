@@ -103,7 +103,7 @@ export function sampleState(version: Version): StoredEntry[] {
       uploads: [version],
       ...unset('protected', 'limits'),
     }),
-    volume(VOLUME_WITH.importer, { importer: 'lost', staged: true, access: undefined }),
+    volume(VOLUME_WITH.importer, { importer: 'lost', staged: true }),
     volume(VOLUME_WITH.zeroFromBytes, { zeroFromBytes: version << 22 }),
   ];
 }
