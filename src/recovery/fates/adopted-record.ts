@@ -1,13 +1,15 @@
 /** Selects, by `table.ts`, the fields that an adoption takes from a volume's record in a registry backup. */
 import { type Feature, supports } from '../../base/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
+import type { Fate } from './declaration.ts';
 import { type AdoptionPath, FATES } from './table.ts';
 
 type Field = keyof VolumeRecord;
 type OptionalField = { [Name in Field]-?: undefined extends VolumeRecord[Name] ? Name : never }[Field];
 type IgnoredField = { [Name in Field]-?: `volume.record.${Name}` extends AdoptionPath<'ignore'> ? Name : never }[Field];
 
-const [, , , { record: FIELD_FATES }] = FATES.volume;
+/** Each field of a volume must have a fate of its own. */
+const FIELD_FATES: Record<Field, readonly [...Fate, unknown?]> = FATES.volume[3].record;
 
 /** The values of the ignored fields that a record must have. */
 const EMPTY: Pick<VolumeRecord, Exclude<IgnoredField, OptionalField>> = {
