@@ -296,7 +296,8 @@ it('counts the volumes without a recent backup', async () => {
     const links = { memberNames: () => [], ...NO_LINKS, call: never };
     return Object.values(await values(nodeMetrics(harness, { clock, links }), 'archipelago_volumes_without_recent'));
   };
-  expect(await Promise.all([1, 3, 15].map(after))).toEqual([
+  expect(await Promise.all([-3, 1, 3, 15].map(after))).toEqual([
+    [0, 2],
     [0, 1],
     [0, 2],
     [1, 2],

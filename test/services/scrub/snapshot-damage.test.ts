@@ -9,7 +9,7 @@ import { NOON, RegistryHarness } from '../../registry/harness.ts';
 const COPIED = 'a write has copied damaged data to byte 512';
 
 /** A scrub at `time` finds a problem in the volume `vm`. All volumes and snapshots are dated `NOON`. */
-function scrubbed(problem: string, level = LATEST_LEVEL, time = NOON) {
+function scrubbed(problem: string, level: number = LATEST_LEVEL, time = NOON) {
   const harness = new RegistryHarness();
   harness.do({ type: 'raiseLevel', level });
   harness.startNode('n1');
