@@ -117,8 +117,7 @@ export class RestoredBucket {
       settings = { ...rest, ...mergeAttributes(attributes, { retention: null, hasLegalHold: null }) };
       this.note('it has no object lock, so retentions and legal holds were not restored');
     }
-    if (scope.level === 'bucket' && isManifest(settings))
-      this.note('its large objects still name their original segments; restore the buckets of those too');
+    if (isManifest(settings)) this.noteSegments(settings);
     const undelete = this.context.undelete && row.isLatest && !settings.isMarker && !isRenamed(scope);
     return { name, settings, isLatest: row.isLatest, undelete };
   }
@@ -178,6 +177,20 @@ export class RestoredBucket {
       if (path.link !== '' && !result.hasLink) access.omitted.publicLinks++;
       if (result.hasLink || this.shares.lacksGrants(path)) this.countSettings(1);
     }
+  }
+
+  /** A manifest is never rewritten, so it reads the segments that its names have in this cluster. */
+  private noteSegments({ headers }: VersionRow['settings']): void {
+    const { scope, key, row } = this;
+    if (scope.level === 'bucket')
+      this.note('its large objects still name their original segments; restore the buckets of those too');
+    if (isRenamed(scope) || key.container !== row.container)
+      this.note(
+        'its restored large objects share their segments with the originals; ' +
+          'delete either only with `swift delete --leave-segments`, or the other loses its data',
+      );
+    if (headers['x-object-manifest'] !== undefined && scope.level !== 'account')
+      this.note('its dynamic large objects also include any segments that were added after the backup');
   }
 
   private findRenamingProblem(from: string, to: string): string | null {

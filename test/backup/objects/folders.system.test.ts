@@ -156,7 +156,11 @@ it('restores the segments of the large objects in a folder', async () => {
   const { site, fresh } = await filledSites();
   for (const [name, segments] of Object.entries({ inner: 'box/dir/sub/', outer: 'box/z/' }))
     await site.put(`anna/box/dir/${name}`, Buffer.alloc(0), { headers: { 'x-object-manifest': segments } });
-  const result = await fresh.restore(await site.backUp(), folder('box/dir'));
+  const backup = await site.backUp();
+  const result = await fresh.restore(backup, folder('box/dir'));
   expect(result).toMatchObject({ restored: { objects: 7 }, present: { objects: 0 } });
   expect(await namesIn(fresh)).toContain('box/z/a');
+  const [shared, added] = [/--leave-segments/, /added after/].map((text) => ({ problem: expect.stringMatching(text) }));
+  expect(result.changed.first).toMatchObject([added]);
+  expect((await site.restore(backup, folder('box/dir', 'box/old'))).changed.first).toMatchObject([shared, added]);
 });
