@@ -1,5 +1,7 @@
 /** The only source of time. Production code gets the system clock, and the simulator passes a virtual one. */
 
+export const DAY_MS = 86_400_000;
+
 export interface Timer {
   /** Stops the timer, so that its callback does not run. Idempotent. */
   cancel(): void;

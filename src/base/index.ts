@@ -14,7 +14,7 @@ export {
   writeCounter,
 } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
-export type { Clock, Timer } from './clock.ts';
+export { type Clock, DAY_MS, type Timer } from './clock.ts';
 export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { FairTurns } from './fair-turns.ts';
@@ -107,6 +107,7 @@ export { type Pin, pinnedPath, pinOf, withUnpinnedPaths } from './pinned-path.ts
 export { Prng } from './prng.ts';
 export { processExists } from './process-exists.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
+export { Semaphore } from './semaphore.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { refuseUnmounted, systemctl, unitProperties } from './systemctl.ts';

@@ -80,7 +80,6 @@ export { ObjectService, type ObjectServiceOptions } from './index/object-service
 export { type IndexRequest, IndexRequests } from './index-requests.ts';
 export {
   currentExpiry,
-  DAY_MS,
   decodeLifecycle,
   encodeLifecycle,
   type LifecycleFilter,

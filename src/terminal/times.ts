@@ -1,6 +1,6 @@
 /** Formatting of times and retention periods for people. */
+import { DAY_MS } from '../base/index.ts';
 
-const DAY_MS = 86_400_000;
 const UNITS = Object.entries({ h: 3_600_000, m: 60_000 });
 
 /** Formats a retention exactly, in the form that `trash retention` accepts. */

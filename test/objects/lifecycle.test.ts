@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { silentLog } from '../../src/base/index.ts';
+import { DAY_MS, silentLog } from '../../src/base/index.ts';
 import { LifecycleWalk } from '../../src/objects/index/lifecycle/walk.ts';
 import { ObjectService } from '../../src/objects/index.ts';
 import { progressEntry, progressOf } from '../../src/objects/lifecycle/progress.ts';
-import { DAY_MS, encodeLifecycle, type LifecycleRule } from '../../src/objects/lifecycle/rules.ts';
+import { encodeLifecycle, type LifecycleRule } from '../../src/objects/lifecycle/rules.ts';
 import { advanceTime, startTime } from '../../src/objects/lifecycle/time.ts';
 import { objectEntry, objectOf } from '../../src/objects/object-codec.ts';
 import { newSession } from '../gateway/swift/session.ts';

@@ -24,6 +24,8 @@ const SIZE_WITH_BYTES = /^([\d.]+[KMGTP]) \((\d+) bytes\)$/;
 /** The form of the dashboard. With any other unit, the comma could be a decimal one. */
 const GROUPED_BYTES = /^[1-9]\d{0,2}(,\d{3})+ bytes$/;
 
+/** For code that browsers load, which cannot import `base`. */
+export const DAY_MS = 86_400_000;
 const MAX_DAYS = 1_000_000_000n;
 const DAY_MICROSECONDS = 86_400_000_000n;
 /** The spellings of each unit, the largest first, and its length in microseconds. */

@@ -1,5 +1,6 @@
 /** Descriptions of schedules, for the CLI, the dashboard and errors. The browser loads this file. */
 import type { ScheduleForecast, ScheduleView } from '../schedules.ts';
+import { DAY_MS } from './quantities.ts';
 
 type KeepRules = Partial<Pick<ScheduleView, (typeof KEEP_RULES)[number]>>;
 
@@ -28,7 +29,6 @@ export const SCHEDULE_FLAGS = {
 } as const;
 
 const LEVEL_4_FIELDS = { create: ['name', 'labels', 'cron', 'keep', 'target'], update: ['cron', 'keep'] };
-const DAY_MS = 86_400_000;
 const EXACT_UNITS = Object.entries({ day: DAY_MS, hour: 3_600_000, minute: 60_000, second: 1000 });
 const ROUGH_UNITS = [...Object.entries({ year: 365.25 * DAY_MS, month: 30.44 * DAY_MS }), ...EXACT_UNITS];
 

@@ -1,10 +1,9 @@
 /** The state and dependencies that all modules of one file store share. */
-import type { Clock, Log, PinnedDirectory, Turns } from '../../base/index.ts';
+import type { Clock, Log, PinnedDirectory, Semaphore, Turns } from '../../base/index.ts';
 import type { RunLogTask } from './log/tasks.ts';
 import type { SmallReads } from './reads/small-reads.ts';
 import type { Reserve } from './reserve/reserve.ts';
 import type { HeldObjects } from './sync/held-objects.ts';
-import type { SyncSlots } from './sync/slots.ts';
 import type { FileSystemSyncs } from './sync/syncfs.ts';
 import type { UnsyncedFiles } from './sync/unsynced-files.ts';
 import type { DescriptorCache } from './system/descriptors.ts';
@@ -58,7 +57,7 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly fileSystemSyncs: FileSystemSyncs;
   /** The number of files that each volume syncs concurrently. */
   readonly syncParallelism: number;
-  readonly syncSlots: SyncSlots;
+  readonly syncSlots: Semaphore;
   /** The backoff for small writes, which block if the kernel throttles writers or a flush keeps the disk busy. */
   readonly backoff: StallBackoff;
   /** The scheduler of this process's takeovers. */

@@ -11,6 +11,7 @@ import {
   type Generation,
   isSystemError,
   type PinnedDirectory,
+  Semaphore,
   silentLog,
   Turns,
   type VolumeId,
@@ -35,8 +36,8 @@ import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { isDisplaced, listLogNames, listNames, removeNames } from './listing.ts';
 import { sealLog } from './log/seal.ts';
 import { readLogDurably } from './log/settling.ts';
-import { type TakenLog, takeLogOver } from './log/takeover.ts';
 import { noSpaceForTakeover } from './log/takeover-space.ts';
+import { type TakenLog, takeLogOver } from './log/takeover.ts';
 import { inlineLogTasks } from './log/tasks.ts';
 import { LogThread } from './log/thread.ts';
 import { defaultDescriptorLimit, syncfsReportsErrors } from './objects/descriptor-limits.ts';
@@ -52,7 +53,7 @@ import type { Reserve, ReserveUse } from './reserve/reserve.ts';
 import { fileSpaceMeter } from './space-meter.ts';
 import { Ext4Warnings } from './sync/ext4-warnings.ts';
 import { HeldObjects } from './sync/held-objects.ts';
-import { defaultSyncLimits, SyncSlots } from './sync/slots.ts';
+import { defaultSyncLimits } from './sync/slots.ts';
 import { FileSystemSyncs, SYNCS } from './sync/syncfs.ts';
 import { UnsyncedFiles } from './sync/unsynced-files.ts';
 import { withBriefCalls } from './system/brief-calls.ts';
@@ -207,7 +208,7 @@ function assembleParts(
     held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
     fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, errorDescriptor, isShared }),
     syncParallelism,
-    syncSlots: new SyncSlots(syncSlots),
+    syncSlots: new Semaphore(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS, host.pin),
     takeovers: options.takeovers ?? new Turns(),
     fencesByLink: () => isShared && host.isNfs === true && options.allowsLinkFences?.() === true,

@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
 import { currentContext, isRemote, locate } from '../../api/client/locate.ts';
 import { type EventView, MAX_LISTED_EVENTS } from '../../api/events.ts';
-import { isNoLimit } from '../../api/text/quantities.ts';
+import { parseRowLimit } from '../../api/text/arguments.ts';
 import { ArchipelagoError, escapeJsonControls } from '../../base/index.ts';
 import { printDiagnostic, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
@@ -12,6 +12,7 @@ import { displayTime } from '../../terminal/times.ts';
 import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 
 const DEFAULT_LIMIT = 20;
+const MAX_LIMIT = 999_999_999;
 /** The width of the longest event type. */
 const TYPE_COLUMNS = 21;
 
@@ -51,7 +52,8 @@ export function addEventsCommand(program: Command, session: CliSession): void {
 
 /** Returns the events oldest first, and the id from which a stream continues them. */
 async function recentEvents(api: AdminRequest, { after, limit, skipRoutine }: EventOptions) {
-  const wanted = after === undefined ? parseLimit(limit) : Number.POSITIVE_INFINITY;
+  const count = after === undefined ? parseRowLimit(limit ?? String(DEFAULT_LIMIT), MAX_LIMIT, 0) : undefined;
+  const wanted = count ?? Number.POSITIVE_INFINITY;
   const events: EventView[] = [];
   let lastId: string | undefined;
   for (;;) {
@@ -69,14 +71,6 @@ async function recentEvents(api: AdminRequest, { after, limit, skipRoutine }: Ev
     events.push(...page.events);
     if (!page.more || events.length >= wanted) return { events: events.slice(0, wanted).reverse(), lastId };
   }
-}
-
-function parseLimit(text = String(DEFAULT_LIMIT)): number {
-  if (isNoLimit(text)) return Number.POSITIVE_INFINITY;
-  if (/^\d{1,9}$/.test(text)) return Number(text);
-  throw new ArchipelagoError('invalid-argument', `--limit '${text}' is not a whole number`, {
-    hint: 'for example: --limit 100',
-  });
 }
 
 async function follow({ options, api, client, clock, asJson }: CommandContext<EventOptions>): Promise<null> {

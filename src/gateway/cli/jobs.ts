@@ -1,7 +1,8 @@
 /** `archipelago job …`: the long-running work of all nodes. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import type { JobView } from '../../api/jobs/jobs.ts';
 import { MAX_LISTED_JOBS } from '../../api/jobs/limits.ts';
+import { parseRowLimit } from '../../api/text/arguments.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { printDiagnostic, type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -23,7 +24,11 @@ export function addJobCommands(program: Command, session: CliSession): void {
       'Checks, hashes, clones of objects, drains, imports, exports, backups, restores, scheduled runs, ' +
       'space scans, repairs, garbage collection and scrubs are jobs. ' +
       'A warning names the nodes whose jobs are unknown. Also works without a quorum.',
-    options: [new Option('--limit <count>', 'list at most this many jobs (default: 100)').argParser(parseLimit)],
+    options: [
+      new Option('--limit <count>', 'list at most this many jobs (default: 100)').argParser(
+        (text) => parseRowLimit(text, MAX_LISTED_JOBS) ?? MAX_LISTED_JOBS,
+      ),
+    ],
     examples: ['job ls', 'job ls --limit 10 --json'],
     async run({ api, options }) {
       const { jobs, missing } = await api('listJobs', { query: { limit: options.limit } });
@@ -102,11 +107,6 @@ async function waitForJob(call: CommandContext<object>, id: string): Promise<Res
   const view = await withBar('Waiting', call, wait(), () => call.api('jobInfo', { id }));
   if (view.error !== null) throw ArchipelagoError.fromBody(view.error);
   return { json: view, text: jobSheet(view), exitStatus: view.ok === false ? 1 : 0 };
-}
-
-function parseLimit(text: string): number {
-  if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= MAX_LISTED_JOBS) return Number(text);
-  throw new InvalidArgumentError(`It must be a whole number from 1 to ${MAX_LISTED_JOBS}.`);
 }
 
 const amountText = (amount: number, unit: string) => (unit === 'bytes' ? formatSize(amount) : `${amount} ${unit}`);

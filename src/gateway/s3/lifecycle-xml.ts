@@ -1,5 +1,6 @@
 /** The XML form of lifecycle rules. An unknown element is refused: without it a rule might delete more. */
-import { DAY_MS, type LifecycleFilter, type LifecycleRule, MAX_NAME_BYTES } from '../../objects/index.ts';
+import { DAY_MS } from '../../base/index.ts';
+import { type LifecycleFilter, type LifecycleRule, MAX_NAME_BYTES } from '../../objects/index.ts';
 import { S3Error } from './errors.ts';
 import { checkTags, MAX_OBJECT_TAGS, parseTag, renderTag } from './tags.ts';
 import { notImplemented } from './unsupported.ts';

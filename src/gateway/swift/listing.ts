@@ -1,5 +1,5 @@
 /** Listings of containers and objects: their query parameters, and Swift's three output formats. */
-import { batchesOf, nextTurn } from '../../base/index.ts';
+import { batchesOf, DAY_MS, nextTurn } from '../../base/index.ts';
 import type { ListedContainer, ListedObject, ListQuery, Sharer, Subdirectory } from '../../objects/index.ts';
 import { firstHeader, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { element, escapeXml, type Fields } from '../object-http/xml.ts';
@@ -168,7 +168,6 @@ async function inTurns<Entry>(entries: readonly Entry[], format: (batch: Entry[]
   return parts;
 }
 
-const DAY_MS = 86_400_000;
 /** Caches the last date. Listed objects mostly date from a few days, and a date costs as much as the rest of a row. */
 let lastDay = { day: Number.NaN, date: '' };
 

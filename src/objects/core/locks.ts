@@ -2,6 +2,7 @@
  * Object lock, with the rules of S3. A version is locked while it has a legal hold, or a retention that has not ended.
  * A container with object lock always has versioning enabled, so overwriting or deleting a name removes no version.
  */
+import { DAY_MS } from '../../base/index.ts';
 import type { ObjectAttributes, Retention } from './attributes.ts';
 
 export interface LockConfiguration {
@@ -12,7 +13,6 @@ export interface LockConfiguration {
   };
 }
 
-const DAY_MS = 86_400_000;
 /** The longest default retention. */
 export const MAX_RETENTION = { days: 36_500, years: 100 } as const;
 

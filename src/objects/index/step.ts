@@ -21,8 +21,8 @@ export interface StepOptions {
   readonly admit?: (dataBytes: number) => void;
   /** The epoch of this ownership. */
   readonly epoch: number;
-  /** The feature level that this node has applied. Without it, all features are off. */
-  readonly level?: () => number;
+  /** The feature level that this node has applied. */
+  readonly level: () => number;
   readonly limits?: AccountLimits | undefined;
 }
 
@@ -61,7 +61,7 @@ export class Step {
     found: readonly (TableEntry | null)[],
   ) {
     this.isOpen = isOpen;
-    this.level = level?.() ?? 0;
+    this.level = level();
     this.countsRecords = supports(this.level, 'accountLimits');
     this.limits = limits;
     this.epoch = epoch;

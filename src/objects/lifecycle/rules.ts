@@ -1,10 +1,9 @@
 /** Lifecycle rules, with the semantics of S3: which versions a rule selects, and when they are due. */
+import { DAY_MS } from '../../base/index.ts';
 import { decodeRules, encodeRules, isCount, isFlag, isText, listOf, shape } from '../buckets/stored-rules.ts';
 import type { Tag } from '../core/attributes.ts';
 import { MANIFEST_HEADER } from '../core/manifests.ts';
 import type { ContainerRecord, ObjectRecord } from '../core/records.ts';
-
-export const DAY_MS = 86_400_000;
 
 /** A version must meet all conditions. */
 export interface LifecycleFilter {

@@ -4,7 +4,7 @@ import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TransferProgress } from '../../api/client/transfer-job.ts';
 import type { JobControl } from '../../api/jobs/job.ts';
-import { ArchipelagoError, type Clock, type ErrorBody, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type ErrorBody, Semaphore } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { nodeJobOptions } from '../../daemon/job/fork.ts';
 import type { JobKind } from '../../daemon/job/protocol.ts';
@@ -25,7 +25,6 @@ import {
 const CREDENTIALS_FILE = 'aws-credentials';
 /** Applies to queries and to transfers separately, so that a listing never waits for a backup. Further ones wait. */
 const MAX_PROCESSES = 4;
-const POLL_MS = 100;
 /** How long a process may go without progress. A retry counts as progress. */
 const STALL_MS = { query: 25_000, transfer: 15 * 60_000 };
 /** How long an aborted operation may clean up before its process is killed. */
@@ -40,8 +39,8 @@ export class BackupProcesses {
   private readonly clock: Clock;
   private readonly runJob: RunJob;
   readonly keys: KeySharing;
-  /** The running operations, then the waiting ones. The limits on jobs and requests bound them. */
-  private readonly queues = { query: [] as symbol[], transfer: [] as symbol[] };
+  /** The limits on jobs and requests bound the waiting operations. */
+  private readonly slots = { query: new Semaphore(MAX_PROCESSES), transfer: new Semaphore(MAX_PROCESSES) };
 
   constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock, runJob: RunJob, keys: KeySharing) {
     this.node = {
@@ -56,22 +55,14 @@ export class BackupProcesses {
   }
 
   /** Sets `control.progress`. An operation that finishes despite an abort returns its result. */
-  async run<Name extends BackupOperation>(name: Name, request: Request<Name>, control: Control): Result<Name> {
-    const queue = this.queues[classOf(name)];
+  run<Name extends BackupOperation>(name: Name, request: Request<Name>, control: Control): Result<Name> {
     const { signal } = control;
-    const turn = Symbol(name);
-    queue.push(turn);
-    try {
-      const waiting = { clock: this.clock, timeoutMs: Number.POSITIVE_INFINITY, intervalMs: POLL_MS, signal };
-      await retryUntil(waiting, () => queue.indexOf(turn) < MAX_PROCESSES);
-      const progressed = ({ doneBytes: done, totalBytes: total, waiting }: TransferProgress) => {
-        control.progress = { done, total, unit: 'bytes', ...(waiting && { waiting }) };
-      };
-      const options = { handlers: { progressed }, signal, stallMs: STALL_MS[classOf(name)] };
-      return await (this.start(BACKUP_JOB, { operation: name, call: request }, options) as Result<Name>);
-    } finally {
-      queue.splice(queue.indexOf(turn), 1);
-    }
+    const progressed = ({ doneBytes: done, totalBytes: total, waiting }: TransferProgress) => {
+      control.progress = { done, total, unit: 'bytes', ...(waiting && { waiting }) };
+    };
+    const options = { handlers: { progressed }, signal, stallMs: STALL_MS[classOf(name)] };
+    const start = () => this.start(BACKUP_JOB, { operation: name, call: request }, options) as Result<Name>;
+    return this.slots[classOf(name)].run(start, { signal });
   }
 
   /** Returns why this node could not run a schedule with the target, or null. */

@@ -1,9 +1,9 @@
 /** What the settings of a schedule amount to, so that a mistyped expression is noticed before it prunes anything. */
 import type { ScheduleForecast } from '../../api/schedules.ts';
+import { DAY_MS } from '../../base/index.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { dueMs, matcherOf, nextMatchMs } from './cron.ts';
 import { CALENDAR_RULES } from './retention.ts';
-import { DAY_MS } from './time-zones.ts';
 
 const NEXT_RUNS = 3;
 const INTERVAL_SAMPLES = 200;

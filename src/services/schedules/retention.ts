@@ -1,6 +1,7 @@
 /** Which runs a retention keeps. It is the same for snapshots and backups. */
+import { DAY_MS } from '../../base/index.ts';
 import type { Retention } from '../../registry/index.ts';
-import { DAY_MS, toLocalMs } from './time-zones.ts';
+import { toLocalMs } from './time-zones.ts';
 
 /** Each rule identifies the period of a day by the first day after that period. Days count from 1970-01-01. */
 export const CALENDAR_RULES = [

@@ -1,7 +1,6 @@
 /** The time zones of schedules. Their rules come with Node.js, and may differ between the nodes of a cluster. */
-import { ArchipelagoError, BoundedMap } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, DAY_MS } from '../../base/index.ts';
 
-export const DAY_MS = 86_400_000;
 /** Other abbreviations are ambiguous: ICU takes BST for Bangladesh. */
 const ZONE_NAME = /^(UTC|GMT|[CEW]ET|[a-z]+\/.+)$/i;
 const formats = new BoundedMap<string, Intl.DateTimeFormat>(512);

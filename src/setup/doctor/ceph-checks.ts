@@ -7,7 +7,7 @@ import type { radosLocation } from '../../daemon/open-store.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
-import { error, octal, record, remedyOf, sentence, unchecked, warning } from './findings.ts';
+import { error, note, octal, remedyOf, sentence, unchecked, warning } from './findings.ts';
 
 const ADVISED_MESSAGE_CAP = 4096;
 
@@ -52,7 +52,7 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
     const reason =
       'It works, but each journal append costs a read-modify-write, and the first write to each block waits for one.';
     findings.push(
-      record(
+      note(
         'ceph',
         `${subject} holds the maps and is erasure-coded.`,
         reason,
@@ -64,7 +64,7 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
     // A Ceph cluster with one OSD is a test setup, in which no other size is possible.
     const remedy = `${osds < 3 ? 'Add OSDs, then run' : 'Run'} ${set('size 3')} and ${set('min_size 2')}.`;
     findings.push(
-      (osds === 1 ? record : warning)(
+      (osds === 1 ? note : warning)(
         'ceph',
         `${subject} has size 1.`,
         'It has no redundancy: the failure of one OSD loses data.',
@@ -100,7 +100,7 @@ function checkFullness({ name, isFull, quotas }: PoolReport, subject: string): F
 export function checkMessageCap(cap: number | null): Finding[] {
   if (cap !== null && (cap === 0 || cap >= ADVISED_MESSAGE_CAP)) return [];
   return [
-    (cap === null ? record : warning)(
+    (cap === null ? note : warning)(
       'ceph',
       `Ceph's osd_client_message_cap is ${cap ?? "not readable for the node's user"}.`,
       'With a low limit, writes that wait for one stalled OSD can stop the reads from all the others.',

@@ -14,7 +14,7 @@ const ofSeverity =
 
 export const error = ofSeverity('error');
 export const warning = ofSeverity('warning');
-export const record = ofSeverity('note');
+export const note = ofSeverity('note');
 
 /** `subject` names the unchecked item and starts the sentence. */
 export function unchecked(check: CheckName, subject: string, reason: string, remedy: string): Finding {

@@ -9,7 +9,7 @@ import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { listInPages } from '../../gateway/cli/volumes/pages.ts';
 import { findProviders, GANETI_PATHS, inspectProvider, readSettings } from '../../integrations/ganeti/install.ts';
 import { quoted } from '../../terminal/text.ts';
-import { error, record, sentence, warning } from './findings.ts';
+import { error, note, sentence, warning } from './findings.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
 const MAX_NAMES = 10;
@@ -40,7 +40,7 @@ export async function checkGaneti(clock: Clock, paths = GANETI_PATHS): Promise<F
     if (!isSystemError(cause instanceof ArchipelagoError ? cause.cause : cause, 'EACCES')) throw cause;
     // A note, because the node's user may run `doctor` too.
     const reason = "This user cannot read Ganeti's files.";
-    findings.push(record('ganeti', 'The Ganeti installation was not fully checked.', reason, 'Run this as root.'));
+    findings.push(note('ganeti', 'The Ganeti installation was not fully checked.', reason, 'Run this as root.'));
   }
   return findings;
 }
@@ -83,7 +83,7 @@ async function* examineHost(clock: Clock, paths: typeof GANETI_PATHS): AsyncGene
   const diagnostics = await request('diagnostics').catch((cause) => ArchipelagoError.from(cause, 'the request failed'));
   if (diagnostics instanceof ArchipelagoError) {
     const remedy = 'Run this command again, after an upgrade of the node if it is older.';
-    yield record('ganeti', 'The common NBD socket was not checked.', sentence(diagnostics.message), remedy);
+    yield note('ganeti', 'The common NBD socket was not checked.', sentence(diagnostics.message), remedy);
   } else if (diagnostics.configFile && pathExists(diagnostics.configFile)) {
     yield* checkAlias(new NbdAlias(loadConfig(diagnostics.configFile)), diagnostics.configFile);
   }
@@ -165,7 +165,7 @@ async function checkOrphans(request: AdminRequest, { disks }: GanetiConfig): Pro
   if (orphans.length === 0) return [];
   const names = shortList(orphans.map(({ name }) => name));
   return [
-    record(
+    note(
       'ganeti',
       `This Ganeti cluster has no disk for these volumes of the provider: ${names}.`,
       'Ganeti can drop a disk whose volume it could not remove. The disk may also be in creation, or belong to ' +

@@ -4,7 +4,7 @@ import { assessHealth } from '../../api/health/assessment.ts';
 import { type HealthCode, isHealthCode } from '../../api/health/codes.ts';
 import type { HealthFinding } from '../../api/health/health.ts';
 import type { CheckName, Finding } from '../../gateway/cli/health/doctor.ts';
-import { record } from './findings.ts';
+import { note } from './findings.ts';
 import { SPACE_IS_KEPT } from './gc-checks.ts';
 import type { Remedies } from './remedies.ts';
 
@@ -158,7 +158,7 @@ function present(source: HealthFinding, omittedNodes: readonly string[], remedie
   return entries.map(({ finding, remedy }) =>
     mutedUntil === undefined
       ? { check, severity, finding, reason, remedy }
-      : record(check, `${finding} This is muted until ${mutedUntil}.`, reason, remedy),
+      : note(check, `${finding} This is muted until ${mutedUntil}.`, reason, remedy),
   );
 }
 

@@ -4,7 +4,7 @@
 import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
-import { record } from './findings.ts';
+import { note } from './findings.ts';
 
 const MAPPING = '`volume map`, the CSI driver and the Ganeti provider need';
 
@@ -41,7 +41,7 @@ export function checkTools(path: string): Finding[] {
       (program) => !directories.some((directory) => isExecutable(join(directory, program))),
     );
     if (missing.length === 0) return [];
-    return record(
+    return note(
       'tools',
       `The package ${name} is missing: found no ${missing.join(', ')} in PATH.`,
       reason,
@@ -77,7 +77,7 @@ export function checkModules(root: string): Finding[] {
   );
   if (missing.length === 0)
     return [
-      record(
+      note(
         'modules',
         `${nbd}.`,
         '`volume map` uses the slower driver `fuse` instead. QEMU needs no kernel module.',
@@ -86,7 +86,7 @@ export function checkModules(root: string): Finding[] {
     ];
   const finding = `${nbd}, and the driver \`fuse\` lacks the module ${missing.join(' and ')}.`;
   return [
-    record(
+    note(
       'modules',
       finding,
       `${MAPPING} one of the two drivers. QEMU needs no kernel module.`,

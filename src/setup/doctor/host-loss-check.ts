@@ -3,7 +3,7 @@ import type { NodeView } from '../../api/cluster.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { majorityZone } from '../../api/zones.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
-import { record, warning } from './findings.ts';
+import { note, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 const LOOPBACK = /^(127\.[\d.]+|::1|localhost)$/;
@@ -29,13 +29,13 @@ export function checkHostLoss(
   const remedy = `Run nodes that may vote on at least three hosts; ${remedies.command('cluster invite')} adds one.`;
   // A single host is a deliberate choice, as for `archipelago up`, and no other host depends on it.
   if (new Set(placed.map(({ zone }) => zone)).size === 1)
-    return [record('hosts', 'All nodes run on one host.', 'The loss of that host ends the quorum.', remedy)];
+    return [note('hosts', 'All nodes run on one host.', 'The loss of that host ends the quorum.', remedy)];
   const crowded = majorityZone(placed);
   if (crowded === null) return [];
   const voters = placed.filter(({ role, zone }) => role === 'voter' && zone === crowded.zone).map(({ name }) => name);
   // Without the addresses, all nodes may still be on one host.
   return [
-    (members === undefined ? record : warning)(
+    (members === undefined ? note : warning)(
       'hosts',
       `The loss of the host of ${voters.join(', ')} ends the quorum: it has ${crowded.votes} of ${crowded.all} votes.`,
       'Its volumes and guests could not fail over, and no volume could be created or changed.',

@@ -4,7 +4,7 @@ import type { NodeDiagnostics } from '../../api/diagnostics.ts';
 import { checkClocks } from '../../api/health/rules/clock.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
-import { error, record, warning } from './findings.ts';
+import { error, note, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 const SLOW_MEDIAN_MS = 100;
@@ -28,7 +28,7 @@ export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
   if (logSyncsMs.length === 0) {
     const finding = `The latency of the log disk of node ${name} is unknown.`;
     return [
-      record(
+      note(
         'log-disk',
         finding,
         'The node has not written its Raft log for 15 minutes.',

@@ -4,7 +4,7 @@ import { ArchipelagoError, isLoopback } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { checkMutualTls } from '../../sockets/certificates.ts';
-import { error, record, remedyOf, sentence, unchecked, warning } from './findings.ts';
+import { error, note, remedyOf, sentence, unchecked, warning } from './findings.ts';
 import { AS_NODE_USER } from './node-checks.ts';
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
@@ -27,7 +27,7 @@ export function checkNbdPort({ name, nbd: { listen, tls } }: NodeConfig, nowMs: 
 }
 
 function unprotected(node: string, port: number): Finding {
-  return record(
+  return note(
     'nbd',
     `Node ${node} serves NBD on port ${port} without TLS.`,
     'Every client that reaches the port can read and change all volumes, regardless of access grants.',

@@ -21,7 +21,7 @@ import {
   type RadosLocation,
   shareWith,
 } from './ceph-checks.ts';
-import { error, record, remedyOf, sentence, unchecked } from './findings.ts';
+import { error, note, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
 import { type ProbeRequest, STORE_PROBE_JOB, UNUSABLE_CONSEQUENCE } from './store-checks.ts';
 
@@ -105,7 +105,7 @@ async function probeDirectory(
   if (nfs !== null && mountStatistics !== null) report(...(await checkDelegations(nfs, directory, mountStatistics)));
   if (sharedDirectory || !existsSync(directory) || countsWarnings(directory)) return;
   report(
-    record(
+    note(
       'store',
       `The store in ${directory} is not on ext4 with Linux 5.9 or later.`,
       'If its disk fails a write and the whole node dies before the next flush, that loss can go unreported.',

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Installation } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { quoted } from '../../terminal/text.ts';
-import { record, warning } from './findings.ts';
+import { note, warning } from './findings.ts';
 
 const PACKAGE_UNITS = '/lib/systemd/system';
 const UNITS = [
@@ -45,7 +45,7 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
       return warning('units', `The unit ${copy} is outdated: it lacks ${missing.join(', ')}.`, reason, remedy);
     return differing.length === 0
       ? []
-      : record('units', `The unit ${copy} differs from the shipped one in ${differing.join(', ')}.`, reason, remedy);
+      : note('units', `The unit ${copy} differs from the shipped one in ${differing.join(', ')}.`, reason, remedy);
   });
 }
 

@@ -93,9 +93,9 @@ export function checkStore(
   config: NodeConfig,
   user: SystemUser,
   isNewCluster: boolean,
-  { clock, note: record }: ServiceEnvironment,
+  { clock, note }: ServiceEnvironment,
 ): Promise<void> {
-  record(`Checking access to the store as the user ${user.name}.`);
+  note(`Checking access to the store as the user ${user.name}.`);
   return checkAccess(config, user, isNewCluster, clock);
 }
 
@@ -139,7 +139,7 @@ export async function startService(
 async function waitUntilServing(
   config: NodeConfig,
   timeoutMs: number,
-  { clock, note: record }: ServiceEnvironment,
+  { clock, note }: ServiceEnvironment,
 ): Promise<ArchipelagoError | null> {
   const client = new AdminClient(config.http.socket, clock, { timeoutMs: PROBE_TIMEOUT_MS });
   const startedMs = clock.nowMs();
@@ -163,7 +163,7 @@ async function waitUntilServing(
     if (elapsedMs >= timeoutMs) return new ArchipelagoError('timeout', `node ${state}`);
     if (elapsedMs - reportedMs >= PROGRESS_MS) {
       reportedMs = elapsedMs;
-      record(`Waiting: ${state}.`);
+      note(`Waiting: ${state}.`);
     }
     await pause(clock, POLL_MS);
   }

@@ -135,16 +135,13 @@ function formatLogLine(line: string): string {
 /**
  * Waits for the children of a killed node to exit, and kills any that remain. Returns false if there is no pid file.
  */
-async function clearLeftovers(
-  { paths, config }: LocalNode,
-  { clock, note: record }: ClusterEnvironment,
-): Promise<boolean> {
+async function clearLeftovers({ paths, config }: LocalNode, { clock, note }: ClusterEnvironment): Promise<boolean> {
   const recorded = processes.readPidFile(paths.pid);
   if (recorded === null) return false;
   const members = () => processes.groupMembers(recorded);
   if (!(await waitUntil(clock, LEFTOVER_MS, () => members().length === 0))) {
     const pids = members();
-    record(`processes ${pids.join(', ')} of node ${config.name} outlived it; killing them`);
+    note(`processes ${pids.join(', ')} of node ${config.name} outlived it; killing them`);
     for (const pid of pids) processes.signalProcess(pid, 'SIGKILL');
     await waitUntil(clock, LEFTOVER_MS, () => members().length === 0);
   }
@@ -170,7 +167,7 @@ async function checkPorts(
 /** Sends SIGTERM to all nodes at once, and kills those that have not stopped within the timeout. */
 export async function stopDaemons(
   nodes: readonly LocalNode[],
-  { clock, note: record }: ClusterEnvironment,
+  { clock, note }: ClusterEnvironment,
   timeoutMs = STOP_TIMEOUT_MS,
 ): Promise<Stopped[]> {
   const running = nodes.flatMap(({ paths, config, running }) =>
@@ -183,7 +180,7 @@ export async function stopDaemons(
       const isGone = () => !processes.isRunning(identity) && members().length === 0;
       const stopped = await waitUntil(clock, timeoutMs, isGone);
       if (!stopped) {
-        record(`node ${name} has not stopped within ${timeoutMs / 1000} s; killing it`);
+        note(`node ${name} has not stopped within ${timeoutMs / 1000} s; killing it`);
         for (const pid of members()) processes.signalProcess(pid, 'SIGKILL');
         await waitUntil(clock, LEFTOVER_MS, isGone);
       }

@@ -48,7 +48,7 @@ export async function watch(
   environment: ClusterEnvironment,
   signal: AbortSignal,
 ): Promise<Stopped[]> {
-  const { clock, note: record } = environment;
+  const { clock, note } = environment;
   const nodes = presentNodes(directory, readDirectoryFile(directory)!);
   const dead = new Set<string>();
   while (!signal.aborted) {
@@ -59,8 +59,8 @@ export async function watch(
       // `down` removes the pid file when it stops a daemon.
       if (dead.has(name) || signal.aborted || !existsSync(pid)) continue;
       dead.add(name);
-      if (wasRemoved(home)) record(`node ${name} was removed from the cluster; ${home} can be deleted`);
-      else record(`node ${name} has exited; see ${log}. \`archipelago up --data ${directory}\` starts it again`);
+      if (wasRemoved(home)) note(`node ${name} was removed from the cluster; ${home} can be deleted`);
+      else note(`node ${name} has exited; see ${log}. \`archipelago up --data ${directory}\` starts it again`);
     }
     for (const name of dead) if (!gone.some((paths) => paths.name === name)) dead.delete(name);
   }

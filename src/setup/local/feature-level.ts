@@ -39,7 +39,7 @@ export async function raiseNewCluster(
 export async function finishUpgrade(
   starting: StartingCluster,
   members: readonly ReadyNode[],
-  { version, note: record }: { version: string; note(line: string): void },
+  { version, note }: { version: string; note(line: string): void },
   interrupted: AbortSignal,
 ): Promise<number | null> {
   const isFinished = members.some(({ view }) => view.level >= view.latestLevel);
@@ -49,7 +49,7 @@ export async function finishUpgrade(
     return await raise(starting, members);
   } catch (error) {
     if (interrupted.aborted) throw error;
-    record(
+    note(
       `The upgrade is not finished: ${ArchipelagoError.from(error, 'raising the level').message}. ` +
         'See `archipelago cluster upgrade`.',
     );

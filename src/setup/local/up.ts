@@ -91,7 +91,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
  * Guards a host that has service nodes. In its data directory, a new cluster would overwrite the node.toml of a node
  * that has not started yet. Elsewhere it may be a mistake, so this prints a note.
  */
-function checkServiceNodes(directory: string, { note: record }: UpEnvironment): void {
+function checkServiceNodes(directory: string, { note }: UpEnvironment): void {
   const host = hostPaths();
   const [node] = serviceNodes(host);
   if (host === null || node === undefined || readDirectoryFile(directory) !== null) return;
@@ -100,7 +100,7 @@ function checkServiceNodes(directory: string, { note: record }: UpEnvironment): 
       hint: startHint(host),
     });
   }
-  record(
+  note(
     `This creates a separate cluster in ${directory}. ` +
       `The node ${node} of this host is run by systemd, and is not part of it.`,
   );

@@ -1,6 +1,7 @@
 /** The parsers of sizes, durations and counts, against the formatters and the released syntax. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { parseRowLimit } from '../../../src/api/text/arguments.ts';
 import {
   parseBandwidth,
   parseCount,
@@ -106,4 +107,11 @@ it('the released syntax keeps its values', () => {
 it("accepts the dashboard's exact size, but no comma before another unit", () => {
   expect(parseSize('214,748,364,800 bytes')).toBe(200 * 2 ** 30);
   for (const text of ['1,500 GiB', '1,5 bytes']) expect(() => parseSize(text)).toThrow('is not a size');
+});
+
+it('parses --limit in each notation that a command has accepted', () => {
+  for (const text of ['1000', '01000', '1,000', '1e3', ' 1000']) expect(parseRowLimit(text, 1000)).toBe(1000);
+  expect([undefined, 'none', '0'].map((text) => parseRowLimit(text, 9, 0))).toEqual([undefined, undefined, 0]);
+  for (const text of ['', '-1', '1.5', '1,5', '10', 'x']) expect(() => parseRowLimit(text, 9, 0)).toThrow('--limit');
+  expect(() => parseRowLimit('0', 9)).toThrow('from 1 to 9');
 });

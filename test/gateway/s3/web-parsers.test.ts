@@ -2,6 +2,7 @@
 import { buffer } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { DAY_MS } from '../../../src/base/index.ts';
 import { findCorsRule } from '../../../src/gateway/object-http/cors.ts';
 import { decodeCors, encodeCors, parseCors, renderCors } from '../../../src/gateway/s3/cors-rules.ts';
 import { S3Error } from '../../../src/gateway/s3/errors.ts';
@@ -10,7 +11,7 @@ import { enforcePolicy, parsePolicy } from '../../../src/gateway/s3/forms/policy
 import { parseLifecycle, renderLifecycle } from '../../../src/gateway/s3/lifecycle-xml.ts';
 import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
 import { renderXml, type XmlTree } from '../../../src/gateway/s3/xml-output.ts';
-import { DAY_MS, decodeLifecycle, encodeLifecycle, type LifecycleRule } from '../../../src/objects/index.ts';
+import { decodeLifecycle, encodeLifecycle, type LifecycleRule } from '../../../src/objects/index.ts';
 
 const TYPE = 'multipart/form-data; boundary=bound';
 const part = (disposition: string, content: string) =>

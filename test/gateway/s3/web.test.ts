@@ -4,7 +4,7 @@ import * as s3 from '@aws-sdk/client-s3';
 import { createPresignedPost, type PresignedPost, type PresignedPostOptions } from '@aws-sdk/s3-presigned-post';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { describe, expect, it, vi } from 'vitest';
-import { DAY_MS } from '../../../src/objects/index.ts';
+import { DAY_MS } from '../../../src/base/index.ts';
 import { failure, type S3World, s3World } from './world.ts';
 
 const Bucket = 'bucket';

@@ -1,7 +1,13 @@
 /** The rules of the object service one by one: metadata, conditions, copies, expiry and tombstones. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } from '../../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  AssertionFailure,
+  FEATURES,
+  type Generation,
+  type VolumeId,
+} from '../../../src/base/index.ts';
 import type { CopyCommit, ObjectChange, SnapshotCopy, UploadCommit } from '../../../src/objects/calls.ts';
 import { dropUnnamedSnapshots, type KeptSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
 import { ObjectService } from '../../../src/objects/index/object-service.ts';
@@ -39,6 +45,7 @@ function serviceOf(epoch: number): ObjectService {
     table,
     clock,
     epoch,
+    level: () => FEATURES.objects,
     isOpen: (generation) => generation !== CLOSED,
     snapshots: intercepted,
   });

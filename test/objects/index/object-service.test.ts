@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import type { Generation, VolumeId } from '../../../src/base/index.ts';
+import { FEATURES, type Generation, type VolumeId } from '../../../src/base/index.ts';
 import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { EXPIRIES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
 import { dropUnnamedSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
@@ -29,6 +29,7 @@ const owner = (epoch: number) =>
     table,
     clock,
     epoch,
+    level: () => FEATURES.objects,
     isOpen: (generation) => !closed.has(generation),
     snapshots: snapshots.of(epoch),
   });

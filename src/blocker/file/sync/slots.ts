@@ -15,26 +15,3 @@ export function defaultSyncLimits(threads = Number(process.env['UV_THREADPOOL_SI
   const share = (part: number) => Math.max(DEFAULT_THREADS, Math.floor(threads * part));
   return { perVolume: share(1 / 2), total: share(3 / 4) };
 }
-
-/** Slots are granted in order of arrival, so a small flush does not wait for the end of a large one. */
-export class SyncSlots {
-  private free: number;
-  /** At most `syncParallelism` entries per volume. */
-  private readonly waiting: (() => void)[] = [];
-
-  constructor(count: number) {
-    this.free = count;
-  }
-
-  async run(sync: () => Promise<void>): Promise<void> {
-    if (this.free > 0) this.free--;
-    else await new Promise<void>((resolve) => this.waiting.push(resolve));
-    try {
-      await sync();
-    } finally {
-      const next = this.waiting.shift();
-      if (next === undefined) this.free++;
-      else next();
-    }
-  }
-}

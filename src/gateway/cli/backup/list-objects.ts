@@ -5,9 +5,7 @@ import {
   MAX_LISTED_ENTRIES,
   type ObjectListingRequest,
 } from '../../../api/backups/backed-up-objects.ts';
-import { parseArgument } from '../../../api/text/arguments.ts';
-import { parseCount } from '../../../api/text/quantities.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { parseRowLimit } from '../../../api/text/arguments.ts';
 import { type Result, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -47,7 +45,7 @@ export const objectListOptions = () =>
 export async function runObjectListing(call: CommandContext<ObjectListOptions>, path: string): Promise<Result> {
   const { from, folders = false, recursive = false, versions = false, at, run, cluster } = call.options;
   const acceptLoss = call.options.iAcceptLoss === true;
-  const wanted = limitOf(call.options);
+  const wanted = parseRowLimit(call.options.limit ?? String(DEFAULT_LIMIT), MAX_LIMIT) ?? MAX_LIMIT;
   const [entries, warnings] = [[] as BackedUpEntry[], new Set<string>()];
   let position: Pick<ObjectListingRequest, 'at' | 'run' | 'after'> = {
     at: at === undefined ? undefined : parseTime(at, '--at'),
@@ -69,12 +67,6 @@ export async function runObjectListing(call: CommandContext<ObjectListOptions>, 
   warn([...warnings]);
   const empty = `Run ${position.run} has no ${isDamaged ? 'readable ' : ''}objects in ${visible(path)}.`;
   return { json: entries, text: entries.length ? entryTable(entries, versions) : empty, exitStatus: Number(isDamaged) };
-}
-
-function limitOf({ limit }: ObjectListOptions): number {
-  const count = limit === undefined ? DEFAULT_LIMIT : parseArgument('--limit', limit, parseCount);
-  if (count >= 1 && count <= MAX_LIMIT) return count;
-  throw new ArchipelagoError('invalid-argument', `--limit must be from 1 to ${MAX_LIMIT}`);
 }
 
 function entryTable(entries: readonly BackedUpEntry[], hasVersions: boolean): string {

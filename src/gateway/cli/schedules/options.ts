@@ -4,11 +4,9 @@ import { MAX_DAYS, MAX_KEEP, MAX_PARALLEL, type ScheduleUpdate } from '../../../
 import { parseArgument } from '../../../api/text/arguments.ts';
 import { isNoLimit, parseDuration } from '../../../api/text/quantities.ts';
 import { SCHEDULE_FLAGS } from '../../../api/text/schedules.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, DAY_MS } from '../../../base/index.ts';
 import { accessOf } from '../backup/options.ts';
 import { parseChunkSize } from '../options/sizes.ts';
-
-const DAY_MS = 86_400_000;
 
 interface Setting {
   readonly field: keyof typeof SCHEDULE_FLAGS;

@@ -1,6 +1,7 @@
 /** `archipelago top`: the I/O load of nodes, volumes and object storage, live on a terminal or as one sample. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { DEFAULT_LOAD_VOLUMES, LOAD_ORDERS, MAX_LOAD_VOLUMES } from '../../../api/load.ts';
+import { parseRowLimit } from '../../../api/text/arguments.ts';
 import { ArchipelagoError, type Clock, pause } from '../../../base/index.ts';
 import { hasScreen, Screen } from '../../../terminal/screen.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -28,7 +29,7 @@ export function addTopCommand(program: Command, session: CliSession): void {
     options: [
       new Option('--sort <order>', 'what counts as busy').choices(LOAD_ORDERS).default('iops'),
       new Option('--limit <count>', `show at most this many rows of each list, up to ${MAX_LOAD_VOLUMES}`)
-        .argParser(parseLimit)
+        .argParser((text) => parseRowLimit(text, MAX_LOAD_VOLUMES) ?? MAX_LOAD_VOLUMES)
         .default(DEFAULT_LOAD_VOLUMES),
       new Option('--once', 'print one sample, also on a terminal'),
     ],
@@ -56,12 +57,6 @@ export function addTopCommand(program: Command, session: CliSession): void {
       return null;
     },
   });
-}
-
-function parseLimit(text: string): number {
-  const limit = /^\d{1,4}$/.test(text) ? Number(text) : 0;
-  if (limit >= 1 && limit <= MAX_LOAD_VOLUMES) return limit;
-  throw new InvalidArgumentError(`It must be a whole number from 1 to ${MAX_LOAD_VOLUMES}.`);
 }
 
 class LiveTop {

@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import { olderNode } from '../../../api/client/client.ts';
 import type { Input } from '../../../api/handlers.ts';
-import { isNoLimit } from '../../../api/text/quantities.ts';
+import { parseRowLimit } from '../../../api/text/arguments.ts';
 import { COVERAGE_GAPS, VOLUME_KINDS, VOLUME_STATES } from '../../../api/volumes/queries.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
@@ -54,7 +54,7 @@ export function addListCommand(volume: Command, session: CliSession): void {
       label?.forEach(splitLabel);
       const image = options.image?.map((path) => path.replace(/^object:/, ''));
       const filters = { search, kind, owner, account, state, label, origin, image, without, after };
-      const volumes = await listFiltered(filters, parseLimit(options.limit), (query, limit) =>
+      const volumes = await listFiltered(filters, parseRowLimit(options.limit, PAGE_VOLUMES), (query, limit) =>
         limit === undefined ? listInPages(api, query) : api('listVolumes', { query: { ...query, limit } }),
       ).catch((error: unknown) => {
         const isUnknown = error instanceof ArchipelagoError && error.message.includes('Unrecognized key');
@@ -64,14 +64,5 @@ export function addListCommand(volume: Command, session: CliSession): void {
       const isPart = [...Object.values(filters), options.limit].some((value) => value !== undefined);
       return { json: volumes, text: volumeTable(volumes, isPart) };
     },
-  });
-}
-
-function parseLimit(text = 'none'): number | undefined {
-  if (isNoLimit(text)) return undefined;
-  const limit = Number(text);
-  if (Number.isInteger(limit) && limit >= 1 && limit <= PAGE_VOLUMES) return limit;
-  throw new ArchipelagoError('invalid-argument', `--limit '${text}' is not a number from 1 to ${PAGE_VOLUMES}`, {
-    hint: 'omit it to list all entries',
   });
 }

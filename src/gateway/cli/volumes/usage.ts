@@ -1,7 +1,7 @@
 /** `archipelago volume du`: what uses the space in the store. */
 import { type Command, Option } from 'commander';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../../api/admin.ts';
-import { isNoLimit } from '../../../api/text/quantities.ts';
+import { parseRowLimit } from '../../../api/text/arguments.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
@@ -16,6 +16,7 @@ import { checkedName } from '../options/volume-names.ts';
 
 /** Further requests of one command use the newest scan: that of the first request, or a later one. */
 const ANY_AGE_MS = 86_400_000;
+const MAX_LIMIT = 999_999;
 const MAX_WARNINGS = 10;
 
 interface UsageOptions {
@@ -59,7 +60,7 @@ async function showUsage(call: CommandContext<UsageOptions>): Promise<Result> {
       hint: 'omit the name',
     });
   label?.forEach(splitLabel);
-  const limit = options.limit === undefined || isNoLimit(options.limit) ? undefined : parseLimit(options.limit);
+  const limit = parseRowLimit(options.limit, MAX_LIMIT);
   if (by !== undefined) {
     const totals = await measure(api('usageTotals', { query: { by, limit } }));
     warn(totals, asJson);
@@ -80,11 +81,6 @@ async function showUsage(call: CommandContext<UsageOptions>): Promise<Result> {
   await warnOfUnknownAccounts(call, call.options.account);
   warn(store === null ? volumes : [...volumes, store], asJson);
   return { json: volumes, text: [usageTable(volumes), ...(store === null ? [] : [storeTable(store)])].join('\n\n') };
-}
-
-function parseLimit(text: string): number {
-  if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
-  throw new ArchipelagoError('invalid-argument', `--limit '${text}' is not a number from 1 to 999999`);
 }
 
 function warn(rows: readonly { readonly note: string | null }[], asJson: boolean): void {

@@ -4,14 +4,14 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { BoundedMap, type Log, nextTurn } from '../../../base/index.ts';
+import { BoundedMap, DAY_MS, type Log, nextTurn } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { configurationOf } from '../../buckets/records.ts';
 import { containerOf } from '../../codec.ts';
 import { configurationKey, containerKey, LIFECYCLE_PROGRESS, objectsOf, placeOf, prefixEnd } from '../../core/keys.ts';
 import type { ContainerRecord } from '../../core/records.ts';
 import { progressEntry, progressOf } from '../../lifecycle/progress.ts';
-import { DAY_MS, decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
+import { decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } from '../../lifecycle/time.ts';
 import { UPLOADS } from '../../multipart/records.ts';
 import type { ContainerName } from '../../sharing/records.ts';

@@ -1,6 +1,6 @@
 /** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
 
-import { supports } from '../../../base/index.ts';
+import { DAY_MS, supports } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { configurationKey, type ObjectKey, prefixEnd } from '../../core/keys.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../core/limits.ts';
@@ -16,7 +16,6 @@ import type { Step } from '../step.ts';
 import { TOMBSTONE_MS } from '../tombstones.ts';
 import { endUpload, uploadKeys } from './upload-steps.ts';
 
-const DAY_MS = 24 * 3_600_000;
 /** The default of `AccountLimits.idleUploadDays`. */
 export const ABANDONED_MS = DEFAULT_ACCOUNT_LIMITS.idleUploadDays * DAY_MS;
 /** Uploads are not ordered by time, so each pass scans all of them. */
@@ -37,7 +36,7 @@ export class UploadCleanup {
   }
 
   private get isSupported(): boolean {
-    return supports(this.service.options.level?.() ?? 0, 'multipartUploads');
+    return supports(this.service.options.level(), 'multipartUploads');
   }
 
   /** Scans up to `limit` uploads. Returns true if the pass has more. */

@@ -1,9 +1,9 @@
 /** Decides which backups of volumes a run removes. */
 import type { BackupView } from '../../../api/backups/views.ts';
 import { completeGroups, hasGoodData } from '../../../backup/groups.ts';
+import { DAY_MS } from '../../../base/index.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';
-import { DAY_MS } from '../time-zones.ts';
 
 export type ScheduledBackup = Pick<
   BackupView,

@@ -1,8 +1,8 @@
 /** Decides which chunks a run verifies. A cursor moves through the chunk names once in each period. */
+import { DAY_MS } from '../../../base/index.ts';
 import type { Share } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf, type Schedule } from '../../../registry/index.ts';
 import { nextMatchMs } from '../cron.ts';
-import { DAY_MS } from '../time-zones.ts';
 
 const DEFAULT_VERIFY_DAYS = 30;
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { DAY_MS } from '../../../../src/base/index.ts';
 import type { Schedule } from '../../../../src/registry/index.ts';
 import { shareOf } from '../../../../src/services/schedules/backups/share.ts';
 import { nextMatchMs } from '../../../../src/services/schedules/cron.ts';
-import { DAY_MS } from '../../../../src/services/schedules/time-zones.ts';
 
 const timeOf = (ms: number) => new Date(ms).toISOString();
 

@@ -1,5 +1,6 @@
 /** The tokens for the admin API: listing, creating and revoking them. */
 import type { Role } from '../../../../api/roles.ts';
+import { DAY_MS } from '../../../../api/text/quantities.ts';
 import type { TokenView } from '../../../../api/tokens.ts';
 import { api } from '../api.ts';
 import { formatDateTime } from '../format.ts';
@@ -30,7 +31,6 @@ import {
   toast,
 } from '../ui.ts';
 
-const DAY_MS = 86_400_000;
 /** The expiry of a token causes no event. */
 const REFRESH_MS = 30_000;
 
