@@ -1,10 +1,9 @@
 /** Connects a backup or a restore to its job on the node, and to its NBD export. */
-import { type AdminClient, type AdminStream, olderNode } from '../api/client/client.ts';
+import type { AdminClient, AdminStream } from '../api/client/client.ts';
 import { TransferJob, type TransferProgress } from '../api/client/transfer-job.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { ClusterContext } from './context.ts';
 import { reportOutages } from './outages.ts';
-import { hasCode } from './target/errors.ts';
 
 const CLEANUP_MS = 5000;
 
@@ -54,9 +53,4 @@ export function inSession<Result>(
 export async function awaitCleanup(client: AdminClient, { jobId }: AdminStream<unknown>): Promise<void> {
   const wait = { id: jobId!, query: { waitMs: CLEANUP_MS } };
   await Promise.allSettled([client.request('jobInfo', wait, { timeoutMs: CLEANUP_MS })]);
-}
-
-/** Explains the failure to open a session on a node that lacks the route. */
-export function refuseOlderNode(error: unknown): never {
-  throw hasCode(error, 'not-found') && error.message.includes('/v1/') ? olderNode() : error;
 }

@@ -55,16 +55,32 @@ export interface ErrorBody {
   hint: string | null;
 }
 
+/** The causes that a caller must distinguish from others with the same code. No decision may depend on a message. */
+const REASONS = ['account-overload', 'backing-file', 'name-reserved'] as const;
+
+type ErrorReason = (typeof REASONS)[number];
+
+/** The form of an error in the response to an internal call. Stored records and the admin API have no reason. */
+export interface ErrorResponse extends ErrorBody {
+  reason?: string;
+}
+
 /** An expected failure. `message` names the object and the cause, and `hint` the remedy. */
 export class ArchipelagoError extends Error {
   override readonly name = 'ArchipelagoError';
   readonly code: ErrorCode;
   readonly hint: string | null;
+  readonly reason: ErrorReason | undefined;
 
-  constructor(code: ErrorCode, message: string, options: { hint?: string; cause?: unknown } = {}) {
+  constructor(
+    code: ErrorCode,
+    message: string,
+    options: { hint?: string; reason?: ErrorReason | undefined; cause?: unknown } = {},
+  ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.hint = options.hint ?? null;
+    this.reason = options.reason;
   }
 
   /** 1 failed, 2 usage, 3 not found, 4 conflict, 5 unavailable. */
@@ -80,10 +96,15 @@ export class ArchipelagoError extends Error {
     return { code: this.code, message: this.message, hint: this.hint };
   }
 
+  toResponse(): ErrorResponse {
+    return { ...this.toBody(), ...(this.reason && { reason: this.reason }) };
+  }
+
   /** Rebuilds an error that another process sent; an unknown code becomes `internal`. */
-  static fromBody(body: { code: string; message: string; hint?: string | null }): ArchipelagoError {
+  static fromBody(body: { code: string; message: string; hint?: string | null; reason?: string }): ArchipelagoError {
     const code = Object.hasOwn(CODES, body.code) ? (body.code as ErrorCode) : 'internal';
-    return new ArchipelagoError(code, body.message, body.hint == null ? {} : { hint: body.hint });
+    const reason = REASONS.find((known) => known === body.reason);
+    return new ArchipelagoError(code, body.message, { reason, ...(body.hint != null && { hint: body.hint }) });
   }
 
   /** Converts any thrown value. A system error gets a code by its errno, and anything else becomes `internal`. */
@@ -102,4 +123,8 @@ export class ArchipelagoError extends Error {
     const name = /unknown (system )?error/i.test(text) ? systemErrorName(error) : null;
     return new ArchipelagoError(code, `${context}: ${text}${name === null ? '' : ` (${name})`}`, { cause: error });
   }
+}
+
+export function hasReason(error: unknown, reason: ErrorReason): error is ArchipelagoError {
+  return error instanceof ArchipelagoError && error.reason === reason;
 }

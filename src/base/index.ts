@@ -16,7 +16,14 @@ export {
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export { type Clock, DAY_MS, type Timer } from './clock.ts';
 export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
-export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
+export {
+  ArchipelagoError,
+  ERROR_CODES,
+  type ErrorBody,
+  type ErrorCode,
+  type ErrorResponse,
+  hasReason,
+} from './errors.ts';
 export { FairTurns } from './fair-turns.ts';
 export { type FeatureCheck, featureCheck } from './feature-check.ts';
 export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';

@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { ArchipelagoError, type Clock, retryUntil } from '../base/index.ts';
 import {
-  AccountOverload,
   type CallOrigin,
   type IndexCaller,
   type IndexRequest,
@@ -137,7 +136,7 @@ export function retrying(
       return (await retryUntil(options, async () => [await (count++ === 0 ? first : attempts.send())]))[0];
     } catch (error) {
       if (attempts.mayRetry && ArchipelagoError.from(error, name).code === 'stale-epoch') throw noOwner(error);
-      throw AccountOverload.restore(error);
+      throw error;
     }
   };
   return ((name, request, origin) => {

@@ -13,7 +13,6 @@ import { referencesOf, type VmdkExtent } from './references.ts';
 /** Maximum length of a backing chain. A longer one is treated as a cycle. */
 const MAX_DEPTH = 64;
 const SECTOR_BYTES = 512;
-export const ALLOW_BACKING_HINT = 'if you trust the image, allow the directory of that file with --allow-backing DIR';
 
 export interface DiskImage {
   readonly what: string;
@@ -114,7 +113,8 @@ export class ImageTree {
     const named = `${what} refers to ${role}, '${name}'`;
     if (allowedDirectory === null) {
       throw new ArchipelagoError('conflict', `${named}, but only the image itself may be read`, {
-        hint: ALLOW_BACKING_HINT,
+        reason: 'backing-file',
+        hint: 'if you trust the image, allow the directory of that file with --allow-backing DIR',
       });
     }
     // QEMU would interpret such a name as a URL or as options.

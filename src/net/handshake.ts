@@ -195,7 +195,7 @@ function counter(value: unknown): number {
 
 /** Encodes an error as the metadata of a REFUSED or FAILURE frame. */
 export function encodeError(error: ArchipelagoError, maxBytes: number): Uint8Array {
-  const body = error.toBody();
+  const body = error.toResponse();
   const encoded = encodeJson(body);
   // Truncate to an eighth of the limit, because a character may take six bytes in JSON.
   return encoded.byteLength <= maxBytes
@@ -204,11 +204,12 @@ export function encodeError(error: ArchipelagoError, maxBytes: number): Uint8Arr
 }
 
 export function decodeError(metadata: Uint8Array): ArchipelagoError {
-  const { code, message, hint } = decodeJson(metadata) as { code?: unknown; message?: unknown; hint?: unknown };
+  const { code, message, hint, reason } = decodeJson(metadata) as Record<string, unknown>;
   return ArchipelagoError.fromBody({
     code: typeof code === 'string' ? code : 'internal',
     message: typeof message === 'string' ? message : 'the peer gave no reason',
     hint: typeof hint === 'string' ? hint : null,
+    ...(typeof reason === 'string' && { reason }),
   });
 }
 

@@ -161,7 +161,7 @@ export interface Responder {
    * reaches the requester as an `internal` error.
    */
   reply(status: number, metadata: Uint8Array, payload?: Uint8Array, release?: Release): void;
-  /** The requester's `failed` gets an error with the same code, message and hint. */
+  /** The requester's `failed` gets an error with the same code, reason, message and hint. */
   fail(error: ArchipelagoError): void;
 }
 

@@ -3,7 +3,7 @@
  * cannot fill the queues on the way to the index owner. Each result then waits for the account's turn, because it
  * causes most of the gateway's own work.
  */
-import { ArchipelagoError, type Clock, FairTurns, Windows } from '../base/index.ts';
+import { ArchipelagoError, type Clock, FairTurns, hasReason, Windows } from '../base/index.ts';
 import { AccountOverload } from './account-overload.ts';
 import type { CallOrigin, IndexCaller, IndexCalls, OnceRequest } from './calls.ts';
 
@@ -167,7 +167,7 @@ export class AccountScheduler {
 
 /** Without an index owner, the queued work would otherwise wait for one timeout after another. */
 function shareOutage(windows: Windows<string>, account: string, cause: unknown): void {
-  if (cause instanceof AccountOverload) return;
+  if (hasReason(cause, 'account-overload')) return;
   if (!(cause instanceof ArchipelagoError) || (cause.code !== 'timeout' && cause.code !== 'unavailable')) return;
   const message = `an earlier request to account ${account} has failed: ${cause.message}`;
   windows.refuseWaiting(account, new ArchipelagoError('unavailable', message, { cause, hint: 'try again' }));

@@ -24,7 +24,8 @@ const [first, ...others] = entries.map(([type, { fields }]) =>
 );
 const command = z.discriminatedUnion('type', [first!, ...others]) as unknown as z.ZodType<Command>;
 
-const failure = z.strictObject({ error: errorBody });
+/** Version 0.5.0 refuses a result with a reason, so only the rules of level 6 and above may give one. */
+const failure = z.strictObject({ error: errorBody.extend({ reason: z.string().exactOptional() }) });
 const results = Object.fromEntries(
   entries.map(([type, { value }]) => [type, z.union([z.strictObject({ ok: value }), failure])]),
 ) as unknown as {

@@ -4,7 +4,7 @@
  */
 
 import type { z } from 'zod';
-import { type ErrorBody, FEATURES } from '../base/index.ts';
+import { type ErrorResponse, FEATURES } from '../base/index.ts';
 import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
 import { tokenCommands } from './accounts/tokens.ts';
@@ -82,7 +82,7 @@ export type Command = {
 /** The result type of each command. */
 export type CommandValues = { readonly [Type in keyof Commands]: Frozen<z.output<Commands[Type]['value']>> };
 
-export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorBody };
+export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorResponse };
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {

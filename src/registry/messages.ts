@@ -2,7 +2,7 @@
  * Rewords registry errors for users. The text of a replicated result is part of the log format, so a command must keep
  * producing the text of its first release. The proposer replaces it here.
  */
-import { ArchipelagoError, type ErrorBody } from '../base/index.ts';
+import { ArchipelagoError, type ErrorResponse } from '../base/index.ts';
 
 /** The released ending of a message or hint, and its replacement. A name can only precede the ending. */
 export const ENDINGS: readonly (readonly [released: string, current: string])[] = [
@@ -25,8 +25,8 @@ export const ENDINGS: readonly (readonly [released: string, current: string])[] 
   ],
 ];
 
-export function rewordError({ code, message, hint }: ErrorBody): ArchipelagoError {
-  return ArchipelagoError.fromBody({ code, message: reword(message), hint: hint && reword(hint) });
+export function rewordError({ message, hint, ...codes }: ErrorResponse): ArchipelagoError {
+  return ArchipelagoError.fromBody({ ...codes, message: reword(message), hint: hint && reword(hint) });
 }
 
 function reword(text: string): string {

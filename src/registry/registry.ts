@@ -439,7 +439,7 @@ export class Registry implements StateMachine {
       if (!(error instanceof ArchipelagoError)) throw error;
       const { changes } = this.state.takeChanges();
       if (changes.length > 0) throw new InvalidRecord(`${command.type} was refused after a change: ${error.message}`);
-      return { error: error.toBody() };
+      return { error: error.toResponse() };
     }
   }
 

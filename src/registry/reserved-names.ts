@@ -5,7 +5,6 @@ import type { VolumeRecord } from './records.ts';
 
 /** Bounds the size of a record. */
 const MAX_FORMER_NAMES = 16;
-const RESERVED = 'is reserved for a client of volume';
 
 export function reservedNamesOf({ name, writers }: VolumeRecord): string[] {
   if (writers === undefined) return [];
@@ -26,11 +25,9 @@ export function renamingWriters(record: VolumeRecord, name: string): Pick<Volume
 export function reservedNameError(record: VolumeRecord, name: string): ArchipelagoError {
   const { node } = record.writers!.find((writer) => writer.name === name && !writer.displaced)!;
   const cause = `it attached by that name at node ${node}, and would reconnect to the wrong volume`;
-  return new ArchipelagoError('in-use', `the name ${quote(name)} ${RESERVED} ${quote(record.name)}: ${cause}`, {
+  const message = `the name ${quote(name)} is reserved for a client of volume ${quote(record.name)}: ${cause}`;
+  return new ArchipelagoError('in-use', message, {
+    reason: 'name-reserved',
     hint: `stop the guest; if it has stopped, use --force or \`archipelago volume disconnect id:${record.id}\``,
   });
-}
-
-export function isReservedNameError(error: unknown): boolean {
-  return error instanceof ArchipelagoError && error.code === 'in-use' && error.message.includes(RESERVED);
 }

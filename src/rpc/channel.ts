@@ -3,7 +3,7 @@
  * order: a caller that has its response has also received every earlier notice. Over a `LinePort` or a `MemoryPort`,
  * the parameters and the result of a call may be a `Uint8Array`, which is passed unchanged.
  */
-import { ArchipelagoError, type Clock, type ErrorBody } from '../base/index.ts';
+import { ArchipelagoError, type Clock, type ErrorResponse } from '../base/index.ts';
 import { type Caller, dispatch, type Handlers, handlerOf, type MethodTable, type ParametersOf } from './methods.ts';
 import { IpcOutbox, type Part, withParts } from './outbox.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -25,7 +25,7 @@ export interface ChannelPeer<Table> {
 type Message =
   | { kind: 'request'; id: number; method: string; parameters?: unknown; bytes?: Uint8Array }
   | { kind: 'notice'; method: string; parameters: unknown }
-  | { kind: 'answer'; id: number; value?: unknown; bytes?: Uint8Array; error?: ErrorBody }
+  | { kind: 'answer'; id: number; value?: unknown; bytes?: Uint8Array; error?: ErrorResponse }
   | Part
   | { kind: 'partReceived' };
 
@@ -98,7 +98,7 @@ export class Channel<Local, Remote extends MethodTable> {
       else call?.resolve(message.bytes ?? message.value);
     } else {
       const { id, method, parameters, bytes } = message;
-      const fail = (error: ArchipelagoError) => this.post({ kind: 'answer', id, error: error.toBody() });
+      const fail = (error: ArchipelagoError) => this.post({ kind: 'answer', id, error: error.toResponse() });
       const respond = (value: unknown) =>
         this.post(value instanceof Uint8Array ? { kind: 'answer', id, bytes: value } : { kind: 'answer', id, value });
       dispatch(handlers, method, bytes ?? this.complete(parameters), respond, fail);

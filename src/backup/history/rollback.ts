@@ -9,7 +9,6 @@ import { forEachBounded } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_LOOKUPS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { listManifestFiles } from '../manifest-files.ts';
-import { refuseOlderNode } from '../session.ts';
 import { ArchivedError, hasCode, isUnreadable } from '../target/errors.ts';
 import type { Target } from '../target/target.ts';
 import { lastIdOf } from './timeline.ts';
@@ -30,7 +29,7 @@ export async function beginInOrder(
   { client, target }: ClusterContext,
 ): Promise<AdminStream<Output<'beginBackup'>>> {
   const recent = isOfRun ? [] : await readRecentHeaders(target);
-  const session = await client.open('beginBackup', { body }).catch(refuseOlderNode);
+  const session = await client.open('beginBackup', { body });
   const { clusterId, nextVolumeId, snapshot, snapshotName } = session.value;
   const isNew = snapshotName === null && Number(snapshot.id) + 1 === nextVolumeId;
   const others = recent.filter(({ snapshotAt }) => snapshotAt !== snapshot.createdAt);

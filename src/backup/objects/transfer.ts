@@ -5,7 +5,6 @@ import { ArchipelagoError, pause } from '../../base/index.ts';
 import { type Caller, Channel, LinePort, type MemoryPort } from '../../rpc/index.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
-import { refuseOlderNode } from '../session.ts';
 import { BACKUP_METHODS, RESTORE_METHODS, TRANSFER_PROTOCOL } from './protocol.ts';
 
 const PEER = { name: 'the object transfer process of the node', methods: { ...BACKUP_METHODS, ...RESTORE_METHODS } };
@@ -29,7 +28,7 @@ export async function inTransfer<Result>(
   work: (context: TransferContext) => Promise<Result>,
 ): Promise<Result | null> {
   const { client, clock, target, chunks = new ChunkIndex(target), connectObjects = connect } = context;
-  const session = await client.open('beginObjectTransfer', { body: { direction } }).catch(refuseOlderNode);
+  const session = await client.open('beginObjectTransfer', { body: { direction } });
   const { socket, clusterId, protocol } = session.value;
   const signal = AbortSignal.any([context.signal, session.lost]);
   try {

@@ -10,7 +10,7 @@ import { NbdClient } from '../../nbd/client.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import { type ClusterContext, parallelChunks } from '../context.ts';
 import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../manifest.ts';
-import { awaitCleanup, inJob, type JobContext, refuseOlderNode } from '../session.ts';
+import { awaitCleanup, inJob, type JobContext } from '../session.ts';
 import { randomId } from '../target/format.ts';
 import { commonPages, differingRuns } from './pages.ts';
 import { countWindows, readBackup, readWindow, type StoredDisk, type Window, windowKey } from './reading.ts';
@@ -38,7 +38,7 @@ export async function withHiddenVolume<Result>(
 ): Promise<Result> {
   const { client } = outer;
   outer.signal.throwIfAborted();
-  const session = await client.open('beginRestore', { body }).catch(refuseOlderNode);
+  const session = await client.open('beginRestore', { body });
   const { id } = session.value;
   return inJob(session, outer, async (context) => {
     const volume = new HiddenVolume(session.value, body.staging?.source ? known : null, context);

@@ -4,7 +4,6 @@ import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { ACCOUNT_LABEL, CLAIM_LABEL, DOUBT_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
-import { refuseOlderNode } from '../session.ts';
 import { damageWarnings } from '../source-damage.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
@@ -98,7 +97,7 @@ async function describeCluster({ client, signal }: ClusterContext): Promise<Volu
   const all: VolumeDescription[] = [];
   for (;;) {
     const query = { after: all.at(-1)?.name };
-    const page = await client.request('describeVolumes', { query }, { signal }).catch(refuseOlderNode);
+    const page = await client.request('describeVolumes', { query }, { signal });
     if (page.length === 0) return all;
     all.push(...page);
   }

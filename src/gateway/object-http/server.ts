@@ -5,8 +5,15 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/client/node-http.ts';
-import { ArchipelagoError, countGarbage, type FairTurns, isSystemError, type Log } from '../../base/index.ts';
-import { AccountOverload, SegmentError } from '../../objects/index.ts';
+import {
+  ArchipelagoError,
+  countGarbage,
+  type FairTurns,
+  hasReason,
+  isSystemError,
+  type Log,
+} from '../../base/index.ts';
+import { SegmentError } from '../../objects/index.ts';
 import { type TlsFiles, tlsServer } from '../../sockets/certificates.ts';
 import { limitConnections } from '../../sockets/connection-limit.ts';
 import { listenAt } from '../../sockets/listeners.ts';
@@ -144,7 +151,7 @@ function recordFailure(log: Log, record: RequestRecord, error: Error | undefined
   const { method, url, requestId } = record;
   const { code, message, hint } = ArchipelagoError.from(error, 'sending the response');
   // A tenant can break its own large object or reach its own limits, and a full store has its own finding.
-  record.hasFailed = !(error instanceof SegmentError || error instanceof AccountOverload) && code !== 'no-space';
+  record.hasFailed = !(error instanceof SegmentError || hasReason(error, 'account-overload')) && code !== 'no-space';
   const fields = { method, path: loggablePath(url), transaction: requestId, code, error: message };
   log.warn({ ...fields, ...(hint !== null && { hint }) }, event);
 }

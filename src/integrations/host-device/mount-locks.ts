@@ -6,7 +6,7 @@
 
 import type { HoldView, VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, MOUNTED_LABEL } from '../../base/index.ts';
+import { ArchipelagoError, MOUNTED_LABEL, supports } from '../../base/index.ts';
 
 /** The node's previous open mode, which `releaseMountLock` restores. */
 const EARLIER = {
@@ -42,10 +42,10 @@ export async function takeMountLock(api: AdminRequest, volume: LockableVolume, i
   if (hold.holder === node && (hold.mode === 'locked' || hold.sticky.includes(node)))
     return { opening: hold.openings[node], isNew: false };
   const opened = await api('openVolume', { name: `id:${id}`, body: { shared: false, sticky: true } }).catch(
-    (error: unknown) => {
+    async (error: unknown) => {
       const { code, message } = ArchipelagoError.from(error, 'opening the volume');
       // Sticky opens do not exist below feature level 3, and mounts must keep working during an upgrade.
-      if (code === 'conflict' && message.includes('needs feature level')) return null;
+      if (code === 'conflict' && !supports((await api('clusterStatus')).level, 'firmLocks')) return null;
       if (code !== 'in-use') throw error;
       const hint =
         'unmap or close it on that host; ' +

@@ -14,6 +14,7 @@ const SHARED_SAMPLES = 2 * SUB_BLOCKS;
 /** Once the damage record has this many samples, 2 MiB in the registry, sub-blocks are sampled instead of units. */
 const MAX_FINE_SAMPLES = 64 * 2 * UNITS;
 const DIGEST_RANGE = 2 ** 32;
+/** These words are a stored format: they mark the findings in the registry, which have no code. */
 const COPIED = 'copied damaged data';
 
 export type Samples = NonNullable<DamageReport['samples']>;

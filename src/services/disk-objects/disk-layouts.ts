@@ -6,11 +6,10 @@
 
 import { posix } from 'node:path';
 import type { JobControl } from '../../api/jobs/job.ts';
-import { ArchipelagoError, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, type Generation, hasReason } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { SharedWork, type WorkControl } from '../../daemon/shared-work.ts';
-import { ALLOW_BACKING_HINT } from '../../images/backing-chain.ts';
 import { type CopyProgress, copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
 import { isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
 import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
@@ -174,7 +173,7 @@ async function unwrapObject(
   try {
     return await unwrapImage(layer, { format: 'auto', allowBacking: null, temporaryFileLimit }, signal);
   } catch (error) {
-    if (!(error instanceof ArchipelagoError) || error.hint !== ALLOW_BACKING_HINT) throw error;
+    if (!hasReason(error, 'backing-file')) throw error;
     const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` creates';
     throw new ArchipelagoError(error.code, error.message, { cause: error, hint });
   }

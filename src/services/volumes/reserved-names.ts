@@ -1,8 +1,8 @@
 /** How commands treat the former names that the writers of a renamed volume still use (ADR 49). */
 import type { VolumeInfoView } from '../../api/admin.ts';
-import { ArchipelagoError, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, hasReason, retryUntil, supports } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
-import { isReservedNameError, type Registry, reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
+import { type Registry, reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { endOwnership } from './ending-ownership.ts';
 
 /** How long a guest that has just stopped may still be on record. */
@@ -18,7 +18,7 @@ export async function giveName<Result>(
   try {
     return await command();
   } catch (error) {
-    if (!isReservedNameError(error)) throw error;
+    if (!hasReason(error, 'name-reserved')) throw error;
     await cluster.barrier();
     const id = registry.byReservedName(name)?.id;
     if (force && id !== undefined)

@@ -26,6 +26,12 @@ export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 }
 
+/** Lays out a health message, which a node sends as one text. The parts are only for display. */
+export function splitMessage(message: string): [finding: string, consequence: string] {
+  const [finding = message, ...rest] = message.split(/(?<=\.) (?=[A-Z])/);
+  return [finding, rest.join(' ')];
+}
+
 export function remedyOf(cause: ArchipelagoError, otherwise: string): string {
   return cause.hint === null ? otherwise : sentence(cause.hint);
 }

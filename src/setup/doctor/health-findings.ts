@@ -1,10 +1,10 @@
 /** Presents the health assessment as findings of `doctor`, whose check names and severities scripts rely on. */
 import type { ClusterView } from '../../api/admin.ts';
-import { assessHealth } from '../../api/health/assessment.ts';
 import { type HealthCode, isHealthCode } from '../../api/health/codes.ts';
 import type { HealthFinding } from '../../api/health/health.ts';
+import { certificatesOf, checkCertificates } from '../../api/health/rules/probe.ts';
 import type { CheckName, Finding } from '../../gateway/cli/health/doctor.ts';
-import { note } from './findings.ts';
+import { note, splitMessage } from './findings.ts';
 import { SPACE_IS_KEPT } from './gc-checks.ts';
 import type { Remedies } from './remedies.ts';
 
@@ -122,18 +122,16 @@ export interface ReportedNodes {
   readonly storeOutages: readonly string[];
 }
 
-export function presentHealth(
-  view: ClusterView & Required<Pick<ClusterView, 'health'>>,
-  reported: ReportedNodes,
-  remedies: Remedies,
-): Finding[] {
+type AssessedView = ClusterView & Required<Pick<ClusterView, 'health'>>;
+
+export function presentHealth(view: AssessedView, reported: ReportedNodes, remedies: Remedies): Finding[] {
   return view.health.findings.flatMap((finding) => {
     if (repeatsStoreOutage(finding, reported.storeOutages)) return [];
     if (!finding.code.startsWith('certificate-') || reported.nbdCertificates.length === 0)
       return present(finding, finding.code === 'node-down' ? reported.down : [], remedies);
-    return assessWithoutNbdCertificates(view, reported.nbdCertificates, Date.parse(view.health.checkedAt))
-      .filter(({ code }) => code === finding.code)
-      .flatMap((rest) => present({ ...finding, ...rest }, [], remedies));
+    return withoutNbdCertificates(finding, view, reported.nbdCertificates).flatMap((rest) =>
+      present(rest, [], remedies),
+    );
   });
 }
 
@@ -149,8 +147,8 @@ function present(source: HealthFinding, omittedNodes: readonly string[], remedie
   const { severity = SEVERITIES[source.severity], perNode } = presentation;
   const gap = affected.find(({ kind, name }) => kind === 'check' && name in GAP_CHECKS);
   const check = code === 'check-failed' && gap !== undefined ? GAP_CHECKS[gap.name]! : presentation.check;
-  const [finding = message, ...rest] = message.split(/(?<=\.) (?=[A-Z])/);
-  const reason = rest.join(' ') || (presentation.reason ?? `The cluster reports the health finding ${code}.`);
+  const [finding, consequence] = splitMessage(message);
+  const reason = consequence || (presentation.reason ?? `The cluster reports the health finding ${code}.`);
   const entries =
     perNode !== undefined && count === affected.length
       ? affected.filter(({ name }) => !omittedNodes.includes(name)).map(({ name }) => perNode(name, remedies))
@@ -162,12 +160,12 @@ function present(source: HealthFinding, omittedNodes: readonly string[], remedie
   );
 }
 
-/** One finding covers the certificates of all nodes, so only a new assessment can leave some out. */
-function assessWithoutNbdCertificates(view: ClusterView, names: readonly string[], nowMs: number): HealthFinding[] {
-  const cluster = structuredClone(view);
-  for (const { name, probes } of cluster.nodes)
-    if (probes !== undefined && names.includes(name))
-      probes.certificates = probes.certificates.filter(({ listener }) => listener !== 'nbd');
-  const none = 'unsupported';
-  return assessHealth({ nowMs, cluster, summary: none, scrub: none, schedules: none, gc: none, leader: none }).findings;
+/** One finding covers the certificates of all nodes, so its text must be rendered for those that remain. */
+function withoutNbdCertificates(finding: HealthFinding, view: AssessedView, nodes: readonly string[]): HealthFinding[] {
+  const remaining = certificatesOf(view).filter(({ name, listener }) => listener !== 'nbd' || !nodes.includes(name));
+  return checkCertificates(remaining, Date.parse(view.health.checkedAt)).flatMap((problem) => {
+    if (problem === false || problem.code !== finding.code) return [];
+    const { message, hint, severity = finding.severity } = problem;
+    return { ...finding, message, hint, severity };
+  });
 }

@@ -4,7 +4,7 @@ import type { NodeDiagnostics } from '../../api/diagnostics.ts';
 import { checkClocks } from '../../api/health/rules/clock.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
-import { error, note, warning } from './findings.ts';
+import { error, note, splitMessage, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 const SLOW_MEDIAN_MS = 100;
@@ -17,11 +17,9 @@ const CONTROL_FILES = 256;
 
 /** For a node of version 0.5.0, whose health assessment lacks the clocks. */
 export function checkClockSkew(clocks: readonly NodeDiagnostics[]): Finding[] {
-  return checkClocks({ clocks }).flatMap((problem) => {
-    if (problem === false) return [];
-    const [finding = '', ...reasons] = problem.message.split(/(?<=\.) /);
-    return warning('clock', finding, reasons.join(' '), problem.hint);
-  });
+  return checkClocks({ clocks }).flatMap((problem) =>
+    problem === false ? [] : warning('clock', ...splitMessage(problem.message), problem.hint),
+  );
 }
 
 export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {

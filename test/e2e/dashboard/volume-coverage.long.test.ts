@@ -7,10 +7,9 @@ import { forEachBounded } from '../../../src/base/index.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';
 import { temporaryDirectory } from '../support/clients.ts';
-import { shareCluster, startCluster } from '../support/cluster.ts';
+import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { expectPresentable, visit } from '../support/dashboard-pages.ts';
-import { LAUNCHER } from '../support/processes.ts';
 import { button, card, expectRows, field, link, sees } from '../support/volume-pages.ts';
 
 const MIB = 1 << 20;
@@ -100,27 +99,5 @@ requireTools(['chromium'])('the volume pages', () => {
     await expectPresentable(page, 1440, 'light');
     await button(page, 'Back up').click();
     await sees(page.getByRole('dialog'), 'to the proposed target failed');
-  });
-});
-
-requireTools(['chromium'])('the volume pages of a 0.4.0 node', () => {
-  const browser = shareBrowser();
-
-  daemonTest('list its volumes, and name what it lacks', async () => {
-    const cluster = await startCluster({ nodes: 1, launcher: `${await earlierVersion(4)}/bin/archipelago.js` });
-    await cluster.admin('n1').request('snapshotVolume', { name: 'first', body: { name: 'first@1' } });
-    cluster.launcher = LAUNCHER;
-    const page = await openDashboard(browser(), cluster, { route: '#/volumes?sort=size' });
-    await expectRows(page, ['first']);
-    await sees(page, 'need a node of version 0.5.0');
-    await sees(page.getByRole('table'), '0 B');
-    expect(await page.locator('th button').count()).toBe(0);
-    await page.getByLabel('Data protection').selectOption('No backup on record');
-    await sees(page.getByRole('alert'), 'This filter needs a node of version 0.5.0');
-    await button(page, 'Snapshots').click();
-    await expectRows(page, ['first@1']);
-    await button(page, 'Volumes').click();
-    await link(page, 'first').click();
-    await sees(card(page, 'Data protection'), /^Unknown/);
   });
 });

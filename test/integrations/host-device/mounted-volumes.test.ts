@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { HostDevices } from '../../../src/integrations/host-device/host-devices.ts';
+import { takeMountLock } from '../../../src/integrations/host-device/mount-locks.ts';
 import { releaseMapped } from '../../../src/integrations/host-device/mounted-volumes.ts';
 
 it("keeps the exclusive open of an unrecorded mount while its node's clients are unknown", async () => {
@@ -25,4 +27,15 @@ it("keeps the exclusive open of an unrecorded mount while its node's clients are
   volume.unresponsiveNodes = ['n2'];
   await release();
   expect(api).toHaveBeenCalledWith('closeVolume', expect.anything());
+});
+
+it('mounts without the exclusive open only below its feature level, whatever the words of the refusal', async () => {
+  const refusal = new ArchipelagoError('conflict', 'refused');
+  const lockAt = (level: number) => {
+    const api = async (operation: string) =>
+      operation === 'openVolume' ? Promise.reject(refusal) : { name: 'n1', level };
+    return takeMountLock(api as unknown as AdminRequest, { id: '7', hold: {} } as never, false);
+  };
+  expect(await lockAt(2)).toMatchObject({ isNew: false });
+  await expect(lockAt(3)).rejects.toBe(refusal);
 });

@@ -49,7 +49,7 @@ export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): R
     checkOsds(cluster),
     ...checkProcesses(cluster),
     isIndexDoubtful ? DOUBTFUL_INDEX : checkObjectIndex(cluster),
-    ...checkCertificates(cluster, nowMs),
+    ...checkCertificates(certificatesOf(cluster), nowMs),
   ];
 }
 
@@ -200,9 +200,13 @@ function checkObjectIndex({ objectIndex, quorum }: ClusterView): HealthProblem |
   };
 }
 
-function checkCertificates({ nodes }: ClusterView, nowMs: number): RuleResults {
-  const all = nodes.flatMap(({ name, probes }) => probes?.certificates.map((each) => ({ ...each, name })) ?? []);
-  type Certificate = (typeof all)[number];
+type Certificate = NodeProbes['certificates'][number] & { readonly name: string };
+
+export function certificatesOf({ nodes }: ClusterView): Certificate[] {
+  return nodes.flatMap(({ name, probes }) => probes?.certificates.map((each) => ({ ...each, name })) ?? []);
+}
+
+export function checkCertificates(all: readonly Certificate[], nowMs: number): RuleResults {
   const leftMs = ({ expiresAt }: Certificate) => (expiresAt === null ? Infinity : Date.parse(expiresAt) - nowMs);
   const label = ({ name, listener, kind }: Certificate) =>
     `${listener}${kind === 'certificate' ? '' : ` ${kind.toUpperCase()}`} on ${name}`;

@@ -1,10 +1,8 @@
 /** `archipelago volume ls`. */
 import { type Command, Option } from 'commander';
-import { olderNode } from '../../../api/client/client.ts';
 import type { Input } from '../../../api/handlers.ts';
 import { parseRowLimit } from '../../../api/text/arguments.ts';
 import { COVERAGE_GAPS, VOLUME_KINDS, VOLUME_STATES } from '../../../api/volumes/queries.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
 import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
 import { listFiltered } from '../filtered-lists.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
@@ -56,10 +54,7 @@ export function addListCommand(volume: Command, session: CliSession): void {
       const filters = { search, kind, owner, account, state, label, origin, image, without, after };
       const volumes = await listFiltered(filters, parseRowLimit(options.limit, PAGE_VOLUMES), (query, limit) =>
         limit === undefined ? listInPages(api, query) : api('listVolumes', { query: { ...query, limit } }),
-      ).catch((error: unknown) => {
-        const isUnknown = error instanceof ArchipelagoError && error.message.includes('Unrecognized key');
-        throw isUnknown && without !== undefined ? olderNode('update the node, or omit --without') : error;
-      });
+      );
       await warnOfUnknownAccounts(call, call.options.account);
       const isPart = [...Object.values(filters), options.limit].some((value) => value !== undefined);
       return { json: volumes, text: volumeTable(volumes, isPart) };

@@ -14,9 +14,9 @@ type ListColumn = Column<Row> & { sortKey?: VolumeOrder };
 
 const muted = (text: string) => <span class="muted">{text}</span>;
 
-export function columnsOf({ filters, isBasic }: Listing, statistics: Statistics | undefined): (ListColumn | false)[] {
+export function columnsOf({ filters }: Listing, statistics: Statistics | undefined): (ListColumn | false)[] {
   const { kind } = filters;
-  const hasCoverage = kind === 'volume' && !isBasic;
+  const hasCoverage = kind === 'volume';
   const children = kind === 'volume' ? 'Snapshots' : kind === 'snapshot' ? 'Clones' : 'Snapshots or clones';
   const allocated = ({ id, size }: Row) => {
     const bytes = statistics?.get(id)?.allocatedBytes ?? null;
@@ -31,7 +31,7 @@ export function columnsOf({ filters, isBasic }: Listing, statistics: Statistics 
     { header: 'Name', kind: 'main', sortKey: 'name', cell: nameCell },
     { header: 'Size', kind: 'number', sortKey: 'size', cell: ({ size }) => formatBytes(size) },
     { header: 'Allocated', kind: 'number', hide: 'medium', sortKey: 'allocated', cell: allocated },
-    !isBasic && { header: children, kind: 'number', hide: 'narrow', sortKey: 'children', cell: childrenCell },
+    { header: children, kind: 'number', hide: 'narrow', sortKey: 'children', cell: childrenCell },
     hasCoverage && { header: 'Schedules', hide: 'narrow', sortKey: 'schedules', cell: schedules },
     hasCoverage && { header: 'Last backup', hide: 'medium', sortKey: 'last-backup', cell: backupCell },
     !hasCoverage && { header: 'Created', hide: 'narrow', sortKey: 'created', cell: created },

@@ -22,7 +22,7 @@ import {
 } from '../../ui.ts';
 import { JobSummary } from '../jobs/parts.tsx';
 import { nextRun, retention, timing } from '../schedules/list.tsx';
-import { isOlderNode, type Target, volumeLink } from './target.ts';
+import { type Target, volumeLink } from './target.ts';
 
 /** A schedule becomes overdue, and a backup is removed, without an event. */
 const REFRESH_MS = 15_000;
@@ -111,11 +111,7 @@ export function CoverageCard({ volume: { id, name } }: { volume: Target }) {
   };
   return (
     <Card title="Data protection" flush>
-      {isOlderNode(coverage.error) ? (
-        <Notice>Unknown: the schedules and the last backup of a volume need a node of version 0.5.0 or later.</Notice>
-      ) : (
-        <Loaded resource={coverage}>{content}</Loaded>
-      )}
+      <Loaded resource={coverage}>{content}</Loaded>
     </Card>
   );
 }

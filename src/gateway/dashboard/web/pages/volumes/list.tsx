@@ -87,7 +87,7 @@ export function VolumesPage() {
       <Table
         label="Volumes"
         columns={columnsOf(shown, statistics)}
-        sorting={shown.isBasic ? undefined : sortingOf(position)}
+        sorting={sortingOf(position)}
         rows={rows}
         rowKey={({ id }) => id}
         rowName={({ name }) => name}
@@ -101,9 +101,6 @@ export function VolumesPage() {
   return (
     <Page title="Volumes" actions={actions}>
       <MissingNodes />
-      {listing.data?.isBasic && (
-        <Notice>Sorting, snapshot counts, schedules and last backups need a node of version 0.5.0 or later.</Notice>
-      )}
       <Card flush>
         <FilterBar />
         <Loaded resource={listing}>{content}</Loaded>

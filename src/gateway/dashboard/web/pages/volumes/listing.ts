@@ -1,11 +1,10 @@
 /** Loads one page of the volume list. The node filters, sorts and pages it; the slow statistics follow the rows. */
 import type { VolumeOrder, VolumeRow } from '../../../../../api/admin.ts';
-import { ApiError, api } from '../../api.ts';
+import { api } from '../../api.ts';
 import { setTimer } from '../../clock.ts';
 import { useResource } from '../../resource.ts';
 import type { EventView } from '../../views.ts';
 import type { Filters } from './filters.tsx';
-import { isOlderNode } from './target.ts';
 
 export const PAGE_ROWS = 100;
 /** A schedule becomes overdue without an event, and an order by statistics changes without one. */
@@ -14,10 +13,20 @@ const ROWS_EVERY_MS = 30_000;
 const STATISTICS_DELAY_MS = 200;
 const STATISTICS_EVERY_MS = 15_000;
 
-/** The fields that a 0.4.0 node has too. */
-const BASIC_FIELDS = ['id', 'name', 'kind', 'size', 'owner', 'labels', 'states', 'createdAt'] as const;
+const FIELDS = [
+  'id',
+  'name',
+  'kind',
+  'size',
+  'owner',
+  'labels',
+  'states',
+  'createdAt',
+  'children',
+  'coverage',
+] as const;
 
-export type Row = Pick<VolumeRow, (typeof BASIC_FIELDS)[number]> & Partial<Pick<VolumeRow, 'children' | 'coverage'>>;
+export type Row = Pick<VolumeRow, (typeof FIELDS)[number]>;
 export type Statistics = ReadonlyMap<string, Pick<VolumeRow, 'clients' | 'allocatedBytes' | 'unresponsiveNodes'>>;
 
 export interface Position {
@@ -31,8 +40,6 @@ export interface Listing {
   total: number;
   offset: number;
   filters: Filters;
-  /** The node is older than 0.5.0: the rows are in name order, and have only the basic fields. */
-  isBasic: boolean;
 }
 
 const changesVolumes = ({ type }: EventView) => /^(volume|node|schedule|gc\.resumed|cluster\.recovered)/.test(type);
@@ -43,23 +50,13 @@ export function useListing(filters: Filters, position: Position) {
   return useResource((signal) => fetchListing(filters, position, signal), inputs, options);
 }
 
-async function fetchListing(wanted: Filters, position: Position, signal: AbortSignal): Promise<Listing> {
-  const { offset } = position;
-  const fetchPage = async (filters: Filters, isBasic: boolean) => {
-    const fields = [...BASIC_FIELDS, ...(isBasic ? [] : ['children', 'coverage'])].join();
-    const query = { ...filters, ...(isBasic ? { offset } : position), limit: PAGE_ROWS, fields };
-    const [rows, { total }] = await Promise.all([
-      api('listVolumes', { query }, signal),
-      api('countVolumes', { query: filters }, signal),
-    ]);
-    return { rows: rows as unknown as Row[], total, offset, filters, isBasic };
-  };
-  return fetchPage(wanted, false).catch((error: unknown) => {
-    if (!isOlderNode(error)) throw error;
-    const { internal, without, ...basic } = wanted;
-    if (without === undefined && internal !== 'only') return fetchPage(basic, true);
-    throw new ApiError('conflict', 'this filter needs a node of version 0.5.0 or later', 'upgrade the node', 409);
-  });
+async function fetchListing(filters: Filters, position: Position, signal: AbortSignal): Promise<Listing> {
+  const query = { ...filters, ...position, limit: PAGE_ROWS, fields: FIELDS.join() };
+  const [rows, { total }] = await Promise.all([
+    api('listVolumes', { query }, signal),
+    api('countVolumes', { query: filters }, signal),
+  ]);
+  return { rows: rows as unknown as Row[], total, offset: position.offset, filters };
 }
 
 /** Returns undefined while the statistics are unknown. */
@@ -67,10 +64,9 @@ export function useStatistics(listing: Listing | undefined): Statistics | undefi
   const ids = listing?.rows.map(({ id }) => id).join();
   const { data, error } = useResource<Statistics>(
     async (signal) => {
-      if (!listing || !ids) return new Map();
+      if (!ids) return new Map();
       await new Promise<void>((resolve) => setTimer(STATISTICS_DELAY_MS, resolve));
-      const page = listing.isBasic ? { ...listing.filters, offset: listing.offset, limit: PAGE_ROWS } : { ids };
-      const found = await api('listVolumes', { query: { ...page, fields: 'id,clients,allocatedBytes' } }, signal);
+      const found = await api('listVolumes', { query: { ids, fields: 'id,clients,allocatedBytes' } }, signal);
       return new Map(found.map((row) => [row.id, row]));
     },
     [ids],
@@ -83,9 +79,9 @@ export function useStatistics(listing: Listing | undefined): Statistics | undefi
 export function useOmittedSnapshots(listing: Listing | undefined): number | undefined {
   const count = async (signal: AbortSignal) => {
     if (listing?.filters.kind !== 'volume') return 0;
-    const { filters, isBasic, total } = listing;
+    const { filters, total } = listing;
     if (Object.keys(filters).length === 1 && total > 0) return 0;
-    const query: Filters = { ...filters, kind: 'snapshot', internal: isBasic ? undefined : 'exclude' };
+    const query: Filters = { ...filters, kind: 'snapshot', internal: 'exclude' };
     return (await api('countVolumes', { query }, signal)).total;
   };
   return useResource(count, [listing], { keepPrevious: true }).data;

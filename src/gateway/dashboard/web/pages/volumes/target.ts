@@ -43,11 +43,6 @@ export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.code === 'not-found';
 }
 
-/** The CLI serves these pages for a node of any version, and a node rejects a query parameter that it lacks. */
-export function isOlderNode(error: unknown): boolean {
-  return error instanceof ApiError && error.code === 'invalid-argument' && error.message.includes('Unrecognized key');
-}
-
 function shadowed(id: string): ApiError {
   const hint = 'rename that volume first, with `archipelago volume rename`';
   return new ApiError(
