@@ -1,5 +1,6 @@
 /** The orders of requests on which backups rely after a power failure, and beside another process. */
 import { expect, it } from 'vitest';
+import { MemoryFiles } from '../../chaos/fixtures/memory-target.ts';
 import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
 import { writeChunk } from '../../src/backup/chunks/chunks.ts';
 import { findMissingChunks } from '../../src/backup/chunks/completeness.ts';
@@ -10,7 +11,6 @@ import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { listNames, randomId, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
 import { EMPTY, nextTurn } from '../../src/base/index.ts';
-import { MemoryFiles } from './memory-target.ts';
 import { backUp, contextOf } from './support.ts';
 
 type Files = MemoryFiles['files'];

@@ -1,12 +1,12 @@
 /** The index process collects garbage by a copy of the registry, which may be behind. */
 import { describe, expect, it } from 'vitest';
+import { ScopedFixture } from '../../chaos/fixtures/scoped-gc.ts';
 import { ArchipelagoError, nextTurn, silentLog } from '../../src/base/index.ts';
 import { INDEX_PROCESS, type IndexProcessMethods } from '../../src/cluster/index-methods.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { serveIndex } from '../../src/node/index/services.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { Channel, memoryPorts } from '../../src/rpc/index.ts';
-import { ScopedFixture } from '../mapper/gc/scoped-fixture.ts';
 
 describe.each(['full scan', 'scoped cycle'])('a %s', (kind) => {
   /** Block 0 belongs to a snapshot that the process learns of only by a barrier. Block 1 is garbage. */

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Epoch, silentLog, type VolumeId } from '../../src/base/index.ts';
 import { type NodeStore, openMemoryStore, storeCall } from '../../src/blocker/index.ts';
 import { startFile } from '../../src/cluster/status-records/start-file.ts';
@@ -158,4 +158,15 @@ it.each([3, 4])('marks the volumes with a missing log or a pending shrink, at le
     intact: null,
     shrunk: expect.stringContaining('shrink to 512 bytes'),
   });
+});
+
+it('does not make the node the only voter while the store still admits the other nodes', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'recovery-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const store = Object.assign(openMemoryStore(), { beginIncarnation: fails });
+  const write = vi.fn(fails);
+  await expect(recover(join(root, 'raft'), store, (storage) => Object.assign(storage, { write }))).rejects.toThrow(
+    'dies here',
+  );
+  expect(write).not.toHaveBeenCalled();
 });

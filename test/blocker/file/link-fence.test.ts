@@ -255,3 +255,12 @@ it('never reports a displaced object as missing', async () => {
   await expectCode(first.read(), 'stale-epoch');
   expectBytes(await (await takeOver(3)).read(), OLD);
 });
+
+it('keeps the object in place if its copy cannot be synced', async () => {
+  const { takeOver, path } = await setUp();
+  const fdatasync = vi.fn(systemFiles.fdatasync);
+  const [second, before] = [await takeOver(2, { fdatasync }), statSync(path).ino];
+  fdatasync.mockImplementationOnce((_, callback) => callback(systemError('EIO')));
+  await expectCode(second.fence(), 'io-error');
+  expect(statSync(path).ino).toBe(before);
+});

@@ -414,6 +414,24 @@ describe('a cycle keeps', () => {
     expect(await fixture.stored()).toContain('1/1');
   });
 
+  it('those block objects also if the owner changes just before the log is read', async () => {
+    const { fixture, disk, base } = await sharedDisk();
+    fixture.remove(base);
+    await fixture.map(disk).checkpoint();
+    const readLog = fixture.store.readLog.bind(fixture.store);
+    const copy = (await readLog(disk))!;
+    fixture.store.readLog = async () => {
+      fixture.registry.startNode('a');
+      const { epoch } = fixture.registry.acquire(disk, 'b').record;
+      fixture.store.readLog = async () => ({ ...copy, epoch });
+      await fixture.record(disk, { kind: 'absent', index: 1 });
+      await fixture.map(disk).checkpoint();
+      return readLog(disk);
+    };
+    await fixture.collect();
+    expect(await fixture.stored()).toContain('1/1');
+  });
+
   it('everything if a map cannot be read', async () => {
     const { fixture, base } = await sharedDisk();
     const { root } = fixture.registry.volume(base);

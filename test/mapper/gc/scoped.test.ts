@@ -1,5 +1,5 @@
 /** Scoped GC cycles over real maps. The fixture compares each deletion with a scan of all records. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ScopedFixture } from '../../../chaos/fixtures/scoped-gc.ts';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { MAX_REMOVALS } from '../../../src/registry/gc/removals.ts';
@@ -206,4 +206,15 @@ it('a full scan drops the removal records from before its start, and their numbe
   for (let id = 1; id < MAX_REMOVALS; id++) state['removedMaps'].set(-id as VolumeId, state.removals.get(during)!);
   fixture.remove(fixture.create('beyond'));
   expect([state.removals.size, scanState(fixture)]).toEqual([MAX_REMOVALS, 'wanted']);
+});
+
+it('deletes the root page last, so that an interrupted cycle finds the others again', async () => {
+  const fixture = new ScopedFixture();
+  const id = await fixture.fill(fixture.create('disk'), [0, 5000]);
+  const root = await (await fixture.open(id)).checkpoint();
+  fixture.remove(id);
+  const remove = vi.spyOn(fixture.store, 'remove');
+  await fixture.collectRemovals();
+  const pages = remove.mock.calls.flatMap(([kind, names]) => (kind === 'page' ? names : []));
+  expect(pages.slice(1).at(-1)).toEqual({ generation: root?.generation, index: root?.sequence });
 });

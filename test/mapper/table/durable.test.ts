@@ -1,5 +1,5 @@
 /** No change is visible while a power failure could undo it, and no change is decided on stale state. */
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../../chaos/sim/volume/store.ts';
 import { type Epoch, type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
@@ -158,4 +158,19 @@ test('a change is decided on the current entries', async () => {
   await table.checkpoint();
   await reads.letOneGo();
   expect(textOf(await decided)).toBe('new');
+});
+
+test('a checkpoint starts to write its root only when the other pages are written', async () => {
+  for (let number = 0; number < 100; number++) await put(`m${number}`, 'value');
+  const writePage = table.store.writePage.bind(table.store);
+  const othersInFlight = new Map<number, number>();
+  let inFlight = 0;
+  vi.spyOn(table.store, 'writePage').mockImplementation(async (generation, sequence, bytes) => {
+    othersInFlight.set(sequence, inFlight++);
+    await turns(1);
+    await writePage(generation, sequence, bytes).finally(() => inFlight--);
+  });
+  const root = await table.checkpoint();
+  expect(othersInFlight.size).toBeGreaterThan(1);
+  expect([...othersInFlight].at(-1)).toEqual([root?.sequence, 0]);
 });

@@ -444,3 +444,14 @@ it('saves on request without waiting for a batch, and keeps the earlier backup i
   workers.leaderChanged(false);
   expect(await writer.save()).toBe(false);
 });
+
+it('saves a change that was committed before the call, but that the leader had not applied', async () => {
+  const group = new Group();
+  group.lead('n1');
+  await group.pass(1000);
+  const node = group.nodes.get('n1') as Node;
+  vi.spyOn(node, 'catchUp').mockImplementationOnce(() => undefined);
+  group.create('late');
+  await node.writer.save();
+  expect(await group.copy()).toMatchObject({ index: group.log.length });
+});

@@ -1,5 +1,5 @@
 /** No lost response and no long outage leaves the temporary record of an import or an export behind. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
 import { decodeCommand } from '../../../src/registry/codec.ts';
@@ -141,3 +141,18 @@ it.each([
   expect(names.filter((name) => harness.registry.isTaken(name))).toEqual(kept);
   for (const name of kept) expect(harness.registry.byName(name)!.labels).toEqual({});
 });
+
+it.each(JOBS)(
+  'keeps the record of an $kind if only a barrier shows that it has become permanent',
+  async ({ kind, begin }) => {
+    const { job } = await begin();
+    const { id } = [...harness.registry.records()].find(({ name }) => name === 'temporary')!;
+    vi.spyOn(cluster, 'barrier').mockImplementationOnce(async () => {
+      await settle();
+      harness.do(kind === 'import' ? { type: 'finishImport', id } : { type: 'rename', id, name: 'kept' });
+    });
+    job.cancel();
+    await Promise.allSettled([job.result]);
+    expect(harness.registry.byId(id)).not.toBeNull();
+  },
+);

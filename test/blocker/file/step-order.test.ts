@@ -1,0 +1,65 @@
+/** The file driver syncs a file or an entry before the change that makes a power failure depend on it. */
+import { statSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
+import { FaultySyncs, freshDirectory, openFiles, removeDirectory } from '../support.ts';
+
+const GENERATION = generationOf(7);
+
+/** Takes volume 1 over under epoch 2. `trace` has the syncs as they end, and the changes as they start. */
+async function takeOver() {
+  const directory = freshDirectory();
+  const trace: string[] = [];
+  const record = (step: string) => trace.push(step.replace(/\S*(?=volumes|blocks)/, '').replace(/\/0+/g, '/'));
+  const syncs = new FaultySyncs();
+  // The sync of the previous owner's objects runs independently of the log.
+  syncs.doing = (what) => what.startsWith('file system') || record(`sync ${what}`);
+  const promises = { ...syncs.files.promises };
+  for (const name of ['writeFile', 'rename', 'rm'] as const)
+    promises[name] = (...parameters: unknown[]) => {
+      record(`${name} ${parameters[0]}`);
+      return Reflect.apply(syncs.files.promises[name], null, parameters);
+    };
+  const store = await openFiles(directory, { files: { ...syncs.files, promises }, clock: new ManualClock() });
+  onTestFinished(() => store.close().finally(() => removeDirectory(directory)));
+  const first = await owner(store);
+  await done((waiter) => first.object(GENERATION, 1).create(0, pattern(1, 512), waiter));
+  await first.writeHeader(pattern(1, 100));
+  await first.sync();
+  trace.length = 0;
+  const volume = await owner(store, 1, 2, false);
+  return { directory, syncs, trace, volume };
+}
+
+it('syncs a copied log, then its marker, then its parents, and only then removes the previous log', async () => {
+  const { trace, volume } = await takeOver();
+  await volume.syncJournal();
+  expect(trace).toEqual([
+    'sync data volumes/1/2/header',
+    'sync directory volumes/1/2',
+    'writeFile volumes/1/2/settled',
+    'sync directory volumes/1/2',
+    'sync directory volumes/1',
+    'sync directory volumes',
+    'rm volumes/1/1',
+  ]);
+});
+
+it('durably renames an abandoned log before it removes its files', async () => {
+  const { trace, volume } = await takeOver();
+  await volume.abandon?.();
+  expect(trace.slice(-3)).toEqual(['rename volumes/1/2', 'sync directory volumes/1', 'rm volumes/1/2.tmp']);
+});
+
+it.each([
+  ['copy', /^data .*claims/],
+  ["owner's log", /^directory .*volumes$/],
+])('a fence does not replace the object unless its %s is durable', async (_, failing) => {
+  const { directory, syncs, volume } = await takeOver();
+  const inode = () => statSync(`${directory}/blocks/0000000000000007/00000001`).ino;
+  const before = inode();
+  syncs.failing = failing;
+  await expect(done((waiter) => volume.object(GENERATION, 1).fence(waiter))).rejects.toThrow('EIO');
+  expect(inode()).toBe(before);
+});
