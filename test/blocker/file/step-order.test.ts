@@ -1,5 +1,5 @@
 /** The file driver syncs a file or an entry before the change that makes a power failure depend on it. */
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
@@ -62,4 +62,14 @@ it.each([
   syncs.failing = failing;
   await expect(done((waiter) => volume.object(GENERATION, 1).fence(waiter))).rejects.toThrow('EIO');
   expect(inode()).toBe(before);
+});
+
+it('keeps the unsynced marker until the journal is durable too', async () => {
+  const { directory, syncs, volume } = await takeOver();
+  await volume.sync();
+  await volume.writePage(GENERATION, 1, pattern(1, 100));
+  await done((waiter) => volume.appendJournal(0, 0, pattern(1, 100), waiter));
+  syncs.failing = /^data .*volumes/;
+  await Promise.allSettled([volume.syncObjects?.()]);
+  expect(existsSync(`${directory}/volumes/0000000000000001/0000000000000002/unsynced`)).toBe(true);
 });

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { cloneVolume } from '../../../src/integrations/csi/cloning.ts';
 import { controllerService } from '../../../src/integrations/csi/controller.ts';
 
 it('creates no volume if the feature level does not allow its I/O limits', async () => {
@@ -12,4 +13,14 @@ it('creates no volume if the feature level does not allow its I/O limits', async
   const controller = controllerService(api as never, null as never);
   await expect(controller.CreateVolume(request as never)).rejects.toThrow('needs feature level 4');
   expect(operations).toEqual(['clusterStatus']);
+});
+
+it('keeps the snapshot that identifies the source of a clone until the clone has its label', async () => {
+  const operations: string[] = [];
+  const api = async (operation: string) => {
+    operations.push(operation);
+    return { id: '2', labels: {} };
+  };
+  await cloneVolume(api as never, { id: '1' }, { name: 'copy', size: 512, account: undefined });
+  expect(operations.slice(-3)).toEqual(['cloneSnapshot', 'labelVolume', 'removeVolume']);
 });

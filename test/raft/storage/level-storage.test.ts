@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Prng, silentLog } from '../../../src/base/index.ts';
 import {
   configurationOf,
@@ -486,4 +486,15 @@ describe('a damaged log', () => {
     await storage.close();
     expect(existsSync(join(directory, 'watermark'))).toBe(true);
   }
+});
+
+it('has LevelDB sync a batch before it reports it as written', async () => {
+  const storage = await LevelStorage.open({ id: 'a', directory, bootstrap: ['a'], log: silentLog });
+  const sample = storage['database'].batch();
+  const write = vi.spyOn(Object.getPrototypeOf(sample), 'write');
+  onTestFinished(() => write.mockRestore());
+  await sample.close();
+  await storage.write(batch({ hardState: { term: 1 as Term, votedFor: 'a' } }));
+  await storage.close();
+  expect(write).toHaveBeenCalledExactlyOnceWith({ sync: true });
 });
