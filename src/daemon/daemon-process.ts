@@ -6,6 +6,13 @@ import { dieOnBugs } from './log.ts';
 /** Prepares this process to crash or be killed. Its modules must be loaded. */
 export function becomeDaemonProcess(log: Log): void {
   dieOnBugs(log);
-  // Node would write the cache only at a normal exit, so each successor would compile all sources again.
+  saveCompiledModules();
+}
+
+/**
+ * Node would write its compile cache only at a normal exit, so each successor of a killed process would compile all
+ * sources again. A process repeats this call once its network has started, which loads libp2p.
+ */
+export function saveCompiledModules(): void {
   flushCompileCache();
 }

@@ -6,7 +6,7 @@
 import { withTimeout } from '../../base/index.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { becomeDaemonProcess, saveCompiledModules } from '../../daemon/daemon-process.ts';
 import { raiseDiskPriority } from '../../daemon/disk-priority.ts';
 import { FrontLink } from '../../daemon/front/link.ts';
 import { tokenReader } from '../../daemon/http-access.ts';
@@ -58,6 +58,7 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
 async function start(node: Components, { front }: StartOptions): Promise<void> {
   const { config, home, services, log } = node;
   await startLinks(node);
+  saveCompiledModules();
   await openRaft(node);
   node.front = await FrontLink.open({ ...node.shared, expected: front });
   await node.front.listen(config.nbd);

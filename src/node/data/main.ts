@@ -22,7 +22,7 @@ import { type OwnStatusRecord, statusRecordStore } from '../../cluster/status-re
 import { journalBootId } from '../../daemon/boot-id.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { becomeDaemonProcess, saveCompiledModules } from '../../daemon/daemon-process.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../daemon/flags.ts';
 import { FrontPort } from '../../daemon/front/port.ts';
 import { openLog } from '../../daemon/log.ts';
@@ -170,6 +170,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     clock: systemClock,
     log,
   });
+  saveCompiledModules();
   const peers = new Peers(config.name, net, (link: Link) => volumes.watchLink(link));
   const meter = new IoMeter(systemClock);
   const hostDirectory = () => new NbdAlias(config).servedDirectory();
