@@ -268,7 +268,11 @@ export class Cluster {
 
   private async gone(name: string): Promise<void> {
     const daemon = this.daemon(name);
-    await eventually(`the processes of node ${name} are gone`, () => groupMembers(daemon).length === 0);
+    // The first condition saves most scans of /proc.
+    await eventually(
+      `the processes of node ${name} are gone`,
+      () => !isRunning(daemon) && groupMembers(daemon).length === 0,
+    );
   }
 
   /** Returns the leader of a node's process group, from the pid file of its most recent start. */

@@ -2,9 +2,9 @@
  * Earlier versions, checked out from the git history with their own locked packages, for mixed-version and downgrade
  * tests.
  */
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { run } from './programs.ts';
+import { run, runToEnd } from './programs.ts';
 
 /** The version of each feature level, starting at 1. */
 const EARLIER = [
@@ -36,8 +36,7 @@ export async function earlierVersion(level: EarlierLevel): Promise<string> {
     await run('git', ['archive', `--output=${archive}`, commit], { directory: ROOT });
     await run('tar', ['-xf', archive], { directory: unfinished });
     rmSync(archive);
-    // The native packages are prebuilt, and these tests do not need the `rados` store.
-    await run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { directory: unfinished });
+    await installPackages(unfinished);
     renameSync(unfinished, folder);
   } catch (error) {
     // Another test file may have finished the same version first.
@@ -46,4 +45,22 @@ export async function earlierVersion(level: EarlierLevel): Promise<string> {
     rmSync(unfinished, { recursive: true, force: true });
   }
   return folder;
+}
+
+async function installPackages(directory: string): Promise<void> {
+  // Unlike a symbolic link, hard links keep their content when this checkout installs other versions.
+  if (lockedPackages(directory) === lockedPackages(ROOT)) {
+    const { status } = await runToEnd('cp', ['--archive', '--link', join(ROOT, 'node_modules'), directory]);
+    if (status === 0) return;
+  }
+  // The native packages are prebuilt, and these tests do not need the `rados` store.
+  await run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'], {
+    directory,
+  });
+}
+
+/** Returns the entries of the lock file, without that of the project itself. */
+function lockedPackages(directory: string): string {
+  const { packages } = JSON.parse(readFileSync(join(directory, 'package-lock.json'), 'utf8'));
+  return JSON.stringify({ ...packages, '': null });
 }

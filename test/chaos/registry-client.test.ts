@@ -5,6 +5,7 @@ import type { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { RegistryClient } from '../../chaos/process/registry-client.ts';
 import { observeAll, type Shown } from '../../chaos/process/registry-model.ts';
 import { ArchipelagoError, Prng } from '../../src/base/index.ts';
+import { longOnly } from '../support/long-only.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const RUNS = 40;
@@ -117,7 +118,7 @@ async function run(cluster: SleepyCluster, seed: number): Promise<RegistryClient
   return client;
 }
 
-it('accepts a late command by name that hits the volume of another attempt', async () => {
+longOnly(it)('accepts a late command by name that hits the volume of another attempt', async () => {
   let acknowledged = 0;
   let unknown = 0;
   for (let seed = 1; seed <= RUNS; seed++) {

@@ -14,6 +14,7 @@ import type { IndexCalls } from '../../src/objects/index.ts';
 import type { VolumeRecord } from '../../src/registry/index.ts';
 import { type Caller, fromJson, toJson } from '../../src/rpc/index.ts';
 import { echo, introduce, linkBetween, startMembers, stopAll } from '../net/hosts.ts';
+import { longOnly } from '../support/long-only.ts';
 
 const QUERY = { limit: 500, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
 const LIST = { account: 'demo', container: 'box', query: QUERY };
@@ -61,7 +62,7 @@ async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promis
 
 const ownedBy = (node: string | null) => ({ owner: node === null ? null : { node, epoch: 3 } }) as VolumeRecord;
 
-it('the index owner serves the request, however long the response is', async () => {
+longOnly(it)('the index owner serves the request, however long the response is', async () => {
   const [here, there] = await twoNodes(async (node) => (node === 'n2' ? ROWS : []));
   for (const { routes } of [here, there]) routes.update(ownedBy('n2'));
   // Sent before the socket listens, as while the data process starts.

@@ -8,6 +8,7 @@ import { type FileService, requestObject, serveObjects } from '../../chaos/proce
 import { Prng } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/nbd/client.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
+import { longOnly } from '../support/long-only.ts';
 import { shareCluster } from './support/cluster.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
@@ -124,7 +125,7 @@ it('a volume that has migrated under an idle client can be removed at its former
   await expect(cluster().info('moving')).rejects.toMatchObject({ code: 'not-found' });
 });
 
-it('an uploaded image is served by another node and becomes a disk', async () => {
+longOnly(it)('an uploaded image is served by another node and becomes a disk', async () => {
   service = await serveObjects(cluster(), 'images');
   const upload = await requestObject(service, 0, 'images/base.raw', {
     method: 'PUT',
@@ -144,10 +145,11 @@ it('no acknowledged write is lost when the owner is killed', async () => {
   await underLoad('failing', () => cluster().kill('n1'));
   expect((await cluster().info('failing', 'n2')).owner?.node).not.toBe('n1');
   await expectModelAt('n2');
-  await expectImageAt('n3');
 });
 
-it('all data is there after every node was killed and started again', async () => {
+longOnly(it)('the image is served while that node is down', () => expectImageAt('n3'));
+
+longOnly(it)('all data is there after every node was killed and started again', async () => {
   await cluster().kill('n2', 'n3');
   await cluster().up();
   await expectModelAt('n1');

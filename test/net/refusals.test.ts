@@ -2,6 +2,7 @@
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import type { NetOptions } from '../../src/net/index.ts';
+import { longOnly } from '../support/long-only.ts';
 import {
   connectAll,
   echo,
@@ -97,7 +98,7 @@ it('follows changes of the peer list: removed peers lose their links, added ones
   expect((await linkBetween(a, b).call(4, NONE, null, { timeoutMs: 5000 })).status).toBe(4);
 });
 
-it('survives garbage on its port without stalling', async () => {
+longOnly(it)('survives garbage on its port without stalling', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   b.host.handle('bulk', echo);
   await connectAll([a, b]);

@@ -10,6 +10,7 @@ import { type ListQuery, listRows } from '../../src/objects/core/listing.ts';
 import { ObjectService } from '../../src/objects/index/object-service.ts';
 import { objectEntry } from '../../src/objects/object-codec.ts';
 import { objectsIn } from '../../src/objects/packed-list.ts';
+import { longOnly } from '../support/long-only.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
 import { SortedTable } from './sorted-table.ts';
 
@@ -81,7 +82,7 @@ describe('a listing', () => {
     expect(await list(query({ marker: 'd', endMarker: 'b/1', reverse: true }))).toEqual(['b0', 'b/c/3', 'b/2']);
   });
 
-  it('does not read the names that it groups', async () => {
+  longOnly(it)('does not read the names that it groups', async () => {
     const directories = 300;
     const given = Array.from({ length: directories }, (_, at) =>
       Array.from({ length: 200 }, (__, file) => `${at}/${file}`),

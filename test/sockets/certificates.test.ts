@@ -8,6 +8,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { type TlsFiles, tlsServer } from '../../src/sockets/certificates.ts';
 import { listenAt } from '../../src/sockets/listeners.ts';
+import { longOnly } from '../support/long-only.ts';
 import { memoryLog } from '../support/memory-log.ts';
 import { waitFor } from '../support/wait.ts';
 import { selfSignedCertificate } from './certificate.ts';
@@ -105,7 +106,7 @@ it.each<[string, (files: TlsFiles) => void, string]>([
   expect(await presented()).toBe(NEW.cert);
 });
 
-it('logs a damaged file without a connection', async () => {
+longOnly(it)('logs a damaged file without a connection', async () => {
   const { files, lines } = await start();
   // Written repeatedly, because the first poll may come after the first write.
   await waitFor(() => {

@@ -4,7 +4,7 @@
  *
  *     longOnly(it)('survives a second kill', async () => …);
  */
-const IS_LONG_TIER = process.env['ARCHIPELAGO_TEST_TIER'] === 'long';
+export const IS_LONG_TIER = process.env['ARCHIPELAGO_TEST_TIER'] === 'long';
 
 /** The other tiers do not declare the test or suite at all, because CI fails on a skipped one. */
 export function longOnly<Declare extends (...args: never[]) => unknown>(declare: Declare): Declare {

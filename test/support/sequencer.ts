@@ -1,18 +1,28 @@
-/** Orders the files that share worker processes. The others keep Vitest's order, which starts with the slowest. */
+/** Orders the test files, so that all workers are busy until the end. */
 import { relative } from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** These run first, because the cost of fork(2) grows with the memory of the worker. */
 const STARTS_PROCESSES = /^test\/(e2e|bin|blocker\/file|daemon|gateway\/cli)\//;
 
+/**
+ * Files in a process of their own start in this order, the slowest first. In a fresh clone, Vitest would go by their
+ * size, but a long scenario can be a short file.
+ */
+const SLOWEST_FIRST = [/^test\/e2e\/(manual|upgrades|installation|recovery|rados)\//, /^test\/e2e\//, /^test\/chaos\//];
+
 export class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification) =>
-      STARTS_PROCESSES.test(relative(this.ctx.config.root, moduleId)) ? 0 : 1;
+    const byPatterns = (patterns: readonly RegExp[]) => {
+      const rank = ({ moduleId }: TestSpecification) =>
+        [...patterns, /^/].findIndex((pattern) => pattern.test(relative(this.ctx.config.root, moduleId)));
+      return (a: TestSpecification, b: TestSpecification) => rank(a) - rank(b);
+    };
     // Neighboring files run the same code, which V8 has then already optimized.
     const shared = files
       .filter(({ project }) => !project.config.isolate)
-      .sort((a, b) => rank(a) - rank(b) || (a.moduleId < b.moduleId ? -1 : 1));
-    return [...shared, ...(await super.sort(files.filter(({ project }) => project.config.isolate)))];
+      .sort((a, b) => (a.moduleId < b.moduleId ? -1 : 1));
+    const isolated = await super.sort(files.filter(({ project }) => project.config.isolate));
+    return [...shared.sort(byPatterns([STARTS_PROCESSES])), ...isolated.sort(byPatterns(SLOWEST_FIRST))];
   }
 }

@@ -6,6 +6,7 @@ import { StoredObjects } from '../../../src/backup/objects/stored-objects.ts';
 import { parseScope } from '../../../src/backup/site/scope.ts';
 import type { Target } from '../../../src/backup/target/target.ts';
 import { parseGrants } from '../../../src/objects/index.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { contextOf } from '../support.ts';
 import { keyOf, type Site, twoSites } from './site.ts';
 
@@ -66,7 +67,7 @@ it('lists accounts, buckets, folders, objects and versions', async () => {
   await expect(page('anna')).rejects.toMatchObject({ code: 'invalid-argument' });
 });
 
-it('skips the sections within a folder, and never shows lost records as absent', async () => {
+longOnly(it)('skips the sections within a folder, and never shows lost records as absent', async () => {
   const { site, fresh, target } = await filledSites();
   for (let number = 0; number < 24; number++) await site.put(`anna/box/dir/${number}`);
   const { parts } = await site.backUp({ partWeight: 512 });

@@ -14,6 +14,7 @@ import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { serveDisk } from '../../../src/gateway/nbd/disk-server.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { unixNbdUri } from '../../../src/nbd/uri.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { waitFor } from '../../support/wait.ts';
 import { backUp, contextOf, imageOf, sourceOf, temporaryDirectory } from '../support.ts';
 
@@ -94,7 +95,7 @@ it('fetches a chunk once, until it is the least recently used one of a full cach
   ]);
 });
 
-it('reads ahead only of a sequential reader, and by at most 32 chunks', async () => {
+longOnly(it)('reads ahead only of a sequential reader, and by at most 32 chunks', async () => {
   const { touch } = await open(distinctChunks(70));
   expect([await touch(0), await touch(1), await touch(2)]).toEqual([1, 2, 5]);
   for (let index = 3; index < 24; index++) await touch(index);

@@ -9,6 +9,7 @@ import { listNames, sha256 } from '../../../src/backup/target/format.ts';
 import type { Target } from '../../../src/backup/target/target.ts';
 import { verifyBackups } from '../../../src/backup/verify/verify.ts';
 import { ArchipelagoError, type ErrorCode } from '../../../src/base/index.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { backUp, contextOf, imageOf, restoresAs } from '../support.ts';
 
 const NO_SHARE = { from: 0, to: 0 };
@@ -42,7 +43,7 @@ describe.each(['bucket', 'directory'])('in a %s', (kind) => {
     }
   });
 
-  it('each inherited file of 0.4.0 is read once, and again when its size changes', async () => {
+  longOnly(it)('each inherited file of 0.4.0 is read once, and again when its size changes', async () => {
     const chunks = Array.from({ length: 80 }, () => Buffer.concat([randomBytes(300)], 64 << 10));
     const image = Buffer.concat(chunks);
     const { files, target, context, id, keys, incremental } = await start(image, kind === 'bucket');

@@ -15,6 +15,7 @@ import {
   readOf,
   volumeId,
 } from '../../contract/store-support.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../support.ts';
 import type { Report } from './other-process.ts';
 
@@ -102,7 +103,7 @@ describe('a directory', () => {
     expect(readdirSync(directory).sort()).toEqual(['blocks', 'pages', 'superblock', 'syncs', 'volumes']);
   });
 
-  it('that several processes initialize concurrently becomes one store', async () => {
+  longOnly(it)('that several processes initialize concurrently becomes one store', async () => {
     const processes = [other('cluster', 'open'), other('cluster', 'open'), other('another', 'open')];
     const reports = await Promise.all(processes.map(report));
     const [ours, theirs] = [reports.slice(0, 2), reports.slice(2)].map((list) => list.map(({ error }) => error));

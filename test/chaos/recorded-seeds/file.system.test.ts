@@ -1,12 +1,13 @@
 /** The file scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { FILE } from '../../../chaos/sim/file/scenario.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const SEEDS = 25;
 const MOST_SEEDS = 150;
 
-it(`${SEEDS} seeds or more pass all checkers, and crashes interrupt every kind of operation`, async () => {
+longOnly(it)(`${SEEDS} seeds or more pass all checkers, and crashes interrupt every kind of operation`, async () => {
   const counts = await sumCleanRuns(FILE, seedRange(1, SEEDS));
   // Some operations are short and rare.
   for (let seed = SEEDS + 1; [...counts.values()].includes(0) && seed <= MOST_SEEDS; seed++) {

@@ -1,6 +1,7 @@
 /** The model scenario for volume protection at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { MODEL_PROTECTION } from '../../../chaos/sim/model/protection.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
@@ -20,7 +21,7 @@ const EVENTS = [
   'election during a scheduled run',
 ];
 
-it('fixed seeds agree with the model, and every kind of operation occurs', async () => {
+longOnly(it)('fixed seeds agree with the model, and every kind of operation occurs', async () => {
   const counts = await sumCleanRuns(MODEL_PROTECTION, seedRange(1, 8));
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });

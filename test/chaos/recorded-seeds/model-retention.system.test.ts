@@ -1,6 +1,7 @@
 /** The model scenario for scheduled retention at fixed seeds, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { MODEL_RETENTION } from '../../../chaos/sim/model/backups/scenario.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, sumCleanRuns } from '../seeds.ts';
 
 const RUNS = [
@@ -12,7 +13,7 @@ const RUNS = [
   'that pruned',
 ];
 
-it('fixed seeds agree with the model, and every kind of run occurs', async () => {
+longOnly(it)('fixed seeds agree with the model, and every kind of run occurs', async () => {
   const counts = await sumCleanRuns(MODEL_RETENTION, [2, 3]);
   expect(RUNS.filter((kind) => !counts.has(`backup run ${kind}`))).toEqual([]);
 });

@@ -1,6 +1,7 @@
 /** The model scenario for stalls and faulty calls at fixed seeds: clean runs, and each planted bug. */
 import { expect, it } from 'vitest';
 import { MODEL_STALLS } from '../../../chaos/sim/model/stalls.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
@@ -12,7 +13,7 @@ const EVENTS = [
   'refusal with unavailable',
 ];
 
-it('fixed seeds agree with the model, and every kind of fault occurs', async () => {
+longOnly(it)('fixed seeds agree with the model, and every kind of fault occurs', async () => {
   const counts = await sumCleanRuns(MODEL_STALLS, seedRange(1, 10));
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });

@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { BUGS } from '../../../chaos/sim/model/bugs.ts';
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
 import { runSeed } from '../../../chaos/sim/scenario.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, itRunsClean, runClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
@@ -62,7 +63,7 @@ const EVENTS = [
   ...['account create without --reuse', 'account create for lost users', 'purge account without users'],
 ];
 
-it('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
+longOnly(it)('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
   // Few runs restore without a file, accept a doubtful volume, or lose users.
   const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 82, 88]);
   // Doubtful volumes are rarer still at the latest levels.
@@ -86,7 +87,7 @@ itRunsClean(MODEL, [35], 4);
 
 itCatchesBugsAtRecordedSeeds(MODEL);
 
-it('a failure is reported with the few steps that lead to it', async () => {
+longOnly(it)('a failure is reported with the few steps that lead to it', async () => {
   const { plant, seed } = BUGS.find(({ name }) => name === 'bulk-delete-has-no-receipt')!;
   onTestFinished(plant());
   const { failure } = await runSeed(MODEL, seed, null);

@@ -1,9 +1,10 @@
 /** The multipart scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { MULTIPART } from '../../../chaos/sim/multipart/scenario.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
-it('5 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
+longOnly(it)('5 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
   const counts = await sumCleanRuns(MULTIPART, seedRange(1, 5), ({ totals, counts }) => ({ ...totals, ...counts }));
   // The table scenario covers requests whose receipt expires.
   for (const [name, count] of counts) if (name !== 'expiredRequests') expect(count, name).toBeGreaterThan(0);

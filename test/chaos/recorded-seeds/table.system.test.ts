@@ -1,9 +1,10 @@
 /** The table scenario at fixed seeds: clean runs, and each planted bug at its recorded seed. */
 import { expect, it } from 'vitest';
 import { TABLE } from '../../../chaos/sim/table/scenario.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
 
-it('41 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
+longOnly(it)('41 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
   // Few runs have a request whose receipt expires.
   const counts = await sumCleanRuns(TABLE, [...seedRange(1, 40), 150], ({ totals, counts }) => ({
     ...totals,

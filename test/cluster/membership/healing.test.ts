@@ -10,6 +10,7 @@ import { Membership } from '../../../src/cluster/membership/membership.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { Cluster } from '../../raft/support/cluster.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 /** By node name. */
 type Settings = Record<string, { zone?: string; voter?: boolean }>;
@@ -168,20 +169,23 @@ afterEach(async () => {
   await world.cluster.stop();
 });
 
-it('replaces each voter 60 s after its own death, also if the second death is that of the leader', async () => {
-  world = await World.start('a b c d e f g', {}, 60_000);
-  await world.join('x y');
-  const { leader } = world;
-  const first = leader === 'a' ? 'b' : 'a';
-  await world.kill(first);
-  await world.cluster.pass(40_000);
-  await world.kill(leader);
-  expect(Math.abs(40 + (await world.reach(/x$/)) - 61)).toBeLessThanOrEqual(1);
-  expect(world.voters).toContain(leader);
-  expect(Math.abs((await world.reach(/x y$/)) - 40)).toBeLessThanOrEqual(1);
-  expect(world.cluster.node(world.leader).status().learners).toEqual([first, leader].sort());
-  expect(world.changes).toHaveLength(2);
-});
+longOnly(it)(
+  'replaces each voter 60 s after its own death, also if the second death is that of the leader',
+  async () => {
+    world = await World.start('a b c d e f g', {}, 60_000);
+    await world.join('x y');
+    const { leader } = world;
+    const first = leader === 'a' ? 'b' : 'a';
+    await world.kill(first);
+    await world.cluster.pass(40_000);
+    await world.kill(leader);
+    expect(Math.abs(40 + (await world.reach(/x$/)) - 61)).toBeLessThanOrEqual(1);
+    expect(world.voters).toContain(leader);
+    expect(Math.abs((await world.reach(/x y$/)) - 40)).toBeLessThanOrEqual(1);
+    expect(world.cluster.node(world.leader).status().learners).toEqual([first, leader].sort());
+    expect(world.changes).toHaveLength(2);
+  },
+);
 
 it('keeps the vote of a node that returns in time, or that has no successor', async () => {
   world = await World.start('a b c', { x: { voter: false } });

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { checksum, pipeline, qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type CliResult, shareCluster } from '../support/cluster.ts';
@@ -197,7 +198,7 @@ suite('with --json', () => {
     await qemuIo(uri, 'write -P 1 0 1M', 'read -P 1 0 1M');
   });
 
-  it('up and down', async () => {
+  longOnly(it)('up and down', async () => {
     const again = await cli('up', '--data', cluster().directory, '--detach');
     expect([again.status, again.error?.code, again.stdout]).toEqual([4, 'already-running', '']);
     const before = cluster().nodes;

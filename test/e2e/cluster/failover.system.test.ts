@@ -40,7 +40,7 @@ async function expectNothingLost(cluster: Cluster, writer: Writer): Promise<void
   writer.resume();
 }
 
-daemonTest('a killed owner is replaced, whether or not it led the cluster, and nothing is lost', async () => {
+longOnly(daemonTest)('a killed owner is replaced, whether or not it led the cluster, and nothing is lost', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 1);
   for (const lead of ['n3', 'n1']) {

@@ -6,6 +6,7 @@ import { expect } from 'vitest';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { oneWriteBootSector, sectorOf } from '../../../chaos/process/qemu/guest.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
@@ -124,7 +125,7 @@ requireTools(['aws', 'swift', 'rclone', 'curl', 'qemu-img', 'qemu-io'])('the gui
   });
 });
 
-requireTools(['rclone'])('the guide to sync and sharing', () => {
+longOnly(requireTools(['rclone']))('the guide to sync and sharing', () => {
   daemonTest('brings a folder to another account', async () => {
     const reader = startReader(await startCluster({ nodes: 1 }));
     await follow(reader, 'docs/guides/sync-and-sharing.md');

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { serveObjects } from '../../../chaos/process/file-service.ts';
 import { knownSeries, shapeOf } from '../../support/grafana.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { type Cluster, shareCluster } from '../support/cluster.ts';
@@ -48,7 +49,7 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     expect(sample(text, 'cluster_voters_up')).toBe(3);
   });
 
-  it('include the series on which the Grafana dashboard is tested, with the same labels', async () => {
+  longOnly(it)('include the series on which the Grafana dashboard is tested, with the same labels', async () => {
     await serveObjects(cluster(), 'docs');
     // A healthy cluster has no series of findings.
     const body = { name: 'doubtful', size: 512, labels: { 'archipelago/doubtful': 'test' } };

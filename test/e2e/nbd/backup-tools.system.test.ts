@@ -82,6 +82,8 @@ requireTools(['nbdsh', 'nbdcopy', 'nbdinfo', 'qemu-img', 'qemu-io', 'openssl'])(
     expect(dirty.map(({ start }) => start / MIB)).toEqual([1, 8, 13]);
     await snapshot('disk@2');
     expect(await update('disk@1', 'disk@2', cluster().uri('disk@2', 'n2'))).toBe(changedBytes);
+    const extents = await cluster().json<{ offset: number }[]>('volume', 'diff', 'disk@1', 'disk@2');
+    expect(extents.map(({ offset }) => offset / MIB)).toEqual([1, 8, 13]);
 
     await api().request('revertVolume', { name: 'disk', body: { snapshot: 'disk@1' } });
     expect(await update('disk@2', 'disk', forwarded)).toBe(changedBytes);

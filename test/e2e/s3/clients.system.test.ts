@@ -2,6 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
@@ -43,17 +44,20 @@ requireTools(['aws', 'python3-boto3', 's3cmd', 'rclone', 'restic', 'swift'])('S3
     writeTree(pathOf('tree'), sizes);
   }, 120_000);
 
-  daemonTest('awscli synchronizes a directory there and back, and rclone and Swift find the same', async () => {
-    await writer.run('aws', 's3', 'mb', 's3://first');
-    await writer.run('aws', 's3', 'sync', 'tree', 's3://first');
-    await writer.run('rclone', 'mkdir', 's3:second');
-    await writer.run('aws', 's3', 'cp', '--recursive', 's3://first', 's3://second');
-    await reader.run('aws', 's3', 'sync', 's3://second', 'aws');
-    expectCopy('aws');
-    await reader.run('rclone', 'check', 'tree', 's3:first');
-    await reader.run('swift', 'download', 'first', '--output-dir', 'swift');
-    expectCopy('swift');
-  });
+  longOnly(daemonTest)(
+    'awscli synchronizes a directory there and back, and rclone and Swift find the same',
+    async () => {
+      await writer.run('aws', 's3', 'mb', 's3://first');
+      await writer.run('aws', 's3', 'sync', 'tree', 's3://first');
+      await writer.run('rclone', 'mkdir', 's3:second');
+      await writer.run('aws', 's3', 'cp', '--recursive', 's3://first', 's3://second');
+      await reader.run('aws', 's3', 'sync', 's3://second', 'aws');
+      expectCopy('aws');
+      await reader.run('rclone', 'check', 'tree', 's3:first');
+      await reader.run('swift', 'download', 'first', '--output-dir', 'swift');
+      expectCopy('swift');
+    },
+  );
 
   daemonTest('boto3 uses versions and presigned URLs', async () => {
     const printed = await writer.run('/usr/bin/python3', '-c', BOTO3_SCRIPT);
@@ -78,7 +82,7 @@ requireTools(['aws', 'python3-boto3', 's3cmd', 'rclone', 'restic', 'swift'])('S3
       expect(await reader.run('restic', '-r', repository, 'check', '--read-data')).toContain('no errors were found');
   });
 
-  daemonTest("rclone copies Swift's large objects and a snapshot over S3", async () => {
+  longOnly(daemonTest)("rclone copies Swift's large objects and a snapshot over S3", async () => {
     await writer.run('swift', 'upload', 'large', 'tree/large', '--object-name', 'dynamic', '-S', '4M');
     await writer.run('swift', 'upload', 'large', 'tree/large', '--object-name', 'static', '-S', '4M', '--use-slo');
     const content = readFileSync(pathOf('tree/large'));

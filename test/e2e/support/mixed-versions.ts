@@ -10,7 +10,7 @@ import { type EarlierLevel, earlierVersion } from '../../../chaos/process/releas
 import { supports } from '../../../src/base/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { type Cluster, startCluster } from './cluster.ts';
-import { replaceNodes } from './rolling-upgrade.ts';
+import { type NodeName, replaceNodes } from './rolling-upgrade.ts';
 import { eventually } from './wait.ts';
 import { Writer } from './writer.ts';
 
@@ -47,7 +47,8 @@ async function expectCommands(cluster: Cluster, via: string, owner: string): Pro
   }
 }
 
-export async function expectUpgradeAndRollback(level: EarlierLevel): Promise<void> {
+/** `rolled` limits the nodes that change their version under load. The others do so while the cluster is stopped. */
+export async function expectUpgradeAndRollback(level: EarlierLevel, rolled?: readonly NodeName[]): Promise<void> {
   const previous = join(await earlierVersion(level), 'bin/archipelago.js');
   const cluster = await startCluster({ launcher: previous });
   expect((await cluster.status()).level).toBe(level);
@@ -71,7 +72,7 @@ export async function expectUpgradeAndRollback(level: EarlierLevel): Promise<voi
   const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 23, zeroes: true });
   await writer.progress(50);
 
-  await replaceNodes(cluster, LAUNCHER, writer, async (replaced) => {
+  const expectMixedCluster = async (replaced: string) => {
     await uploadAndRead();
     const withoutLoad = cluster.names.filter((node) => !supports(level, 'diagnostics') && node > replaced);
     await eventually('every node that can report its load does so', async () => {
@@ -86,9 +87,10 @@ export async function expectUpgradeAndRollback(level: EarlierLevel): Promise<voi
       code: 'conflict',
       message: expect.stringContaining(`"n3" (${versionOf(level)})`),
     });
-  });
+  };
+  await replaceNodes(cluster, LAUNCHER, writer, expectMixedCluster, rolled);
   expect(await cluster.json('cluster', 'upgrade')).toMatchObject({ level: level, latestLevel: LATEST_LEVEL });
-  await replaceNodes(cluster, previous, writer, uploadAndRead);
+  await replaceNodes(cluster, previous, writer, uploadAndRead, rolled);
   writer.expectTheEnd();
   await writer.pause();
   expect([writer.errors, writer.disconnects]).toEqual([[], 0]);

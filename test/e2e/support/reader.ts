@@ -40,6 +40,7 @@ export function startReader(cluster: Cluster): Reader {
   const env = {
     PATH: `${bin}:/usr/sbin:/usr/bin:/sbin:/bin`,
     HOME: home,
+    NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
     LC_ALL: 'C.UTF-8',
     ARCHIPELAGO_RUN_DIR: join(home, '.run'),
     ARCHIPELAGO_MAPPED: join(home, '.mapped'),

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { tokenReader } from '../../../src/daemon/http-access.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { memoryLog } from '../../support/memory-log.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';
@@ -102,7 +103,7 @@ it.each([
   expect(lines).toMatchObject([{ level: 'warn', fields: { error: expect.stringContaining(reason) } }]);
 });
 
-it('limits the length of every error, and keeps its start and its end', async () => {
+longOnly(it)('limits the length of every error, and keeps its start and its end', async () => {
   const served = await serve();
   onTestFinished(() => served.stop());
   const long = 'x'.repeat(500_000);

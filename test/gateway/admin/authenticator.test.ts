@@ -1,4 +1,4 @@
-/** Which tokens are accepted, and for how long. `gate.test.ts` has the requests. */
+/** Which tokens are accepted, and for how long. `gate.system.test.ts` has the requests. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { Authenticator } from '../../../src/gateway/admin/authenticator.ts';

@@ -1,6 +1,7 @@
 /** The OpenAPI document that the server sends. */
 import { createConfig, lintFromString } from '@redocly/openapi-core';
 import { beforeAll, expect, it } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { type Answer, ask, serve } from './serve.ts';
 
 let document: Answer['json'];
@@ -17,7 +18,7 @@ async function lint(value: object): Promise<string[]> {
   return problems.map(({ ruleId, message, location }) => `${ruleId} at ${location[0]?.pointer}: ${message}`);
 }
 
-it("has no error and no warning under Redocly's recommended rules", async () => {
+longOnly(it)("has no error and no warning under Redocly's recommended rules", async () => {
   expect(await lint(document)).toEqual([]);
   const { openapi, info } = document;
   expect((await lint({ openapi, info, paths: {} })).join(), 'the rules are active').toContain('no-empty-servers');

@@ -1,11 +1,13 @@
-/** Runs each command as a real process, and checks its request, JSON, text and exit status. */
+/** Runs each command, and checks its request, JSON, text and exit status. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { assessed } from '../../../chaos/fixtures/health-facts.ts';
 import { ArchipelagoError, ERROR_CODES } from '../../../src/base/index.ts';
+import { IS_LONG_TIER, longOnly } from '../../support/long-only.ts';
 import { type Served, serve } from '../admin/serve.ts';
+import { cliInProcess } from './in-process.ts';
 import { cli, type RunOptions } from './run.ts';
 
 const GIB = 1024 ** 3;
@@ -19,6 +21,9 @@ beforeEach(async () => {
   node.admin.calls.length = 0;
 });
 afterEach(() => node.stop());
+
+/** The long tier runs each row of the tables as a real process. */
+const runRow = IS_LONG_TIER ? cli : cliInProcess;
 
 const run = (line: string, options: RunOptions = {}) => cli(line.split(' '), { socket: node.socketPath, ...options });
 
@@ -206,9 +211,12 @@ describe('a command', () => {
     ['node drain n2', 'drainNode', { body: { node: 'n2' } }, { node: 'n2', moved: 2 }, 'Moved 2 volumes off n2.'],
   ])('%s', async (line, method, input, json, text) => {
     const words = line.split(' -- ');
-    const asJson = await cli([...words[0]!.split(' '), '--json', ...(words[1] === undefined ? [] : ['--', words[1]])], {
-      socket: node.socketPath,
-    });
+    const asJson = await runRow(
+      [...words[0]!.split(' '), '--json', ...(words[1] === undefined ? [] : ['--', words[1]])],
+      {
+        socket: node.socketPath,
+      },
+    );
     expect([asJson.stderr, asJson.status]).toEqual(['', 0]);
     expect(asJson.json).toMatchObject(json);
     expect(asJson.stdout.trimEnd().split('\n')).toHaveLength(1);
@@ -216,7 +224,7 @@ describe('a command', () => {
     // Repeating a command that changed a name would fail.
     for (const name of ['v', '-v', 'c', 's', 'e']) node.admin.volumes.delete(name);
     if (!node.admin.volumes.has('d')) await node.admin.request('createVolume', { body: { name: 'd', size: 512 } });
-    const forEyes = await run(line);
+    const forEyes = await runRow(line.split(' '), { socket: node.socketPath });
     expect([forEyes.stderr, forEyes.status]).toEqual(['', 0]);
     expect(forEyes.stdout).toContain(text);
   });
@@ -278,7 +286,7 @@ describe('a command', () => {
     }
   });
 
-  it('round-trips unusual names through the shell and the URL', async () => {
+  longOnly(it)('round-trips unusual names through the shell and the URL', async () => {
     for (const name of ['50% "of" it', 'a?b#c', 'ä€𝄞', '..', '--', '$(reboot)']) {
       const made = await cli(['volume', 'create', '--size', '512', '--json', '--', name], { socket: node.socketPath });
       expect(made.json).toMatchObject({ name });
@@ -347,7 +355,7 @@ describe('exit statuses and errors', () => {
 
   it.each(ERROR_CODES)('%s', async (code) => {
     node.admin.failure = new ArchipelagoError(code, 'what happened', { hint: 'what to do' });
-    const { status, json, stdout } = await run('volume info d --json');
+    const { status, json, stdout } = await runRow(['volume', 'info', 'd', '--json'], { socket: node.socketPath });
     expect(status).toBe(EXPECTED[code] ?? 1);
     expect(stdout).toBe('');
     expect(json).toEqual({ error: { code, message: 'what happened', hint: 'what to do' } });

@@ -68,7 +68,7 @@ export function bytesOf(
   });
 }
 
-function parse(text: string): unknown {
+export function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -8,26 +8,15 @@ import type { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { makeProgram } from '../../../src/gateway/cli/program.ts';
+import { IS_LONG_TIER } from '../../support/long-only.ts';
 import { type Served, serve } from '../admin/serve.ts';
+import { cliInProcess, NO_HANDLERS } from './in-process.ts';
 import { cli, LAUNCHER } from './run.ts';
 
-const refuse = () => Promise.reject(new Error('not here'));
-const program = makeProgram(
-  { clock: systemClock, exitStatus: 0 },
-  {
-    start: refuse,
-    front: refuse,
-    up: refuse,
-    down: refuse,
-    join: refuse,
-    init: refuse,
-    enable: refuse,
-    doctor: refuse,
-    recover: refuse,
-    restore: refuse,
-  },
-  '1.2.3',
-);
+/** The long tier runs each row of the tables as a real process. */
+const runRow = IS_LONG_TIER ? cli : cliInProcess;
+
+const program = makeProgram({ clock: systemClock, exitStatus: 0 }, NO_HANDLERS, '1.2.3');
 
 function commandsOf(command: Command): Command[] {
   return [command, ...command.commands.filter((each) => !each.name().startsWith('_')).flatMap(commandsOf)];
@@ -145,12 +134,14 @@ describe('usage errors', () => {
     ['completion tcsh', "no completion for 'tcsh'", 'bash, zsh, fish'],
   ])('archipelago %s', async (line, message, hint) => {
     const args = line === '' ? [] : line.split(' ');
-    const forEyes = await cli(args);
+    // The executable's own handler checks the options of `up`.
+    const run = args[0] === 'up' ? cli : runRow;
+    const forEyes = await run(args);
     expect([forEyes.status, forEyes.stdout]).toEqual([2, '']);
     expect(forEyes.stderr).toMatch(/^error: /);
     expect(forEyes.stderr).toContain(message);
     expect(forEyes.stderr).toContain(hint);
-    const asJson = await cli([...args, '--json']);
+    const asJson = await run([...args, '--json']);
     expect([asJson.status, asJson.stdout]).toEqual([2, '']);
     expect(asJson.json.error).toMatchObject({ code: 'invalid-argument' });
     // If --size is the last word, --json becomes its argument.
@@ -269,7 +260,7 @@ describe('completion', () => {
       ['bash', 'zsh', 'fish'],
     ],
   ])('of %j', async (words, candidates) => {
-    const { status, stdout } = await cli(['_complete', '--', ...words], { socket: node.socketPath });
+    const { status, stdout } = await runRow(['_complete', '--', ...words], { socket: node.socketPath });
     expect(status).toBe(0);
     expect(stdout.split('\n').filter(Boolean)).toEqual(candidates);
   });

@@ -10,6 +10,7 @@ import {
   SESSION_LIFETIME_MS,
   Sessions,
 } from '../../../src/gateway/dashboard/sessions.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { ask, type Served, serve } from '../admin/serve.ts';
 import { bearer, openImport, withSession } from './requests.ts';
 
@@ -205,7 +206,7 @@ describe('the limits of sessions', () => {
     expect(all.filter(({ principal }) => !principal.isValid())).toEqual([all[1]]);
   });
 
-  it('refuse a sign-in at the total limit, until a token is revoked', () => {
+  longOnly(it)('refuse a sign-in at the total limit, until a token is revoked', () => {
     const { create } = setUp();
     let revoked = -1;
     for (let index = 0; index < MAX_SESSIONS; index++) create({ name: `${index}`, isValid: () => index !== revoked });

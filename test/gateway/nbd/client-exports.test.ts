@@ -1,4 +1,4 @@
-/** What the grants give the TLS client `host`, without a connection. `tls.test.ts` has the protocol. */
+/** What the grants give the TLS client `host`, without a connection. `tls.system.test.ts` has the protocol. */
 import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { ClientExports } from '../../../src/gateway/nbd/client-exports.ts';

@@ -1,10 +1,11 @@
 /** Each single Allow, and the most common Denies, against every route. `all-clients.long.test.ts` has the rest. */
 import { expect, it } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { CLIENTS, runMatrix } from './matrix.ts';
 
 const TIMEOUT_MS = 300_000;
 
-it('gives a member the effect of one Allow, and no other', { timeout: TIMEOUT_MS }, async () => {
+longOnly(it)('gives a member the effect of one Allow, and no other', { timeout: TIMEOUT_MS }, async () => {
   const { violations, unused } = await runMatrix(CLIENTS['a member with one Allow'], true);
   expect(violations).toEqual([]);
   // These work only together with a second permission.

@@ -7,6 +7,7 @@ import { decodeToken, encodeToken } from '../../../src/gateway/s3/buckets/listin
 import { S3Error } from '../../../src/gateway/s3/errors.ts';
 import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
 import { anyCharacter } from '../../support/arbitrary-text.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { type Caller, raw, statusOf, store } from './access.ts';
 import { type S3World, s3World } from './world.ts';
 
@@ -42,7 +43,7 @@ async function listAll(world: S3World, listing: (typeof LISTINGS)[number], query
   }
 }
 
-it('pages through any keys, with any prefix, delimiter and start', async () => {
+longOnly(it)('pages through any keys, with any prefix, delimiter and start', async () => {
   const text = (minLength: number, maxLength: number) =>
     fc.string({ unit: fc.constantFrom(...'aa//+ %<\r\x01\uffee😀'), minLength, maxLength });
   const world = await s3World();

@@ -4,6 +4,7 @@ import { ZERO_HASH } from '../../../src/objects/core/pieces.ts';
 import { POSTED_MS } from '../../../src/objects/index/posted-blocks.ts';
 import { MAX_HASHES, REVOCATION_MS } from '../../../src/objects/index.ts';
 import { settle } from '../../objects/support.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { BLOCK, hashmapOf, hashOf, newPithos } from './pithos.ts';
 
 /** The hash index has blocks of this size. */
@@ -76,7 +77,7 @@ describe('a hashmap', () => {
     expect(JSON.parse(await anna.read('demo/box/a?hashmap'))).toMatchObject({ bytes: 0, hashes: [] });
   });
 
-  it('is refused while the account has two long ones in flight', async () => {
+  longOnly(it)('is refused while the account has two long ones in flight', async () => {
     const { anna, bob, table } = await newPithos();
     const long = { bytes: 4000 * BLOCK, hashes: Array.from({ length: 4000 }, () => ZERO_HASH) };
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -9,6 +9,7 @@ import { parseAllDocuments } from 'yaml';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { LAUNCHER, runToEnd } from '../../../chaos/process/programs.ts';
 import { DRIVER_NAME } from '../../../src/integrations/csi/identity.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const DIRECTORY = join(ROOT, 'kubernetes');
@@ -61,7 +62,7 @@ const resources = globSync('**/*.{yaml,yml,json}', { cwd: DIRECTORY })
 /** Custom resources have no built-in Kubernetes types. */
 const known = resources.filter(({ kind }) => kind !== 'VolumeSnapshotClass');
 
-it('match the Kubernetes API types', async () => {
+longOnly(it)('match the Kubernetes API types', async () => {
   expect(known.length).toBeGreaterThan(10);
   expect(await problemsOf(known)).toBe('');
   const [driver] = known as [Resource];

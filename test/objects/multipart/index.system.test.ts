@@ -8,6 +8,7 @@ import { PieceDraft } from '../../../src/objects/data/piece-draft.ts';
 import { type IndexCaller, objectCalls, objectParts } from '../../../src/objects/index.ts';
 import { multipartTag, piecesOfParts, readParts } from '../../../src/objects/multipart/completion.ts';
 import { partKey, uploadKey } from '../../../src/objects/multipart/records.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { CONTAINER } from '../owner-cluster.ts';
 import { DamagedIndex, entriesOf, tamper } from '../repair/damaged-index.ts';
 
@@ -33,31 +34,35 @@ async function createUpload(index: DamagedIndex, name: string, sizes: readonly n
   return { key, generation };
 }
 
-it('completes 10,000 parts of different sizes into a small record, checkpoints, and finds each part', async () => {
-  const index = await DamagedIndex.create(0);
-  const sizes = Array.from({ length: 10_000 }, (_, place) => (place < 5000 ? BLOCK_BYTES - place : place));
-  const { key, generation } = await createUpload(index, 'a', sizes);
-  const calls = callsOf(index);
-  const parts = await readParts(calls, key, 0, sizes.length);
-  const reader = new ContentReader({ index: calls } as unknown as ContentReaderOptions);
-  const draft = new PieceDraft(calls, { account: key.account, list: 'list', generation });
-  for await (const piece of piecesOfParts(calls, reader, key, parts)) await draft.add(piece);
-  const etag = multipartTag(parts);
-  const completion = { etag, partCount: parts.length, completes: { id: key.id, revision: 0, etag } };
-  const commit = { ...key, ...METADATA, ...(await draft.finish()), upload: 'list', generation, conditions: {} };
-  expect(await calls.commit({ ...commit, ...completion })).toMatchObject({ etag: expect.stringMatching(/-10000$/) });
-  await index.checkpoint();
-  expect(await index.check()).toMatchObject({ problems: [] });
-  const entries = await entriesOf(index);
-  const ofKind = (letter: string) => entries.filter((entry) => entry.key[0] === letter.charCodeAt(0));
-  expect([ofKind('e').length, ofKind('o')[0]!.value.length < 200]).toEqual([0, true]);
-  const record = (await index.restart().stat('a'))!;
-  for (const number of [1, 128, 129, 4999, 5001, 9990, 10_000]) {
-    const start = sizes.slice(0, number - 1).reduce((sum, size) => sum + size, 0);
-    const { value } = await objectParts(calls, record, number).next();
-    expect(value).toEqual({ number, start, size: sizes[number - 1], checksum: CHECKSUM });
-  }
-}, 60_000);
+longOnly(it)(
+  'completes 10,000 parts of different sizes into a small record, checkpoints, and finds each part',
+  async () => {
+    const index = await DamagedIndex.create(0);
+    const sizes = Array.from({ length: 10_000 }, (_, place) => (place < 5000 ? BLOCK_BYTES - place : place));
+    const { key, generation } = await createUpload(index, 'a', sizes);
+    const calls = callsOf(index);
+    const parts = await readParts(calls, key, 0, sizes.length);
+    const reader = new ContentReader({ index: calls } as unknown as ContentReaderOptions);
+    const draft = new PieceDraft(calls, { account: key.account, list: 'list', generation });
+    for await (const piece of piecesOfParts(calls, reader, key, parts)) await draft.add(piece);
+    const etag = multipartTag(parts);
+    const completion = { etag, partCount: parts.length, completes: { id: key.id, revision: 0, etag } };
+    const commit = { ...key, ...METADATA, ...(await draft.finish()), upload: 'list', generation, conditions: {} };
+    expect(await calls.commit({ ...commit, ...completion })).toMatchObject({ etag: expect.stringMatching(/-10000$/) });
+    await index.checkpoint();
+    expect(await index.check()).toMatchObject({ problems: [] });
+    const entries = await entriesOf(index);
+    const ofKind = (letter: string) => entries.filter((entry) => entry.key[0] === letter.charCodeAt(0));
+    expect([ofKind('e').length, ofKind('o')[0]!.value.length < 200]).toEqual([0, true]);
+    const record = (await index.restart().stat('a'))!;
+    for (const number of [1, 128, 129, 4999, 5001, 9990, 10_000]) {
+      const start = sizes.slice(0, number - 1).reduce((sum, size) => sum + size, 0);
+      const { value } = await objectParts(calls, record, number).next();
+      expect(value).toEqual({ number, start, size: sizes[number - 1], checksum: CHECKSUM });
+    }
+  },
+  60_000,
+);
 
 it('repairs the counts after the loss of a part, an upload and a container, and frees the orphaned parts', async () => {
   const index = await DamagedIndex.create(0);

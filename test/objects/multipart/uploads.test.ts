@@ -7,6 +7,7 @@ import { scanContents } from '../../../src/objects/index/content-scan.ts';
 import { ABANDONED_MS } from '../../../src/objects/index/multipart/upload-cleanup.ts';
 import { TOMBSTONE_MS } from '../../../src/objects/index/tombstones.ts';
 import { objectParts, quotaStatus } from '../../../src/objects/index.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { collect, keyOf, MIB, StoreFixture } from '../scrub/store.ts';
 import { beforeCall, content, maintain, md5, outcomeOf, Upload } from './fixture.ts';
 
@@ -40,7 +41,7 @@ describe('the content of a multipart object', () => {
     expect(await store.blocks('s3')).toEqual(await store.blocks('swift'));
   });
 
-  it('is read, hashed, copied and deleted by Swift if it is uneven, and leaves nothing behind', async () => {
+  longOnly(it)('is read, hashed, copied and deleted by Swift if it is uneven, and leaves nothing behind', async () => {
     const upload = await Upload.create(store, 'a', [FIVE, OTHER, content(33 * MIB, 'list')]);
     await upload.put(2, content(33 * MIB, 'replaced'));
     await upload.put(2, OTHER);

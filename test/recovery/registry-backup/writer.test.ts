@@ -181,7 +181,7 @@ it('has each change within a second, and starts a new full backup when it runs o
   expect(Math.max(...parts)).toBe(32);
 });
 
-it('reports its lag, and catches up when the store accepts writes again', async () => {
+longOnly(it)('reports its lag, and catches up when the store accepts writes again', async () => {
   const group = new Group();
   group.lead('n1');
   await group.pass(1000);

@@ -48,7 +48,7 @@ it.each([
   ]);
 });
 
-it('unpacking stops when a compressed image file outgrows the requested size', async () => {
+longOnly(it)('unpacking stops when a compressed image file outgrows the requested size', async () => {
   const file = await upload(
     'disk.qcow2.gz',
     Buffer.concat([gzipSync(Buffer.from('QFI\xfb', 'latin1')), compressed(0, 128)]),

@@ -5,7 +5,7 @@ import type { EventView, StreamMessage } from '../../../src/api/events.ts';
 import type { Command } from '../../../src/registry/index.ts';
 import { logIndexOf } from '../../../src/services/events/history.ts';
 import { creation, epoch, id, life } from '../../registry/harness.ts';
-import { runsInTier } from '../../support/long-only.ts';
+import { longOnly, runsInTier } from '../../support/long-only.ts';
 import { LogCluster } from './log-cluster.ts';
 
 const NODES = ['a', 'b', 'c'];
@@ -68,7 +68,7 @@ async function run(plan: readonly Step[], capacity: number, isLossy: boolean) {
 }
 
 describe('a client that moves between nodes', () => {
-  it('gets each event once and in order, as long as one node has the history', async () => {
+  longOnly(it)('gets each event once and in order, as long as one node has the history', async () => {
     const property = fc.asyncProperty(steps, async (plan) => {
       const { received, visible } = await run(plan, 1000, false);
       expect(sentences(received)).toEqual(created(...visible.map((index) => `v${index}`)));

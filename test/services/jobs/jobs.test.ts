@@ -13,6 +13,7 @@ import { Registry } from '../../../src/registry/index.ts';
 import { jobHandlers, jobMethods } from '../../../src/services/jobs/handlers.ts';
 import { drainCompletely } from '../../../src/services/nodes/drain.ts';
 import { Draining } from '../../../src/services/nodes/draining.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 const settle = () => new Promise(setImmediate);
 const never = () => new Promise<never>(() => undefined);
@@ -82,7 +83,7 @@ describe('the job table', () => {
     expect(kept()).toEqual([running]);
   });
 
-  it('leaves room for the jobs of higher roles', () => {
+  longOnly(it)('leaves room for the jobs of higher roles', () => {
     const { table, add } = newNode();
     for (let count = 0; count < JOB_LIMITS.runningBelowAdmin.reader; count++) add(never);
     expect(() => table.checkCapacity('reader')).toThrow(expect.objectContaining({ code: 'unavailable' }));

@@ -11,6 +11,7 @@ import { encodeCommand } from '../../../src/registry/codec.ts';
 import { DOUBT_LABEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { newAccountCluster } from '../accounts/account-cluster.ts';
 
 type Stats = { id: VolumeId; clients: number; blocks: number }[];
@@ -222,7 +223,7 @@ describe('a family', () => {
     expect(await admin.request('countVolumes', { query: { image } })).toEqual({ total: level === 4 ? 2 : 0 });
   });
 
-  test('with thousands of clones is bounded, and a scan of it sees one state', async () => {
+  longOnly(test)('with thousands of clones is bounded, and a scan of it sees one state', async () => {
     const { harness, snapshot, cloneMany, family, names } = newCluster();
     cloneMany(snapshot(harness.create('base'), 'golden'), 4500);
     const view = await family('vm7');

@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { RamVolume } from './ram-device.ts';
 import { lengthAnd, noise, optionHeader, RawClient, requestHeader, serve, turns, uint32, until } from './support.ts';
 
@@ -298,7 +299,7 @@ describe('in the transmission phase', () => {
     expect((await structured.chunk()).type).toBe(nbd.REPLY_OFFSET_DATA);
   });
 
-  it('a client that requests lists without reading them gets backpressure', async () => {
+  longOnly(it)('a client that requests lists without reading them gets backpressure', async () => {
     const volumes = Object.fromEntries(
       Array.from({ length: 500 }, (_, i) => [`${'v'.repeat(200)}${i}`, new RamVolume(4096)]),
     );

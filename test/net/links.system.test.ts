@@ -2,6 +2,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import type { Completion, Handler, Responder } from '../../src/net/index.ts';
+import { longOnly } from '../support/long-only.ts';
 import { bytes, connectAll, echo, linkBetween, type Member, startMembers, stopAll, until } from './hosts.ts';
 
 const NONE = new Uint8Array(0);
@@ -62,7 +63,7 @@ it('matches replies to thousands of small requests sent in one iteration', async
   expect(link.outstandingRequests).toBe(0);
 });
 
-it('carries 8 MiB payloads both ways at once, with small frames in between', async () => {
+longOnly(it)('carries 8 MiB payloads both ways at once, with small frames in between', async () => {
   const [a, b] = await pair(echo);
   const large = bytes(8 * MIB, 3);
   const calls: Promise<boolean>[] = [];

@@ -13,6 +13,7 @@ import { generateToken } from '../../../src/gateway/admin/token-format.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { adminGate } from '../../../src/services/tokens/gate.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { memoryLog } from '../../support/memory-log.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';
@@ -222,29 +223,32 @@ describe('the audit log', () => {
     expect([...admin.volumes.keys()]).toEqual(['a']);
   });
 
-  it('limits a flood of refusals, counts the rest, and keeps the changes and the refusals of others', async () => {
-    const { url, clock, audit, lines, caller } = await startNode();
-    const [anna, prometheus] = [caller('anna', 'operator'), caller('prometheus', 'reader')];
-    for (let count = 0; count < 70; count++) {
+  longOnly(it)(
+    'limits a flood of refusals, counts the rest, and keeps the changes and the refusals of others',
+    async () => {
+      const { url, clock, audit, lines, caller } = await startNode();
+      const [anna, prometheus] = [caller('anna', 'operator'), caller('prometheus', 'reader')];
+      for (let count = 0; count < 70; count++) {
+        await ask(url, 'GET', '/metrics');
+        await anna.ask('POST', '/v1/volumes', DISK);
+      }
+      await anna.ask('DELETE', '/v1/volumes/disk');
+      await prometheus.ask('GET', '/v1/tokens');
+      await waitFor(() => expect(lines).toHaveLength(2 + 60 + 60 + 1));
+      clock.advance(5000);
+      const sources = [
+        { source: '127.0.0.1', count: 10 },
+        { source: 'anna', count: 9 },
+      ];
+      expect(lines.at(-1)?.fields).toEqual({ suppressed: 19, sources });
+      expect(audit.recent(2)).toMatchObject({
+        suppressed: 19,
+        entries: [{ operation: 'removeVolume' }, { operation: 'createVolume' }, { caller: 'prometheus' }, {}],
+      });
       await ask(url, 'GET', '/metrics');
-      await anna.ask('POST', '/v1/volumes', DISK);
-    }
-    await anna.ask('DELETE', '/v1/volumes/disk');
-    await prometheus.ask('GET', '/v1/tokens');
-    await waitFor(() => expect(lines).toHaveLength(2 + 60 + 60 + 1));
-    clock.advance(5000);
-    const sources = [
-      { source: '127.0.0.1', count: 10 },
-      { source: 'anna', count: 9 },
-    ];
-    expect(lines.at(-1)?.fields).toEqual({ suppressed: 19, sources });
-    expect(audit.recent(2)).toMatchObject({
-      suppressed: 19,
-      entries: [{ operation: 'removeVolume' }, { operation: 'createVolume' }, { caller: 'prometheus' }, {}],
-    });
-    await ask(url, 'GET', '/metrics');
-    await waitFor(() => expect(lines.at(-1)?.fields).toMatchObject({ refusals: 71 }));
-  });
+      await waitFor(() => expect(lines.at(-1)?.fields).toMatchObject({ refusals: 71 }));
+    },
+  );
 
   it('keeps the changes through a flood of sign-ins', async () => {
     const { audit, caller } = await startNode();
@@ -273,7 +277,7 @@ describe('the audit log', () => {
 });
 
 describe('concurrent requests', () => {
-  it('of one token wait beyond 64, and leave a connection for the admin', async () => {
+  longOnly(it)('of one token wait beyond 64, and leave a connection for the admin', async () => {
     const { url, admin, caller } = await startNode();
     const { headers } = caller('greedy', 'reader');
     const blocked = Promise.withResolvers<{ total: number }>();
