@@ -1,4 +1,4 @@
-/** The input of the health assessment. The facts are parts of API views, so a client can gather them from any node. */
+/** The input of the health assessment. The facts are parts of API views. */
 import type { ClusterView, SummaryView } from '../cluster.ts';
 import type { NodeDiagnostics } from '../diagnostics.ts';
 import type { GcView } from '../gc.ts';

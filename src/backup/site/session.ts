@@ -1,4 +1,6 @@
 /** Lists an operation that runs in the CLI as a job of the node, which shows its progress and can cancel it. */
+
+import { olderNode } from '../../api/client/client.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
@@ -21,11 +23,8 @@ export async function asJob<Result extends { ok: boolean }>(
   const session = await client
     .open('beginSiteSession', { body: { kind, target: target.name } })
     .catch((error: unknown) => {
-      // A node of version 0.4.0 lacks the route, but can back up its volumes.
-      if (hasCode(error, 'not-found')) return null;
-      throw error;
+      throw hasCode(error, 'not-found') ? olderNode() : error;
     });
-  if (session === null) return work(context);
   // The result does not depend on the job's record.
   const finish = (error: ErrorBody | null) =>
     Promise.allSettled([client.request('finishSiteSession', { id: session.value.id, body: { error } }, FINISH)]);

@@ -1,4 +1,4 @@
-/** The entry point of the worker thread of `log/thread.ts`. A running node of version 0.4.0 knows this path. */
+/** The entry point of the worker thread of `log/thread.ts`. A running node loads this path after an upgrade. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
 import { executeLogTask } from './log/tasks.ts';

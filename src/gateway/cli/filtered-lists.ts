@@ -1,9 +1,9 @@
-/** Lists with repeated filters, on nodes of any version. */
+/** Lists with repeated filters. */
 import { combineTests } from '../../api/filters.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
 /**
- * A node before 0.5.0 refuses a repeated filter. It then gets one request for each value, and the results are combined
+ * A node refuses a filter with too many values. It then gets one request for each value, and the results are combined
  * here. Without a `limit`, `list` must return all matches.
  */
 export async function listFiltered<Filters extends Record<string, unknown>, Row extends { id: string }>(

@@ -3,7 +3,6 @@
  * reported as a finding.
  */
 
-import { healthOf } from '../../api/client/health.ts';
 import { currentContext, type LocateContext } from '../../api/client/locate.ts';
 import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/health/doctor.ts';
@@ -138,14 +137,27 @@ async function checkCluster(
   const { view, request, diagnostics } = best;
   const members = diagnostics instanceof ArchipelagoError ? undefined : diagnostics.members;
   const local = nodes.flatMap(({ name }) => name ?? []);
-  const health = await healthOf(view, request, clock.wallMs());
+  const { health } = view;
+  const versions = checkInstalledVersion(view, local, version, remedies);
+  if (health === undefined) {
+    const remedy = 'Upgrade it one version at a time, or run the `doctor` of its version.';
+    return [
+      ...versions,
+      unchecked(
+        'node',
+        "Quorum, clocks, file limits, log disks and the cluster's health",
+        'The node is older than version 0.5.0.',
+        remedy,
+      ),
+    ];
+  }
   const isGcReported = health.findings.some(
     ({ code, affected }) => code === 'worker-stalled' && affected.some(({ name }) => name === 'gc'),
   );
   const watchesGc = view.quorum && !isGcReported;
   const gc = watchesGc ? await attempt('gc', 'Garbage collection', () => watchGcCycle(request, clock, remedies)) : [];
   return [
-    ...checkInstalledVersion(view, local, version, remedies),
+    ...versions,
     ...presentHealth({ ...view, health }, await reported, remedies),
     ...checkHostLoss(view.nodes, members, local, remedies),
     ...checkMeasurements(best, remedies).filter(
@@ -164,17 +176,8 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
   ]);
   const upgrade = `Upgrade all nodes, and run ${remedies.command('cluster upgrade --finish')}.`;
   if (diagnostics instanceof ArchipelagoError) {
-    const isOld = diagnostics.code === 'not-found';
-    const reason = isOld ? 'Nodes report these from version 0.4.0 on.' : sentence(diagnostics.message);
-    return [
-      ...limits,
-      unchecked(
-        'node',
-        'Clocks, log disks and the suspension of garbage collection',
-        reason,
-        isOld ? upgrade : 'Run this command again.',
-      ),
-    ];
+    const subject = 'Clocks, log disks and the suspension of garbage collection';
+    return [...limits, unchecked('node', subject, sentence(diagnostics.message), 'Run this command again.')];
   }
   const missing = view.nodes.filter(({ name, up }) => up && measurementOf(name) === undefined).map(({ name }) => name);
   const [reason, remedy] = !supports(view.level, 'diagnostics')

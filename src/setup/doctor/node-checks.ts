@@ -19,7 +19,6 @@ export const AS_NODE_USER = "Run this command as root or as the node's user.";
 export interface Contact {
   readonly request: AdminRequest;
   readonly view: ClusterView;
-  /** An error if the node runs version 0.3.0 or older. */
   readonly diagnostics: DiagnosticsView | ArchipelagoError;
 }
 

@@ -3,8 +3,6 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
-import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';
 import { temporaryDirectory } from '../support/clients.ts';
@@ -108,18 +106,5 @@ requireTools(['chromium'])('the dashboard', () => {
     await expectUnknown(/^Health unknown/);
     await page.reload();
     await expectUnknown(/^Health unknown/);
-  });
-
-  daemonTest('assesses a node of version 0.4.0 with the same rules', async () => {
-    const cluster = await startCluster({ nodes: 1, launcher: join(await earlierVersion(4), 'bin/archipelago.js') });
-    cluster.launcher = LAUNCHER;
-    const page = await openDashboard(browser(), cluster);
-    await expectHealth(page, /^Healthy/);
-    await findingOf(page, 'check-unsupported').waitFor();
-    await failBackups(cluster);
-    await findingOf(page, 'schedule-failing').waitFor();
-    expect(await page.getByRole('button', { name: /^Mute/ }).count()).toBe(0);
-    await visit(page, '#/events');
-    expect(await messagesOf(page)).toContain('Schedule nightly was created');
   });
 });

@@ -107,8 +107,7 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     );
     expect(await problems(cluster)).toEqual([
       ...cluster.names.map(isOld),
-      lowLimit,
-      finding('unchecked', 'node', 'Clocks, log disks'),
+      finding('unchecked', 'node', "the cluster's health"),
     ]);
 
     await restart(cluster, 'n2');

@@ -129,22 +129,14 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
       startCluster({ ...SINGLE, nodes, launcher: `${await earlierVersion(4)}/bin/archipelago.js` });
     testFaults([UPGRADE_WITHOUT_PROBES], () => start(3));
 
-    it('are assessed by the CLI, where a missing check is only a note', async () => {
+    it('are refused by `health`, and unchecked by `doctor`', async () => {
       const cluster = await start(1);
       cluster.launcher = LAUNCHER;
-      const health = async () => summarize(JSON.parse((await cluster.cli(['health'])).stdout));
-      const note = { 'check-unsupported': 'note' };
-      await expect.poll(health, PATIENCE).toEqual({ status: 'ok', findings: note });
-      const service = await serveObjects(cluster, 'box');
-      await objectFaults(() => service)[0]!.cause(cluster);
-      await expect
-        .poll(health, PATIENCE)
-        .toEqual({ status: 'critical', findings: { 'data-damaged': 'critical', ...note } });
       expect(await problems(cluster)).toEqual([
-        finding('error', 'data', '1 damaged item'),
         finding('warning', 'versions', 'Node n1 runs version 0.4.0'),
+        finding('unchecked', 'node', "the cluster's health"),
       ]);
-      const { error } = await cluster.cli(['health', 'mute', 'data-damaged', '--for', '1h']);
+      const { error } = await cluster.cli(['health']);
       expect(error).toMatchObject({ code: 'conflict', message: expect.stringContaining('older version') });
     });
   });

@@ -39,7 +39,10 @@ daemonTest(
       });
       // Here the CLI is newer than the daemon.
       if (replaced === 'n1') {
-        await cluster.jsonVia('n1', 'volume', 'export', 'first', join(cluster.directory, 'first.raw'));
+        const exported = await cluster.cli(['volume', 'export', 'first', join(cluster.directory, 'first.raw')], {
+          via: 'n1',
+        });
+        expect(exported.error?.code).toBe('not-found');
         expect((await cluster.cli(['gc', 'unprotect'], { via: 'n1' })).error?.hint).toContain('volume unprotect NAME');
       }
       cluster.launcher = released;

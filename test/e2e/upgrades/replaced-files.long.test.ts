@@ -79,12 +79,10 @@ async function expectDocumentLimit({ storageUrls, token }: FileService): Promise
 }
 
 requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () => {
-  const forEachRelease = it.each([4, PREVIOUS_LEVEL] as const);
-
-  forEachRelease('of level %i keeps serving, and asks for a restart to run jobs', async (level) => {
-    const version = versionOf(level);
+  it('of the previous version keeps serving, and asks for a restart to run jobs', async () => {
+    const version = versionOf(PREVIOUS_LEVEL);
     await mockS3Endpoint();
-    const { cluster, home } = await startInstalled(await earlierVersion(level));
+    const { cluster, home } = await startInstalled(await earlierVersion(PREVIOUS_LEVEL));
     const target = temporaryDirectory();
     await cluster.json('volume', 'label', 'disk', 'backup=yes');
     const schedule = ['--label', 'backup=yes', '--cron', '@yearly', '--keep', '1', '--to', target];
@@ -96,8 +94,7 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
     await expectRoundTrip(service, 'old-processes');
     expect(await cluster.admin('n1').call('GET', '/v1/openapi.json')).toMatchObject({ info: { version } });
 
-    const place = level === 4 ? 'node n1' : `host ${hostname()}`;
-    const restart = `${place} runs version ${version}, but version ${VERSION} is installed; restart the node`;
+    const restart = `host ${hostname()} runs version ${version}, but version ${VERSION} is installed; restart the node`;
     const jobs = ['scrub run', 'volume hash monday', 'volume du', 'schedule run nightly'];
     for (const command of jobs) await expectFailure(cluster, command, restart);
     // Within a node, only the backup process loads the S3 client.
@@ -127,8 +124,8 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
     await qemuIo(cluster.uri('disk', 'n1'), 'read -P 0x11 0 1M', 'read -P 0x22 1M 1M');
   });
 
-  forEachRelease('of level %i asks for a restart to adopt', async (level) => {
-    const { cluster, home } = await startInstalled(await earlierVersion(level));
+  it('of the previous version asks for a restart to adopt', async () => {
+    const { cluster, home } = await startInstalled(await earlierVersion(PREVIOUS_LEVEL));
     await cluster.down();
     await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
     await cluster.up();

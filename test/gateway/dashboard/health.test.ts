@@ -78,9 +78,9 @@ describe('the health sentence', () => {
   });
 
   it('is never healthy on old or incomplete data', () => {
-    for (const input of [{ connection: 'cut' }, { isStale: true }, { isLagging: true }] as const)
+    for (const input of [{ connection: 'cut' }, { isStale: true }, { isLagging: true }, { assessment: null }] as const)
       expect(sentenceOf('VVV', input)).toMatch(/^Health unknown/);
-    for (const input of [{ connection: 'connecting' }, { cluster: null }, { assessment: null }] as const)
+    for (const input of [{ connection: 'connecting' }, { cluster: null }] as const)
       expect(sentenceOf('VVV', input)).toMatch(/^Checking/);
     expect(
       sentenceOf('VVV', { isLagging: true, ...assessed('critical', { ...WARNING, severity: 'critical' }) }),

@@ -30,8 +30,6 @@ export function checkGaps(facts: HealthFacts): RuleResults {
 function missingChecks(facts: HealthFacts, gap: Gap) {
   const { cluster, leader } = facts;
   const leaderNode = cluster.nodes.find(({ name }) => name === cluster.leader);
-  // An older node that responds passes on no probes, not even those of newer nodes.
-  const isOldView = cluster.objectIndex === undefined;
   const outcomes = {
     volumes: facts.summary,
     scrub: facts.scrub,
@@ -40,13 +38,9 @@ function missingChecks(facts: HealthFacts, gap: Gap) {
     'leader workers': typeof leader === 'string' ? leader : (leader.workers ?? gapOf(leaderNode)),
     'recent changes': (!cluster.quorum || facts.isLagging) && 'failed',
     'free space': spaceOf(cluster) ?? 'failed',
-    // The state `unknown` means that its owner has no probes, which is reported for that node.
-    'object index': isOldView && 'unsupported',
   };
   const checks = Object.entries(outcomes).flatMap(([name, outcome]) => (outcome === gap ? { name } : []));
-  const nodes = cluster.nodes.filter(
-    (node) => node.up && node.probes === undefined && (isOldView ? 'unsupported' : gapOf(node)) === gap,
-  );
+  const nodes = cluster.nodes.filter((node) => node.up && node.probes === undefined && gapOf(node) === gap);
   const parts = [
     ...(checks.length === 0 ? [] : [listOf(checks)]),
     ...(nodes.length === 0 ? [] : [`the processes, links, I/O and certificates of ${namesOf('node', nodes)}`]),

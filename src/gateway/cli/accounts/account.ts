@@ -270,12 +270,7 @@ type AccountRow = (UserView | { account: string; user: null }) & Partial<Omit<Ac
 
 async function accountRows(api: AdminRequest): Promise<AccountRow[]> {
   const users = await api('listUsers');
-  const accounts = await api('listAccounts').catch((error: unknown) => {
-    // Older nodes do not have this route.
-    if (ArchipelagoError.from(error, 'listing accounts').code === 'not-found') return null;
-    throw error;
-  });
-  if (accounts === null) return users;
+  const accounts = await api('listAccounts');
   const usersByAccount = Map.groupBy(users, ({ account }) => account);
   return accounts.flatMap(({ users: _, ...usage }) =>
     (usersByAccount.get(usage.account) ?? [{ account: usage.account, user: null }]).map((user) => ({

@@ -1,8 +1,9 @@
 /** `archipelago status`, `cluster status` and `node ls`. */
 import { type Command, Option } from 'commander';
-import type { NodeView } from '../../../api/admin.ts';
+import type { ClusterView, NodeView } from '../../../api/admin.ts';
+import { olderNode } from '../../../api/client/client.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
-import { table } from '../../../terminal/output.ts';
+import { printDiagnostic, table } from '../../../terminal/output.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { clusterReport } from '../views.ts';
 import { briefClusterReport, MAX_LISTED_NODES } from './large-cluster.ts';
@@ -11,14 +12,15 @@ import type { AssessedCluster } from './report.ts';
 /** A paused node accepts connections, but never responds. */
 const RESPONSE_TIMEOUT_MS = 20_000;
 
-export async function fetchAssessedCluster({ client, clock }: CommandContext<object>): Promise<AssessedCluster> {
+async function fetchCluster({ client }: CommandContext<object>): Promise<ClusterView> {
   const node = await client();
-  const request = lazyRequest(() => node, { timeoutMs: RESPONSE_TIMEOUT_MS });
-  const view = await request('clusterStatus');
-  if (view.health !== undefined) return { ...view, health: view.health };
-  // Only older nodes need the rules, so the CLI starts without them.
-  const { healthOf } = await import('../../../api/client/health.ts');
-  return { ...view, health: await healthOf(view, request, clock.wallMs()) };
+  return lazyRequest(() => node, { timeoutMs: RESPONSE_TIMEOUT_MS })('clusterStatus');
+}
+
+export async function fetchAssessedCluster(call: CommandContext<object>): Promise<AssessedCluster> {
+  const view = await fetchCluster(call);
+  if (view.health === undefined) throw olderNode();
+  return { ...view, health: view.health };
 }
 
 /** `parent` is the program or its `cluster` group. */
@@ -34,8 +36,12 @@ export function addStatusCommand(parent: Command, session: CliSession): void {
     options: [new Option('--all', 'list every node of a large cluster')],
     examples: [name, `${name} --all`, `${name} --node n2 --json`],
     async run(call) {
-      const view = await fetchAssessedCluster(call);
-      return { json: view, text: call.options.all ? clusterReport(view) : briefClusterReport(view) };
+      const view = await fetchCluster(call);
+      const { health, nodes, quorum, leader } = view;
+      const report = call.options.all ? clusterReport : briefClusterReport;
+      if (health !== undefined) return { json: view, text: report({ ...view, health }) };
+      printDiagnostic('warning: the health is unknown, because the node is older than 0.5.0; upgrade it', 'warn');
+      return { json: view, text: nodeTable(nodes, quorum ? leader : null) };
     },
   });
 }

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../../api/client/client.ts';
+import { olderNode } from '../../../api/client/client.ts';
 import { removePermanently } from '../../../api/client/permanent-removal.ts';
 import {
   damageOfCopy,
@@ -71,19 +72,13 @@ function describeDamage(name: string, before: DamageCheck, after: DamageCheck): 
   return problem && `the image of '${name}' was taken of damaged data: ${problem}; see \`archipelago scrub status\``;
 }
 
-/**
- * Creates a snapshot that lives as long as the connection. Version 0.1.0 lacks this route, so it gets an ordinary
- * snapshot.
- */
+/** Creates a snapshot that lives as long as the connection. */
 async function openSnapshot(volume: string, client: AdminClient): Promise<AdminStream<VolumeView>> {
-  const name = snapshotName(volume);
-  try {
-    return await client.open('beginExport', { body: { volume, name } });
-  } catch (error) {
-    if (ArchipelagoError.from(error, 'the snapshot').code !== 'not-found') throw error;
-    const snapshot = await client.request('snapshotVolume', { name: volume, body: { name } });
-    return withoutSession(snapshot);
-  }
+  const session = await client.open('beginExport', { body: { volume, name: snapshotName(volume) } });
+  if (session.jobId !== null) return session;
+  // A node without jobs would refuse the removal of the snapshot, after the whole transfer.
+  session.close();
+  throw olderNode();
 }
 
 /**
@@ -91,17 +86,14 @@ async function openSnapshot(volume: string, client: AdminClient): Promise<AdminS
  * stops it: a front keeps its NBD connection across a restart of the node.
  */
 async function openJob(snapshot: VolumeView, client: AdminClient): Promise<AdminStream<VolumeView>> {
-  // Older nodes refuse the request. Any other cause also fails the next one.
+  // The export can do without the job, and its next request reports an outage.
   const session = await client.open('beginExport', { body: { volume: snapshot.name } }).catch(() => null);
-  if (session === null) return withoutSession(snapshot);
+  if (session === null)
+    return { value: snapshot, jobId: null, lost: new AbortController().signal, close: () => undefined };
   const cancelled = new AbortController();
   const { lost } = session;
   onAbort(lost, () => lost.reason.code === 'cancelled' && cancelled.abort(lost.reason));
   return { ...session, value: snapshot, lost: cancelled.signal };
-}
-
-function withoutSession(value: VolumeView): AdminStream<VolumeView> {
-  return { value, jobId: null, lost: new AbortController().signal, close: () => undefined };
 }
 
 /** Returns `reason`, with the note on a partial image that the failure of the copy has. */

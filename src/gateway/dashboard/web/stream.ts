@@ -1,8 +1,8 @@
 /** The tab's one event stream, and the live state that it feeds. A hidden tab has no stream. */
 import { batch, effect, signal } from '@preact/signals';
 import type { EventSourceMessage } from 'eventsource-parser';
+import { api } from './api.ts';
 import { nowMs, setTimer } from './clock.ts';
-import { listEvents } from './event-history.ts';
 import { follow } from './follow.ts';
 import { addSample, MAX_EVENTS, mergeEvents, type Sample } from './history.ts';
 import { errorOf, relative } from './http.ts';
@@ -153,7 +153,9 @@ function loadEventHistory(): void {
   historyRequest.abort();
   historyRequest = new AbortController();
   const { signal } = historyRequest;
-  Promise.all([true, false].map((skipRoutine) => listEvents({ limit: 100, skipRoutine }, signal))).then(
+  Promise.all(
+    [true, false].map((skipRoutine) => api('listEvents', { query: { limit: 100, skipRoutine } }, signal)),
+  ).then(
     (pages) => {
       if (signal.aborted) return;
       hasHistory = true;

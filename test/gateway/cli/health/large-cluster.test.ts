@@ -17,7 +17,7 @@ it('lists the voters, some failed learners and the zones', () => {
     WARNING [zone-majority] Zone rack1 holds the majority: it has 4 of 7 votes. The cluster stops if that zone fails.
       Remedy: Run nodes that may vote in at least three zones, and set \`zone\` in each node.toml. The
               votes then spread automatically.
-    NOTE [check-unsupported] Older versions do not report these: object index; the processes, links, I/O and certificates of nodes host1, host2, host3, host4, host5 and 195 more.
+    NOTE [check-unsupported] Older versions do not report these: the processes, links, I/O and certificates of nodes host1, host2, host3, host4, host5 and 195 more.
       Remedy: Upgrade all nodes, and run \`archipelago cluster upgrade --finish\`.
 
     leader:  host1, term 1

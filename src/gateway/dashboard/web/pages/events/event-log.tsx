@@ -1,7 +1,7 @@
 /** The changes in the cluster: the node's history, continued by the stream. */
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
-import { listEvents } from '../../event-history.ts';
+import { api } from '../../api.ts';
 import { plainText } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { query, setQuery } from '../../router.ts';
@@ -143,9 +143,13 @@ function useLiveEvents(skipRoutine: boolean): readonly EventView[] {
 
 async function loadHistory(wanted: number, skipRoutine: boolean, signal?: AbortSignal) {
   const limit = Math.min(wanted, REQUEST_EVENTS);
-  const history = await listEvents({ limit, skipRoutine }, signal);
+  const history = await api('listEvents', { query: { limit, skipRoutine } }, signal);
   while (history.more && history.events.length < wanted) {
-    const { events, more } = await listEvents({ limit, skipRoutine, before: history.events.at(-1)!.id }, signal);
+    const { events, more } = await api(
+      'listEvents',
+      { query: { limit, skipRoutine, before: history.events.at(-1)!.id } },
+      signal,
+    );
     history.events.push(...events);
     history.more = more;
   }
