@@ -17,7 +17,7 @@ import { checkClockSkew, checkFileLimits, checkLogDisk, checkVoterFileLimit } fr
 import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
-import { checkStore, isStoreOutage } from './store-checks.ts';
+import { checkStore } from './store-checks.ts';
 import { checkUnits } from './unit-checks.ts';
 import { checkInstalledVersion } from './version-check.ts';
 
@@ -89,24 +89,23 @@ async function checkNodes(
   const stores = Map.groupBy(configs, ({ clusterId, store }) => JSON.stringify([clusterId, store]));
   const ports = configs.map((config) => ({ name: config.name, findings: checkNbdPort(config, clock.wallMs()) }));
   const isFault = ({ severity }: Finding) => severity === 'error' || severity === 'warning';
-  const storeChecks = Promise.all(
-    Array.from(stores.values(), async (users) => ({
-      names: users.map(({ name }) => name),
-      findings: await attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length)),
-    })),
-  );
-  const reported = storeChecks.then((checks) => ({
+  const storeOutages: string[] = [];
+  const storeChecks = Array.from(stores.values(), (users) => {
+    const onOutage = () => void storeOutages.push(...users.map(({ name }) => name));
+    return attempt('store', 'The store', () => checkStore(users.at(-1)!, clock, users.length, onOutage));
+  });
+  const reported = Promise.all(storeChecks).then(() => ({
     down: nodes.flatMap(({ name, contact }) =>
       contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
     ),
     nbdCertificates: ports.filter(({ findings }) => findings.some(isFault)).map(({ name }) => name),
-    storeOutages: checks.flatMap(({ names, findings }) => (findings.some(isStoreOutage) ? names : [])),
+    storeOutages,
   }));
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
     ...ports.map(({ findings }) => findings),
     checkCluster(nodes, reported, remedies, environment),
-    storeChecks.then((checks) => checks.flatMap(({ findings }) => findings)),
+    ...storeChecks,
   ]);
   return groups.flat();
 }

@@ -15,7 +15,6 @@ import { error, sentence, unchecked } from './findings.ts';
 const START_TIMEOUT_MS = 30_000;
 const CHECK_TIMEOUT_MS = 15_000;
 const STALL_CONSEQUENCE = 'Client I/O waits, and the remaining checks of the store could not run.';
-export const UNUSABLE_CONSEQUENCE = 'The node cannot use its store.';
 
 export interface ProbeRequest {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'store' | 'clusterId'>;
@@ -29,6 +28,8 @@ const PROBE_PARENT = {
   /** Names the next step, in case it never completes. */
   waitingFor: jobMethod<string>(),
   found: jobMethod<readonly Finding[]>(),
+  /** Reports that the node cannot use the store. */
+  unusable: jobMethod<Finding>(),
 };
 
 export const STORE_PROBE_JOB: JobKind<ProbeRequest, void, typeof PROBE_PARENT> = {
@@ -36,12 +37,13 @@ export const STORE_PROBE_JOB: JobKind<ProbeRequest, void, typeof PROBE_PARENT> =
   parent: PROBE_PARENT,
 };
 
-/** Returns true if a finding of `checkStore` means that the store hangs or cannot be used. */
-export function isStoreOutage({ reason }: Finding): boolean {
-  return reason === STALL_CONSEQUENCE || reason === UNUSABLE_CONSEQUENCE;
-}
-
-export async function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1): Promise<Finding[]> {
+/** Calls `onOutage` if a finding means that the store hangs or cannot be used. */
+export async function checkStore(
+  config: NodeConfig,
+  clock: Clock,
+  nodeCount = 1,
+  onOutage?: () => void,
+): Promise<Finding[]> {
   if (config.store.kind === 'memory') return [];
   const { uid, gid } = statSync(config.identityFile, { throwIfNoEntry: false }) ?? statSync(config.dataDirectory);
   const [check, remedy] =
@@ -50,11 +52,19 @@ export async function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1
       : (['store', 'Check its disk or mount.'] as const);
   const request = { config, owner: { uid, gid }, nodeCount };
   const findings: Finding[] = [];
+  const unusable = (finding: Finding) => {
+    findings.push(finding);
+    onOutage?.();
+  };
   const steps: string[] = [];
   const stall = new ArchipelagoError('timeout', 'the process for these checks did not start in time');
   try {
     await runJob(STORE_PROBE_JOB, request, {
-      handlers: { waitingFor: (step) => void steps.push(step), found: (found) => void findings.push(...found) },
+      handlers: {
+        waitingFor: (step) => void steps.push(step),
+        found: (found) => void findings.push(...found),
+        unusable,
+      },
       clock,
       startMs: START_TIMEOUT_MS,
       stallMs: CHECK_TIMEOUT_MS,
@@ -65,7 +75,7 @@ export async function checkStore(config: NodeConfig, clock: Clock, nodeCount = 1
   } catch (cause) {
     if (cause === stall && steps.length > 0) {
       const problem = `No response from ${steps.at(-1)} within ${CHECK_TIMEOUT_MS / 1000} s.`;
-      findings.push(error(check, problem, STALL_CONSEQUENCE, remedy));
+      unusable(error(check, problem, STALL_CONSEQUENCE, remedy));
     } else {
       const reason = sentence(ArchipelagoError.from(cause, 'checking the store').message);
       const retry = `Run this command again, and read the log of node ${config.name}.`;

@@ -23,19 +23,22 @@ import {
 } from './ceph-checks.ts';
 import { error, note, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
-import { type ProbeRequest, STORE_PROBE_JOB, UNUSABLE_CONSEQUENCE } from './store-checks.ts';
+import { type ProbeRequest, STORE_PROBE_JOB } from './store-checks.ts';
 
 type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
 
 interface Probe extends ProbeRequest {
   readonly waitingFor: (step: string) => void;
   readonly report: (...findings: Finding[]) => void;
+  readonly reportUnusable: (finding: string, remedy: string) => void;
 }
 
 export const serveStoreProbe = jobServer(STORE_PROBE_JOB, async (request, { notify }) => {
   const { store, clusterId } = request.config;
   const report = (...findings: Finding[]) => notify('found', findings);
-  const probe: Probe = { ...request, report, waitingFor: (step) => notify('waitingFor', step) };
+  const reportUnusable = (finding: string, remedy: string) =>
+    notify('unusable', error('store', finding, 'The node cannot use its store.', remedy));
+  const probe: Probe = { ...request, report, reportUnusable, waitingFor: (step) => notify('waitingFor', step) };
   try {
     // A process that has changed its user cannot open this file.
     const isShared = store.kind === 'file' && store.sharedDirectory;
@@ -75,29 +78,20 @@ function hasAccess(path: string, mode: number, uid: number): boolean {
 async function probeDirectory(
   { directory, sharedDirectory }: FileStore,
   mountStatistics: FileHandle | null,
-  { config: { clusterId }, owner: { uid }, nodeCount, waitingFor, report }: Probe,
+  { config: { clusterId }, owner: { uid }, nodeCount, waitingFor, report, reportUnusable }: Probe,
 ): Promise<void> {
   waitingFor(`the store in ${directory}`);
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
     const remedy =
       `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: ` +
       `\`namei -l ${quoted(directory)}\`.`;
-    return report(
-      error(
-        'store',
-        `The node's user (${uid}) cannot write to the store in ${directory}.`,
-        UNUSABLE_CONSEQUENCE,
-        remedy,
-      ),
-    );
+    return reportUnusable(`The node's user (${uid}) cannot write to the store in ${directory}.`, remedy);
   }
   try {
     await checkFileStore(directory, clusterId);
   } catch (thrown) {
     const cause = thrown as ArchipelagoError;
-    return report(
-      error('store', sentence(cause.message), UNUSABLE_CONSEQUENCE, remedyOf(cause, 'Check its disk or mount.')),
-    );
+    return reportUnusable(sentence(cause.message), remedyOf(cause, 'Check its disk or mount.'));
   }
   const nfs = await nfsMountOf(directory);
   if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));
