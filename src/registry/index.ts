@@ -90,7 +90,7 @@ export {
   refuseDoubtful,
   shrinkDoubtOf,
 } from './volumes/doubt.ts';
-export { type GroupPoint } from './volumes/group-snapshots.ts';
+export type { GroupPoint } from './volumes/group-snapshots.ts';
 export type { IdLookup } from './volumes/indexes.ts';
 export type { IoLimits } from './volumes/io-limits.ts';
 export { labelsFit } from './volumes/labels.ts';
