@@ -191,7 +191,7 @@ daemonTest('reads only what a new clone has changed, and stores a snapshot once 
   const store = async () =>
     backUpSnapshots({ ids, schedule: null, reusable: (await listHeaders(old.context)).headers }, old.context);
   const { parts } = await store();
-  expect(await store()).toEqual({ parts, failures: [], readBytes: 0, transferredBytes: 0 });
+  expect(await store()).toEqual({ parts, failures: [], warnings: [], readBytes: 0, transferredBytes: 0 });
   writeFileSync(globSync(join(old.path, 'chunks/*/*'))[0]!, '');
   expect((await store()).readBytes).toBe(MIB);
   expect((await verifyBackups([], old.context)).ok).toBe(true);
