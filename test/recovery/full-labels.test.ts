@@ -74,7 +74,8 @@ it.each([5, 6])('a volume and its snapshot are backed up and restored at level %
   await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
   for (const name of names) await api('labelVolume', { name, body: labels });
   if (level === 6) await api('labelVolume', { name: 'disk', body: { [MOUNTED_LABEL]: 'x' } });
-  const { id } = await quietCommand(run, (context) => createBackup({ volume: 'monday', chunkSize }, context));
+  const { id, warnings } = await quietCommand(run, (context) => createBackup({ volume: 'monday', chunkSize }, context));
+  expect(String(warnings).includes('not kept as the base')).toBe(level < 6);
   expect(isBackupBase(record('monday'))).toBe(level === 6);
   expect(await quietCommand(run, (context) => createSiteBackup({ chunkSize }, context))).toMatchObject({ ok: true });
   for (const name of names) await api('removeVolume', { name, query: { permanent: true } });

@@ -20,7 +20,6 @@ import {
   backupSnapshotName,
   GROUP_LABEL,
   isBackupSnapshot,
-  labelsFit,
   refuseDoubtful,
   type VolumeRecord,
 } from '../../registry/index.ts';
@@ -110,9 +109,6 @@ class BackupSessions {
     // An encrypted target may have replaced a plain one at this location, or the reverse.
     const replaced = counterpartOf(baseLabel);
     const labels = { [baseLabel]: id, [replaced]: null, [BACKUP_SESSION_LABEL]: null };
-    // The backup is complete without the label, which only lets the next one be incremental.
-    const current = cluster.registry.byId(snapshot.id) ?? snapshot;
-    if (!labelsFit(cluster.registry.level, current.labels, labels)) return { id };
     await cluster.propose({ type: 'label', id: snapshot.id, labels });
     await cluster.barrier();
     if (session.isPart) return { id };
