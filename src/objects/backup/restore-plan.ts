@@ -1,5 +1,6 @@
 /** Follows the rows of a backup: restores accounts and buckets, and finds the versions that the cluster lacks. */
 import type { ObjectKey } from '../core/keys.ts';
+import { isManifest } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { missingAccess, REVOKED_ACCESS } from './access.ts';
@@ -88,6 +89,8 @@ export class RestorePlanner {
     }
     if (rows.length === 0) this.endBucket();
     await this.place(begun.filter(({ bucket }) => !bucket.isNew));
+    for (const each of begun.filter((planned) => isWanted(planned) && isManifest(planned.row.settings)))
+      each.placement = (await each.bucket.findSegmentConflict(each.row)) ?? each.placement;
     if (this.context.dryRun) return { ...plan, pieces: [] };
     for (const { owner, row } of plan.pieces) if (owner.presentPieces) await this.offer(owner.presentPieces, row);
     return { ...plan, pieces: plan.pieces.filter(({ owner }) => isWanted(owner)) };

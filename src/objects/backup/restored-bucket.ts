@@ -4,7 +4,7 @@ import { revisionOf } from '../buckets/records.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { usesLock } from '../core/locks.ts';
-import { isManifest } from '../core/manifests.ts';
+import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { type ContainerRecord, type Headers, MAX_NAME_BYTES } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
@@ -117,7 +117,6 @@ export class RestoredBucket {
       settings = { ...rest, ...mergeAttributes(attributes, { retention: null, hasLegalHold: null }) };
       this.note('it has no object lock, so retentions and legal holds were not restored');
     }
-    if (isManifest(settings)) this.noteSegments(settings);
     const undelete = this.context.undelete && row.isLatest && !settings.isMarker && !isRenamed(scope);
     return { name, settings, isLatest: row.isLatest, undelete };
   }
@@ -140,6 +139,17 @@ export class RestoredBucket {
     return problem === null ? placement : { state: 'conflict', problem };
   }
 
+  /** Clients delete a large object with its segments, so the copy of a folder must not have those of a live one. */
+  async findSegmentConflict({ account, container, name, settings }: VersionRow): Promise<Placement | null> {
+    const { index, dryRun, hasIndex } = this.context;
+    if (!this.scope.folder || !isRenamed(this.scope) || (dryRun && !hasIndex)) return null;
+    const { object } = await index('look', { account, container, name });
+    const [live, restored] = [object, settings].map((each) => each?.slo?.etag ?? each?.headers[MANIFEST_HEADER]);
+    if (live !== restored) return null;
+    const cause = `the large object '${name}' still has the same segments, and deleting a copy would delete them`;
+    return { state: 'conflict', problem: `${cause}; use that object` };
+  }
+
   /** Counts or reports the final outcome of a version. */
   settle({ name, settings, isLatest }: NamedVersion, placement: Placement): void {
     const { totals, report } = this.context;
@@ -149,6 +159,7 @@ export class RestoredBucket {
       report('conflicts', { ...this.key, name }, placement.problem);
       return;
     }
+    if (isManifest(settings)) this.noteSegments(settings);
     const counts = placement.state === 'absent' ? totals.restored : totals.present;
     counts[placement.isLatest && !settings.isMarker ? 'objects' : 'versions']++;
     counts.bytes += settings.size;
@@ -180,7 +191,7 @@ export class RestoredBucket {
   }
 
   /** A manifest is never rewritten, so it reads the segments that its names have in this cluster. */
-  private noteSegments({ headers }: VersionRow['settings']): void {
+  private noteSegments({ headers }: NamedVersion['settings']): void {
     const { scope, key, row } = this;
     if (scope.level === 'bucket')
       this.note('its large objects still name their original segments; restore the buckets of those too');
@@ -189,7 +200,7 @@ export class RestoredBucket {
         'its restored large objects share their segments with the originals; ' +
           'delete either only with `swift delete --leave-segments`, or the other loses its data',
       );
-    if (headers['x-object-manifest'] !== undefined && scope.level !== 'account')
+    if (headers[MANIFEST_HEADER] !== undefined && scope.level !== 'account')
       this.note('its dynamic large objects also include any segments that were added after the backup');
   }
 
