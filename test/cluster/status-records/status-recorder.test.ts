@@ -237,3 +237,14 @@ describe('a node', () => {
     });
   });
 });
+
+it('records a start on its disk before the store has it, so that a crash does not look like a rollback', async () => {
+  const localStarts: (number | undefined)[] = [];
+  const write = store.writeStatusRecord.bind(store);
+  store.writeStatusRecord = async (...parameters) => {
+    localStarts.push((await startFile(join(root, 'n1')).read())?.starts);
+    return write(...parameters);
+  };
+  await start('n1');
+  expect(localStarts[0]).toBe(1);
+});

@@ -2,10 +2,11 @@
  * The index owner's part in garbage collection: it closes generations, purges tombstones, drops snapshots and writes
  * checkpoints.
  */
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import type { DiskMap, UploadCommit } from '../../../src/objects/calls.ts';
+import { LifecycleWalk } from '../../../src/objects/index/lifecycle/walk.ts';
 import { readSnapshot } from '../../../src/volume/index.ts';
 import { CONTAINER, CREATED_AT, MAINTENANCE_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';
@@ -366,4 +367,16 @@ describe('an immediate purge', () => {
     await b.owner.handle('giveUpGraves', {});
     expect(cluster.keptSnapshots()).toEqual([]);
   });
+});
+
+it('a release waits for the lifecycle walk, whose changes may not be durable yet', async () => {
+  const walk = Promise.withResolvers<void>();
+  const run = vi.spyOn(LifecycleWalk.prototype, 'run').mockReturnValue(walk.promise);
+  onTestFinished(() => run.mockRestore());
+  await cluster.run(MAINTENANCE_MS);
+  const released = a.owner.release();
+  expect([await stateOf(released), cluster.record.clean]).toEqual(['pending', false]);
+  walk.resolve();
+  await released;
+  expect(cluster.record.clean).toBe(true);
 });
