@@ -127,7 +127,7 @@ export const FATES = {
   removedNode: ['keep', 'ignore', 'omit', same('name', 'peerId', 'controlAddresses')],
   counters: ['reset', 'ignore', 'omit', {
     ...same('nextVolumeId', 'nextGeneration'),
-    // A recovery raises it only to the level of its own command.
+    // A recovery raises it only to the level that its own commands and marks need.
     level: ['keep', 'ignore', 'omit'],
   }],
 
