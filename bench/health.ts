@@ -7,8 +7,9 @@
 
 import { clusterOf, HEALTHY } from '../chaos/fixtures/health-facts.ts';
 import { findProblems } from '../src/api/health/assessment.ts';
+import { DOUBT_LABEL } from '../src/base/index.ts';
 import { decodeResult, encodeCommand } from '../src/registry/codec.ts';
-import { type Command, type CommandValues, DOUBT_LABEL, LATEST_LEVEL, Registry } from '../src/registry/index.ts';
+import { type Command, type CommandValues, LATEST_LEVEL, Registry } from '../src/registry/index.ts';
 import { assessWithMutes, muteOf } from '../src/services/health/mutes.ts';
 import { registryFacts } from '../src/services/health/registry-facts.ts';
 import type { BenchResult } from './main.ts';

@@ -1,9 +1,9 @@
 /** Adds records to the Raft state of a stopped single node, which is much faster than taking real snapshots. */
-import { silentLog, type VolumeId } from '../../src/base/index.ts';
+import { ACCOUNT_LABEL, silentLog, type VolumeId } from '../../src/base/index.ts';
 import type { NodeConfig } from '../../src/daemon/config.ts';
 import { LevelStorage, Survivor } from '../../src/raft/index.ts';
 import { encodeEntry, keyOf } from '../../src/registry/entries.ts';
-import { ACCOUNT_LABEL, Registry, type StoredEntry, type VolumeRecord } from '../../src/registry/index.ts';
+import { Registry, type StoredEntry, type VolumeRecord } from '../../src/registry/index.ts';
 
 const HOUR_MS = 3_600_000;
 

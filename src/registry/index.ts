@@ -1,14 +1,3 @@
-export {
-  ACCOUNT_LABEL,
-  BACKUP_BASE_LABEL,
-  BACKUP_PART_LABEL,
-  BACKUP_SESSION_LABEL,
-  backupSnapshotName,
-  DOUBT_LABEL,
-  EXPORT_LABEL,
-  GROUP_LABEL,
-  RECOVERED_LABEL,
-} from '../base/index.ts';
 export type { Token } from './accounts/tokens.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';

@@ -2,7 +2,8 @@
 import { expect, it } from 'vitest';
 import { recoverNode } from '../../chaos/sim/model/cluster/recovery.ts';
 import { raiseLevel, wait } from '../../chaos/sim/model/operations/maintenance.ts';
-import { backupSnapshotName, doubtOf, EXPORT_LABEL } from '../../src/registry/index.ts';
+import { backupSnapshotName, EXPORT_LABEL } from '../../src/base/index.ts';
+import { doubtOf } from '../../src/registry/index.ts';
 import { removeIfUnused } from '../../src/services/backups/sweeper.ts';
 import { NOON } from '../registry/harness.ts';
 import { DATA, GEOMETRY, setUp } from './lost-node.ts';

@@ -1,9 +1,9 @@
 /** A registry with more records than one slice, one merge or one page holds. */
 import { beforeAll, expect, it } from 'vitest';
-import type { VolumeId } from '../../src/base/index.ts';
+import { ACCOUNT_LABEL, type VolumeId } from '../../src/base/index.ts';
 import type { Identity } from '../../src/objects/index.ts';
 import { encodeEntry, keyOf } from '../../src/registry/entries.ts';
-import { ACCOUNT_LABEL, Registry, type StoredEntry } from '../../src/registry/index.ts';
+import { Registry, type StoredEntry } from '../../src/registry/index.ts';
 import { snapshotPage, snapshotTotals } from '../../src/services/accounts/snapshots.ts';
 import { SnapshotObjects, type SnapshotObjectsOptions } from '../../src/services/disk-objects/snapshot-objects.ts';
 import { candidatesOf } from '../../src/services/volumes/filters.ts';

@@ -4,8 +4,7 @@ import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { ListObjectVersionsRequest } from '@aws-sdk/client-s3';
 import { run } from '../../../chaos/process/programs.ts';
-import { FIRST_VOLUME, forEachBounded } from '../../../src/base/index.ts';
-import { GROUP_LABEL } from '../../../src/registry/index.ts';
+import { FIRST_VOLUME, forEachBounded, GROUP_LABEL } from '../../../src/base/index.ts';
 import { BULK_PREFIX, bodyOf, SHARED_OBJECT } from './populate.ts';
 import type { Site, Tenant, TenantClients } from './site.ts';
 

@@ -1,13 +1,7 @@
 /** Compares the cluster with the model. */
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError } from '../../../src/base/index.ts';
-import {
-  DOUBT_LABEL,
-  EXPORT_LABEL,
-  isBackupSnapshot,
-  type Registry,
-  type VolumeRecord,
-} from '../../../src/registry/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, EXPORT_LABEL } from '../../../src/base/index.ts';
+import { isBackupSnapshot, type Registry, type VolumeRecord } from '../../../src/registry/index.ts';
 import { type Device, IO_READ } from '../../../src/volume/index.ts';
 import { submit } from '../ownership/io.ts';
 import { CELL_BYTES, type Cells, offsetOf, valueIn, ZEROS } from './cells.ts';

@@ -1,6 +1,6 @@
 /** Runs the checks and repairs of the object index at one node, one at a time. */
-import { SerialQueue } from '../../base/index.ts';
-import { DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { DOUBT_LABEL, SerialQueue } from '../../base/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
 import type { IndexContext, IndexOwner } from '../index/index-owner.ts';
 import { checkIndex } from './check.ts';
 import type { IndexReport } from './findings.ts';

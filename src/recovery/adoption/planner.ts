@@ -5,11 +5,10 @@
  * incomplete, and no client has opened it since the recovery. Any other damaged volume stays, and is marked as
  * doubtful.
  */
-import { ArchipelagoError, MIN_BLOCK_BYTES, USERS_LOST_LABEL, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, MIN_BLOCK_BYTES, USERS_LOST_LABEL, type VolumeId } from '../../base/index.ts';
 import type { MapReport } from '../../cluster/recovery-messages.ts';
 import type { SnapshotReferences } from '../../objects/index.ts';
 import {
-  DOUBT_LABEL,
   doubtLabel,
   doubtOf,
   hadLog,

@@ -2,14 +2,8 @@
  * The part of `gc adopt` that withdraws records from automatic removal. A record that is temporary in the recovered
  * state may have been renamed, protected or handed to its user since.
  */
-import { labelRemovals, plural, supports, temporaryKindOf } from '../../base/index.ts';
-import {
-  incarnationOf,
-  isBackupSnapshot,
-  labelsFit,
-  RECOVERED_LABEL,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import { labelRemovals, plural, RECOVERED_LABEL, supports, temporaryKindOf } from '../../base/index.ts';
+import { incarnationOf, isBackupSnapshot, labelsFit, type VolumeRecord } from '../../registry/index.ts';
 import type { AdoptionDraft } from './draft.ts';
 
 /** `removed` are the records whose removal a registry backup proves. */

@@ -1,13 +1,7 @@
 /** For everything that `table.ts` merges in an adoption: the commands that apply a newer value, and their report. */
 import type { AdoptionView } from '../../api/admin.ts';
-import { assert, type Feature, supports } from '../../base/index.ts';
-import {
-  type Command,
-  type CommandValues,
-  DOUBT_LABEL,
-  type Registry,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import { assert, DOUBT_LABEL, type Feature, supports } from '../../base/index.ts';
+import type { Command, CommandValues, Registry, VolumeRecord } from '../../registry/index.ts';
 import { type States, takesNewer } from './merge.ts';
 import type { AdoptionPath } from './table.ts';
 

@@ -1,7 +1,7 @@
 /** The handlers that list an account's buckets and objects. A page costs the same in a bucket of any size. */
 import type { ObjectEntryView } from '../../api/buckets.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, withTimeout } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   containersIn,
@@ -12,7 +12,6 @@ import {
   objectsIn,
   type Subdirectory,
 } from '../../objects/index.ts';
-import { ACCOUNT_LABEL } from '../../registry/index.ts';
 import { publicFlags } from './public-buckets.ts';
 
 /** Allows for a failover of the object index. */

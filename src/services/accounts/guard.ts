@@ -5,9 +5,9 @@
  */
 import type { AdminHandlers, RequestContext } from '../../api/handlers.ts';
 import { requireRole } from '../../api/roles.ts';
-import { labelPolicy } from '../../base/index.ts';
+import { ACCOUNT_LABEL, labelPolicy } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCOUNT_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
 
 type Guarded = Pick<AdminHandlers, 'createVolume' | 'cloneSnapshot' | 'labelVolume' | 'revertVolume'>;
 

@@ -5,11 +5,11 @@
 
 import type { AccountView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, type Clock, supports, withTimeout } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, type Clock, supports, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation } from '../../cluster/revocations.ts';
 import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
-import { ACCOUNT_LABEL, type Registry } from '../../registry/index.ts';
+import type { Registry } from '../../registry/index.ts';
 import { bucketHandlers } from './buckets.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { PurgeView } from '../../api/admin.ts';
-import { ArchipelagoError, pause, plural, retryUntil, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, pause, plural, retryUntil, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type AccountRecord,
@@ -21,7 +21,7 @@ import {
   TEMPORARY_URL_KEY,
 } from '../../objects/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
-import { ACCOUNT_LABEL, type IdLookup } from '../../registry/index.ts';
+import type { IdLookup } from '../../registry/index.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';
 

@@ -1,8 +1,9 @@
 /** The snapshots that the object gateway shows to an account, or with a null account to an operator. */
 
+import { ACCOUNT_LABEL } from '../../base/index.ts';
 import { SNAPSHOTS_PER_PAGE, type SnapshotRow, type SnapshotTotals } from '../../cluster/objects-methods.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
-import { ACCOUNT_LABEL, isBackupSnapshot, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { isBackupSnapshot, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { candidatesOf } from '../volumes/filters.ts';
 
 export function isSnapshotOf({ name, kind, labels, importer }: VolumeRecord, account: string | null): boolean {

@@ -1,13 +1,8 @@
 /** Finds the snapshots against which a backup can be incremental. Labels name their manifests. */
 import { BACKUP_ID } from '../../api/backups/views.ts';
+import { BACKUP_BASE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
-import {
-  BACKUP_BASE_LABEL,
-  BACKUP_PART_LABEL,
-  doubtOf,
-  type Registry,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import { doubtOf, type Registry, type VolumeRecord } from '../../registry/index.ts';
 
 const MAX_BASES = 4;
 

@@ -1,6 +1,7 @@
 /** Converts registry records to what backups record of them. */
 import type { VolumeDescription, VolumeSettings } from '../../api/volumes/descriptions.ts';
-import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL } from '../../base/index.ts';
+import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import { isInternal, isListed } from '../volumes/filters.ts';
 
 export function settingsOf(registry: Registry, record: VolumeRecord): VolumeSettings {

@@ -3,9 +3,8 @@ import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
 import type { Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
-import { settleAll } from '../../base/index.ts';
+import { backupSnapshotName, settleAll } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { backupSnapshotName } from '../../registry/index.ts';
 import { findSources, GROUP_RETRY, takeGroup } from '../volumes/group-snapshots.ts';
 import { holdSnapshot, releaseSnapshot } from './snapshots.ts';
 

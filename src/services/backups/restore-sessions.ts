@@ -2,12 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import {
-  ACCOUNT_LABEL,
   commandBatches,
   countSkippedIds,
   refuseDoubtful,

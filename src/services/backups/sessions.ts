@@ -8,21 +8,21 @@ import type { SnapshotIdentity } from '../../api/backups/sessions.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
 import { counterpartOf } from '../../backup/create/bases.ts';
-import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
-import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { NodeConfig } from '../../daemon/config.ts';
-import { unixNbdUri } from '../../nbd/uri.ts';
 import {
   ACCOUNT_LABEL,
+  ArchipelagoError,
   BACKUP_BASE_LABEL,
   BACKUP_PART_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   GROUP_LABEL,
-  isBackupSnapshot,
-  refuseDoubtful,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+  requireFeature,
+  supports,
+} from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
+import { unixNbdUri } from '../../nbd/uri.ts';
+import { isBackupSnapshot, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { takeSnapshot } from '../volumes/handlers.ts';
 import { type Base, findBases, findRelatives, siblingsOf } from './bases.ts';

@@ -1,7 +1,7 @@
 /** The lifetime of the snapshots that backups take. */
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, BACKUP_SESSION_LABEL, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCOUNT_LABEL, BACKUP_SESSION_LABEL, countSkippedIds, type VolumeRecord } from '../../registry/index.ts';
+import { countSkippedIds, type VolumeRecord } from '../../registry/index.ts';
 import { retryCleanup } from '../volumes/cleanup.ts';
 import { disconnectClients } from '../volumes/clients.ts';
 import { removeIfUnused } from './sweeper.ts';

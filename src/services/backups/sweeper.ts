@@ -1,11 +1,10 @@
 /** Removes, on the leader, the backup snapshots whose volume or session no longer exists. */
 
-import { SerialQueue, type VolumeId } from '../../base/index.ts';
+import { BACKUP_SESSION_LABEL, SerialQueue, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import {
-  BACKUP_SESSION_LABEL,
   incarnationOf,
   isBackupBase,
   isBackupSnapshot,

@@ -1,11 +1,6 @@
 /** The event of a finished backup, which the registry records as a label of its snapshot. */
-import {
-  BACKUP_BASE_LABEL,
-  BACKUP_PART_LABEL,
-  isBackupSnapshot,
-  type Registry,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import { BACKUP_BASE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
+import { isBackupSnapshot, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import type { Description } from './description.ts';
 
 export function isBackupLabel(snapshot: VolumeRecord, key: string): boolean {

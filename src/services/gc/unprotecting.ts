@@ -1,9 +1,16 @@
 /** Ends the protection that `gc adopt` gave to the snapshots of backups. */
 import type { Output } from '../../api/admin.ts';
 import { UNPROTECT_EACH_HINT } from '../../api/gc.ts';
-import { ArchipelagoError, FEATURES, forEachBounded, levelTooLow, supports } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  FEATURES,
+  forEachBounded,
+  levelTooLow,
+  RECOVERED_LABEL,
+  supports,
+} from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { isBackupSnapshot, RECOVERED_LABEL, type VolumeRecord } from '../../registry/index.ts';
+import { isBackupSnapshot, type VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale } from '../volumes/changing.ts';
 
 const PARALLEL = 8;

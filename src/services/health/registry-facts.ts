@@ -2,8 +2,8 @@
 
 import type { HealthFacts } from '../../api/health/facts.ts';
 import { MAX_AFFECTED } from '../../api/health/health.ts';
-import type { VolumeId } from '../../base/index.ts';
-import { DOUBT_LABEL, doubtOf, type Registry } from '../../registry/index.ts';
+import { DOUBT_LABEL, type VolumeId } from '../../base/index.ts';
+import { doubtOf, type Registry } from '../../registry/index.ts';
 import { scheduleViews } from '../schedules/views.ts';
 import { scrubResults } from '../scrub/handlers.ts';
 import { isListed } from '../volumes/filters.ts';

@@ -1,7 +1,7 @@
 /** The volumes that a schedule covers, and their groups. */
 import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
-import { ArchipelagoError, temporaryKindOf } from '../../base/index.ts';
-import { ACCOUNT_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, temporaryKindOf } from '../../base/index.ts';
+import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 
 type Selection = Pick<Schedule, 'labels' | 'all'>;

@@ -2,16 +2,17 @@
 
 import { MAX_SITE_BATCH, type SiteState } from '../../api/backups/site-state.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, collect, requireFeature, type VolumeId, withTimeout } from '../../base/index.ts';
-import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type IndexCaller, s3KeysOf, storedAccounts } from '../../objects/index.ts';
 import {
   ACCOUNT_LABEL,
-  type Registry,
-  type Schedule,
-  scheduleDefinition,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+  ArchipelagoError,
+  collect,
+  requireFeature,
+  type VolumeId,
+  withTimeout,
+} from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { type IndexCaller, s3KeysOf, storedAccounts } from '../../objects/index.ts';
+import { type Registry, type Schedule, scheduleDefinition, type VolumeRecord } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { belongsToSite, describeVolume } from '../backups/descriptions.ts';

@@ -1,11 +1,11 @@
 /** The handlers that measure space. */
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
-import { ACCOUNT_LABEL, logOf, type VolumeRecord } from '../../registry/index.ts';
+import { logOf, type VolumeRecord } from '../../registry/index.ts';
 import { queryFilter } from '../volumes/filters.ts';
 import { type ScanResult, scanInChild } from './space-scan-child.ts';
 import { type ScanRequest, SpaceScans } from './space-scans.ts';

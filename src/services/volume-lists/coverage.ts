@@ -1,7 +1,8 @@
 /** The schedules, snapshots and backups of volumes, from the registry alone: no backup target is read. */
 import type { CoverageGap, CoverageView } from '../../api/admin.ts';
 import { BACKUP_ID } from '../../api/backups/views.ts';
-import { BACKUP_BASE_LABEL, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
+import { BACKUP_BASE_LABEL } from '../../base/index.ts';
+import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { overdueMs } from '../schedules/cron.ts';
 import { covers } from '../schedules/selection.ts';
 import { isInternal, isListed } from '../volumes/filters.ts';

@@ -1,8 +1,8 @@
 /** `volume accept`: serves a doubtful volume, or one whose log has lost data, in its current state. */
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { NODE_METHODS } from '../../cluster/protocol.ts';
-import { DOUBT_LABEL, doubtOf, type VolumeRecord } from '../../registry/index.ts';
+import { doubtOf, type VolumeRecord } from '../../registry/index.ts';
 
 export async function acceptVolume(
   cluster: ClusterAccess,

@@ -6,14 +6,14 @@ import { posix } from 'node:path';
 import type { CloneView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, SECTOR_BYTES, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, SECTOR_BYTES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { formatByName } from '../../images/formats.ts';
 import type { DiskQuery, IndexCaller, ObjectKey } from '../../objects/index.ts';
 import { isExposed } from '../../objects/index.ts';
-import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { damageWarnings } from './damage-warnings.ts';
 import { createIfMissing } from './if-missing.ts';
 

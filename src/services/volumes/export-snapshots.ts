@@ -6,9 +6,9 @@
 import type { VolumeView } from '../../api/admin.ts';
 import type { Input, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, supports, temporaryKindOf } from '../../base/index.ts';
+import { ArchipelagoError, EXPORT_LABEL, supports, temporaryKindOf } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { EXPORT_LABEL, incarnationOf, type VolumeRecord } from '../../registry/index.ts';
+import { incarnationOf, type VolumeRecord } from '../../registry/index.ts';
 import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
 import { disconnectClients } from './clients.ts';
 import { labelVolume, takeSnapshot } from './handlers.ts';

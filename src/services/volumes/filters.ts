@@ -2,15 +2,8 @@
 import type { VolumeState } from '../../api/admin.ts';
 import { combineTests, type FilterValues, valuesOf } from '../../api/filters.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, temporaryKindOf, type VolumeId, volumeIdIn } from '../../base/index.ts';
-import {
-  ACCOUNT_LABEL,
-  doubtOf,
-  type IdLookup,
-  isHidden,
-  type Registry,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, temporaryKindOf, type VolumeId, volumeIdIn } from '../../base/index.ts';
+import { doubtOf, type IdLookup, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
 
 type Predicate = (record: VolumeRecord) => boolean;
 type Query = Omit<Input<'countVolumes'>['query'], 'without'>;

@@ -1,14 +1,8 @@
 /** The handler for group snapshots. The node that receives the request is the coordinator. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, refuseProblem, requireFeature, volumeNameProblem } from '../../base/index.ts';
+import { ArchipelagoError, GROUP_LABEL, refuseProblem, requireFeature, volumeNameProblem } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import {
-  GROUP_LABEL,
-  type Registry,
-  refuseDoubtful,
-  type ScheduleRun,
-  type VolumeRecord,
-} from '../../registry/index.ts';
+import { type Registry, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
 import { refuseBackupName } from './keeping.ts';
 import { volumeView } from './views.ts';

@@ -3,7 +3,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -11,7 +11,7 @@ import { runTask } from '../../daemon/tasks.ts';
 import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
 import { pinnedExportName } from '../../gateway/nbd/export-names.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
-import { ACCOUNT_LABEL, type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
 import { acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { disconnectClients, listClients } from './clients.ts';

@@ -4,9 +4,9 @@
  */
 
 import type { VolumeView } from '../../api/admin.ts';
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import { viewVolume } from './lists.ts';
 import { giveName } from './reserved-names.ts';
 import { volumeView } from './views.ts';

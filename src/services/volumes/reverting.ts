@@ -2,10 +2,10 @@
  * Rolls a volume back to a snapshot. The registry reverts only a volume without an owner, so the owner releases it
  * first. The volume must have no clients, because their caches would no longer match it.
  */
-import { ArchipelagoError, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, supports, type VolumeId } from '../../base/index.ts';
 import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import { sealToDiscard } from '../../cluster/sealing.ts';
-import { DOUBT_LABEL, doubtOf, refuseDoubtful, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import { doubtOf, refuseDoubtful, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
 import { changeVolume } from './changing.ts';
 import { refuseInUse } from './in-use.ts';
 import type { VolumeChange } from './volume-change.ts';

@@ -1,6 +1,6 @@
 /** Group snapshots and I/O limits in the dashboard. */
 import { expect } from 'vitest';
-import { GROUP_LABEL } from '../../../src/registry/index.ts';
+import { GROUP_LABEL } from '../../../src/base/index.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
 import { shareCluster } from '../support/cluster.ts';

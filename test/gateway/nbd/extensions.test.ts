@@ -1,7 +1,7 @@
 /** The protocol side of dirty bitmaps, CACHE and FAST_ZERO. */
 import { expect, it } from 'vitest';
+import { DOUBT_LABEL } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
-import { DOUBT_LABEL } from '../../../src/registry/index.ts';
 import { bitmap, blockStatus, contextRequest, createRecords, infoRequest, namesOf, SIZE } from './records.ts';
 import { noise, RawClient, requestHeader, serve } from './support.ts';
 

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
-import { backupSnapshotName, LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { backupSnapshotName } from '../../../src/base/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { takeSnapshot } from '../../../src/services/volumes/handlers.ts';
 
 async function leader() {

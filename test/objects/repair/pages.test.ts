@@ -2,8 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { startJob } from '../../../src/api/jobs/job.ts';
-import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
-import { DOUBT_LABEL } from '../../../src/registry/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, type Generation } from '../../../src/base/index.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { CONTAINER, MAINTENANCE_MS } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';

@@ -1,10 +1,9 @@
 /** Removed accounts, purges, usage and keys, through the admin handlers and the object gateway. */
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { USERS_LOST_LABEL } from '../../../src/base/index.ts';
+import { ACCOUNT_LABEL, USERS_LOST_LABEL } from '../../../src/base/index.ts';
 import { REVOCATION_MS } from '../../../src/objects/auth/authentication.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
-import { ACCOUNT_LABEL } from '../../../src/registry/index.ts';
 import type { Request, RequestHeaders } from '../../gateway/swift/client.ts';
 import { settle } from '../../objects/support.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';

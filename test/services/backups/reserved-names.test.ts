@@ -1,7 +1,7 @@
 /** No command gives an operator's snapshot a name under which the sweeper would remove it. */
 import { expect, it } from 'vitest';
 import { wait } from '../../../chaos/sim/model/operations/maintenance.ts';
-import { BACKUP_BASE_LABEL, backupSnapshotName } from '../../../src/registry/index.ts';
+import { BACKUP_BASE_LABEL, backupSnapshotName } from '../../../src/base/index.ts';
 import { DATA, GEOMETRY, setUp } from '../../recovery/lost-node.ts';
 
 const name = backupSnapshotName('disk', 'a'.repeat(16));

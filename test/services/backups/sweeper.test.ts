@@ -4,8 +4,7 @@ import { Host } from '../../../chaos/sim/host.ts';
 import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { Time } from '../../../chaos/sim/model/cluster/time.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
-import type { VolumeId } from '../../../src/base/index.ts';
-import { BACKUP_BASE_LABEL, BACKUP_SESSION_LABEL, backupSnapshotName } from '../../../src/registry/index.ts';
+import { BACKUP_BASE_LABEL, BACKUP_SESSION_LABEL, backupSnapshotName, type VolumeId } from '../../../src/base/index.ts';
 import { BackupSweeper, removeIfUnused } from '../../../src/services/backups/sweeper.ts';
 import { id, life, ownedDisk } from '../../registry/harness.ts';
 

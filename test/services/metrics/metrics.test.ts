@@ -3,9 +3,9 @@
  * `test/e2e/monitoring/metrics.system.test.ts` scrapes real nodes.
  */
 import { expect, it } from 'vitest';
-import { ArchipelagoError, pause } from '../../../src/base/index.ts';
+import { ArchipelagoError, BACKUP_BASE_LABEL, pause } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
-import { BACKUP_BASE_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { ControlCounts } from '../../../src/services/metrics/counts.ts';
 import { type MetricSources, NodeMetrics } from '../../../src/services/metrics/metrics.ts';
 import { RegistryHarness } from '../../registry/harness.ts';

@@ -1,8 +1,8 @@
 /** The responses of the control process to its object gateway. */
 import { expect, it } from 'vitest';
-import { silentLog } from '../../../src/base/index.ts';
+import { ACCOUNT_LABEL, silentLog } from '../../../src/base/index.ts';
 import type { NodeConfig } from '../../../src/daemon/config.ts';
-import { ACCOUNT_LABEL, doubtLabel } from '../../../src/registry/index.ts';
+import { doubtLabel } from '../../../src/registry/index.ts';
 import { ObjectChild } from '../../../src/services/object-gateway/child.ts';
 import { MIB } from '../../registry/harness.ts';
 import { newAccountCluster } from '../accounts/account-cluster.ts';

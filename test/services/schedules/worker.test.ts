@@ -3,8 +3,8 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
-import { ArchipelagoError, FEATURES } from '../../../src/base/index.ts';
-import { DOUBT_LABEL, GROUP_LABEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, FEATURES, GROUP_LABEL } from '../../../src/base/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 
 const labels = { tier: 'gold' };
 const SCHEDULE = { name: 's', labels, cron: '* * * * *', keep: 2 };

@@ -3,17 +3,17 @@ import { expect, test } from 'vitest';
 import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { LoadView, VolumeRow } from '../../../src/api/admin.ts';
 import type { Input } from '../../../src/api/handlers.ts';
-import type { Clock, ErrorCode } from '../../../src/base/index.ts';
-import { visitInSlices } from '../../../src/cluster/slices.ts';
-import { systemClock } from '../../../src/daemon/clock.ts';
 import {
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
+  type Clock,
+  type ErrorCode,
   EXPORT_LABEL,
-  latestStartOf,
-  type VolumeRecord,
-} from '../../../src/registry/index.ts';
+} from '../../../src/base/index.ts';
+import { visitInSlices } from '../../../src/cluster/slices.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { latestStartOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { volumeListHandlers } from '../../../src/services/volume-lists/handlers.ts';
 import type { VolumeStats } from '../../../src/volume/index.ts';

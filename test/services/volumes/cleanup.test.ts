@@ -1,9 +1,9 @@
 /** No lost response and no long outage leaves the temporary record of an import or an export behind. */
 import { beforeEach, expect, it, vi } from 'vitest';
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, EXPORT_LABEL } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
 import { decodeCommand } from '../../../src/registry/codec.ts';
-import { EXPORT_LABEL, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { trashHandlers } from '../../../src/services/trash/handlers.ts';
 import { ExportSnapshots } from '../../../src/services/volumes/export-snapshots.ts';
 import { Imports } from '../../../src/services/volumes/imports.ts';

@@ -1,6 +1,6 @@
 /** The account of a clone. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ACCOUNT_LABEL } from '../../../src/registry/index.ts';
+import { ACCOUNT_LABEL } from '../../../src/base/index.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { type AccountCluster, newAccountCluster } from '../accounts/account-cluster.ts';
 

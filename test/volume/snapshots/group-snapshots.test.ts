@@ -1,9 +1,8 @@
 /** Group snapshots of the volumes x (owner a) and y (owner b), with faults at chosen steps. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
-import { pause } from '../../../src/base/index.ts';
+import { GROUP_LABEL, pause } from '../../../src/base/index.ts';
 import { pendingReservation } from '../../../src/registry/generations.ts';
-import { GROUP_LABEL } from '../../../src/registry/index.ts';
 import { coordinateGroup } from '../../../src/volume/index.ts';
 import { GROUP_TIMEOUT_MS, type GroupRequest } from '../../../src/volume/snapshots/group-members.ts';
 import { cluster, startCluster } from '../ownership-support.ts';

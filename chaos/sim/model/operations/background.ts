@@ -1,6 +1,5 @@
 /** Gives work to the leader workers that no other operation needs, and changes the leader while they do it. */
-import { supports } from '../../../../src/base/index.ts';
-import { backupSnapshotName } from '../../../../src/registry/index.ts';
+import { backupSnapshotName, supports } from '../../../../src/base/index.ts';
 import { takeSnapshot } from '../../../../src/services/volumes/handlers.ts';
 import type { Run } from '../run.ts';
 

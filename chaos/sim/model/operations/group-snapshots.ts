@@ -1,6 +1,5 @@
 /** Group snapshots over slow links, while one guest writes to the volumes in turn and garbage collection starts. */
-import { type Clock, EMPTY, pause } from '../../../../src/base/index.ts';
-import { ACCOUNT_LABEL, GROUP_LABEL } from '../../../../src/registry/index.ts';
+import { ACCOUNT_LABEL, type Clock, EMPTY, GROUP_LABEL, pause } from '../../../../src/base/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE } from '../../../../src/volume/index.ts';
 import { GroupMembers } from '../../../../src/volume/snapshots/group-members.ts';
 import { Host } from '../../host.ts';

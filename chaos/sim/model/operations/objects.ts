@@ -1,5 +1,5 @@
 /** Objects through the Swift API, one request at a time, and the conversions between objects and disks. */
-import { ACCOUNT_LABEL } from '../../../../src/registry/index.ts';
+import { ACCOUNT_LABEL } from '../../../../src/base/index.ts';
 import { BLOCK_BYTES } from '../cells.ts';
 import { CONTAINER, checkObject, OBJECT_NAMES } from '../checks.ts';
 import { ACCOUNT } from '../cluster/gateway.ts';

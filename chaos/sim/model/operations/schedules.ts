@@ -1,7 +1,7 @@
 /** Snapshot schedules. Runs start on request, so that the model has the content of each snapshot. */
-import type { VolumeId } from '../../../../src/base/index.ts';
+import { ACCOUNT_LABEL, type VolumeId } from '../../../../src/base/index.ts';
 import { COMMANDS } from '../../../../src/registry/commands.ts';
-import { ACCOUNT_LABEL, doubtOf, type Schedule } from '../../../../src/registry/index.ts';
+import { doubtOf, type Schedule } from '../../../../src/registry/index.ts';
 import { nextTurn } from '../../turns.ts';
 import type { Disk } from '../model.ts';
 import { type ModelBug, replace } from '../planting.ts';

@@ -1,6 +1,5 @@
 /** Users. The commands are proposed directly, because the admin API would spend most of a run on hashing keys. */
-import { ArchipelagoError, supports, USERS_LOST_LABEL } from '../../../../src/base/index.ts';
-import { ACCOUNT_LABEL } from '../../../../src/registry/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, supports, USERS_LOST_LABEL } from '../../../../src/base/index.ts';
 import { CONTAINER } from '../checks.ts';
 import type { Node } from '../cluster/node.ts';
 import { type RegistryState, registryOf } from '../cluster/registry-log.ts';

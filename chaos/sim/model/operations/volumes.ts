@@ -1,8 +1,8 @@
 /** Volumes and snapshots, through the admin API and through devices. */
 
 import type { VolumeView } from '../../../../src/api/admin.ts';
-import { EMPTY, supports, type VolumeId } from '../../../../src/base/index.ts';
-import { ACCOUNT_LABEL, logOf } from '../../../../src/registry/index.ts';
+import { ACCOUNT_LABEL, EMPTY, supports, type VolumeId } from '../../../../src/base/index.ts';
+import { logOf } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';
 import { BLOCK_BYTES, bytesOf, type Cells, MAX_BLOCKS, offsetOf, ZEROS } from '../cells.ts';

@@ -1,7 +1,7 @@
 /** Keeps the base snapshots of a schedule's volumes in step with its target. */
-import { forEachBounded, type VolumeId } from '../../../base/index.ts';
+import { BACKUP_BASE_LABEL, forEachBounded, type VolumeId } from '../../../base/index.ts';
 import type { Survey } from '../../../cluster/backup-worker-methods.ts';
-import { BACKUP_BASE_LABEL, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import type { Registry, VolumeRecord } from '../../../registry/index.ts';
 import type { ScheduledRun } from '../run.ts';
 
 const PARALLEL_PROPOSALS = 16;
