@@ -64,8 +64,9 @@ async function selectFolder(
   const ranges = (await hasRow(stored.rows([marker]), isFolderMarker)) ? [marker, content] : [content];
   await expectAny(stored.rows(ranges), `folder ${pathOf({ ...key, name: folder.from })}`);
   const isInPlace = folder.from === folder.to && newBucket === undefined;
-  const segments = await findSegments(stored.rows(ranges), stored);
-  const outside = segments.filter(({ from }) => !(isInPlace && includesKey(content, from)));
+  // The copy of a folder gets no large objects.
+  const segments = isInPlace ? await findSegments(stored.rows(ranges), stored) : [];
+  const outside = segments.filter(({ from }) => !includesKey(content, from));
   return [
     { scope: { level: 'object' }, rows: stored.rows(outside) },
     { scope: { level: 'folder', newBucket, folder }, rows: stored.rows([...parentsOf(key), ...ranges]) },

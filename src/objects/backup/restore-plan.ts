@@ -1,6 +1,5 @@
 /** Follows the rows of a backup: restores accounts and buckets, and finds the versions that the cluster lacks. */
 import type { ObjectKey } from '../core/keys.ts';
-import { isManifest } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { missingAccess, REVOKED_ACCESS } from './access.ts';
@@ -89,8 +88,6 @@ export class RestorePlanner {
     }
     if (rows.length === 0) this.endBucket();
     await this.place(begun.filter(({ bucket }) => !bucket.isNew));
-    for (const each of begun.filter((planned) => isWanted(planned) && isManifest(planned.row.settings)))
-      each.placement = (await each.bucket.findSegmentConflict(each.row)) ?? each.placement;
     if (this.context.dryRun) return { ...plan, pieces: [] };
     for (const { owner, row } of plan.pieces) if (owner.presentPieces) await this.offer(owner.presentPieces, row);
     return { ...plan, pieces: plan.pieces.filter(({ owner }) => isWanted(owner)) };
@@ -147,7 +144,7 @@ export class RestorePlanner {
     this.endVersion();
     const version = bucket.isRefused ? null : bucket.adapt(row);
     if (version === null) return [];
-    const placement = { state: 'absent', isLatest: row.isLatest } as const;
+    const placement = bucket.firstPlacement(row);
     const planned = { bucket, row, version, placement, plannedBytes: 0, problem: null };
     this.open = planned;
     if (row.settings.size === 0) this.endVersion();
@@ -186,6 +183,7 @@ export class RestorePlanner {
       const placements = await this.context.index('placeVersions', { bucket: bucket.identity!, versions });
       for (const [place, each] of step.entries()) {
         const placement = await bucket.review(each.version, placements[place]!);
+        if (each.placement.state === 'conflict') continue;
         each.placement = placement;
         if (placement.state === 'present' && hasPieces(placement.content))
           each.presentPieces = this.blocks.reader.pieces(placement.content, placement.holder);

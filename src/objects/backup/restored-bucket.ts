@@ -24,6 +24,10 @@ type PolicyText = string | null | undefined;
 
 const MISSING_DENIAL = "the bucket's policy lacks a Deny of the backup; add it again, or restore into a new bucket";
 
+/** Clients delete a large object with its segments, which a copy would share with the original. */
+const SHARED_SEGMENTS =
+  "deleting this copy of a large object would delete the original's data; restore it under its own name";
+
 export class RestoredBucket {
   readonly row: BucketRow;
   /** The names in this cluster. */
@@ -139,15 +143,10 @@ export class RestoredBucket {
     return problem === null ? placement : { state: 'conflict', problem };
   }
 
-  /** Clients delete a large object with its segments, so the copy of a folder must not have those of a live one. */
-  async findSegmentConflict({ account, container, name, settings }: VersionRow): Promise<Placement | null> {
-    const { index, dryRun, hasIndex } = this.context;
-    if (!this.scope.folder || !isRenamed(this.scope) || (dryRun && !hasIndex)) return null;
-    const { object } = await index('look', { account, container, name });
-    const [live, restored] = [object, settings].map((each) => each?.slo?.etag ?? each?.headers[MANIFEST_HEADER]);
-    if (live !== restored) return null;
-    const cause = `the large object '${name}' still has the same segments, and deleting a copy would delete them`;
-    return { state: 'conflict', problem: `${cause}; use that object` };
+  /** Returns the placement of a version before its lookup. */
+  firstPlacement({ isLatest, settings }: VersionRow): Placement {
+    const isCopy = this.scope.folder !== undefined && isRenamed(this.scope) && isManifest(settings);
+    return isCopy ? { state: 'conflict', problem: SHARED_SEGMENTS } : { state: 'absent', isLatest };
   }
 
   /** Counts or reports the final outcome of a version. */

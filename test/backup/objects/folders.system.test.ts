@@ -153,7 +153,7 @@ it('restores only the shares within the folder, and under a new name only those 
   expect(await namesIn(fresh, 'p')).toEqual(['box/dir/', 'box/dir/a', 'box/new/a']);
 });
 
-it('restores the segments of the large objects in a folder, and copies none whose segments are in use', async () => {
+it('restores the segments of the large objects in a folder, and copies none into another folder', async () => {
   const { site, fresh } = await filledSites();
   for (const [name, segments] of Object.entries({ inner: 'box/dir/sub/', outer: 'box/z/' }))
     await site.put(`anna/box/dir/${name}`, Buffer.alloc(0), { headers: { 'x-object-manifest': segments } });
@@ -164,12 +164,12 @@ it('restores the segments of the large objects in a folder, and copies none whos
   const [shared, added] = [/--leave-segments/, /added after/].map((text) => ({ problem: expect.stringMatching(text) }));
   expect(result.changed.first).toMatchObject([added]);
 
-  await site.put('anna/box/dir/inner', Buffer.from('replaced'));
   for (const to of ['box/old', 'other/old']) {
-    const { changed, conflicts } = await site.restore(backup, folder('box/dir', to));
-    expect(changed.first).toMatchObject([shared, added]);
-    expect(conflicts.first).toMatchObject([{ path: `/anna/${to}/outer`, problem: expect.stringMatching(/segments/) }]);
-    expect(await namesIn(site)).toContain(`${to}/inner`);
+    const { conflicts } = await site.restore(backup, folder('box/dir', to));
+    expect(conflicts.first.map(({ path }) => path)).toEqual([`/anna/${to}/inner`, `/anna/${to}/outer`]);
+    expect(await namesIn(site)).toContain(`${to}/a`);
     expect(await namesIn(site)).not.toContain(`${to}/outer`);
   }
+  const alone = await site.restore(backup, folder('box/dir/outer', 'box/copy', false));
+  expect(alone.changed.first).toMatchObject([shared, added]);
 });
