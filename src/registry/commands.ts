@@ -14,7 +14,7 @@ import { gcCommands } from './gc/gc.ts';
 import { removalCommands } from './gc/removals.ts';
 import { damageCommands } from './health/damage.ts';
 import { healthMuteCommands } from './health/mutes.ts';
-import { scrubCommands } from './health/scrub.ts';
+import { hasVolumeIds, scrubCommands } from './health/scrub.ts';
 import { drainCommands } from './nodes/drains.ts';
 import { membershipCommands } from './nodes/membership.ts';
 import { imageCommands, objectIndexCommands } from './object-index.ts';
@@ -90,5 +90,7 @@ export function levelOf(command: Command): number {
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))
     return FEATURES.scheduleOptions;
+  if (command.type === 'recordScrub' && hasVolumeIds(command.progress.findings)) return FEATURES.scrubIds;
+  if (command.type === 'finishScrub' && hasVolumeIds(command.findings)) return FEATURES.scrubIds;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

@@ -38,6 +38,8 @@ export interface ScrubOptions extends VerifierOptions {
   readonly damageEntries: () => Promise<readonly DamageEntry[] | null>;
   /** Called after each block. A new run that starts from this progress continues the work. */
   readonly report: (progress: ScrubProgress) => void;
+  /** Whether the findings of this run have volume ids, which needs the feature `scrubIds`. */
+  readonly recordsIds: boolean;
   readonly log: Log;
 }
 
@@ -247,8 +249,10 @@ export class Scrub {
     return `the block at byte ${offset} is on record as ${isCertain ? '' : 'possibly '}damaged`;
   }
 
-  private isNamed(item: Pick<ScrubDamage, 'name' | 'version'>): boolean {
-    return this.progress.findings.damaged.some(({ name, version }) => name === item.name && version === item.version);
+  private isNamed(item: Pick<ScrubDamage, 'name' | 'version'> & { readonly id?: VolumeId }): boolean {
+    return this.progress.findings.damaged.some(({ name, version, volumeId }) =>
+      volumeId === undefined ? name === item.name && version === item.version : volumeId === item.id,
+    );
   }
 
   private async *remainingVolumes(): AsyncGenerator<VolumeRecord> {
@@ -267,8 +271,9 @@ export class Scrub {
 
   private async addVolumeDamage(record: VolumeRecord, problem: string): Promise<void> {
     const now = await this.current(record);
-    if (now !== null && !isHidden(now.name))
-      this.addDamage({ kind: now.kind === 'snapshot' ? 'snapshot' : 'volume', name: now.name, problem });
+    if (now === null || isHidden(now.name)) return;
+    const id = this.options.recordsIds && { volumeId: now.id };
+    this.addDamage({ kind: now.kind === 'snapshot' ? 'snapshot' : 'volume', name: now.name, problem, ...id });
   }
 
   private addDamage(found: ScrubDamage, blocks: readonly ObjectName[] = []): void {

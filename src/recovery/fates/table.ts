@@ -15,7 +15,7 @@ const gcScope = same('path', 'firstGeneration', 'source');
 const freed = same('freedObjects', 'freedBytes');
 const findings = {
   ...same('objects', 'snapshots', 'unhashedSnapshots', 'bytes', 'damagedCount'),
-  damaged: same('kind', 'name', 'version', 'problem'),
+  damaged: same('kind', 'name', 'version', 'problem', 'volumeId'),
 };
 
 // biome-ignore format: each fate stays on the line of its name
@@ -156,7 +156,7 @@ export const FATES = {
       progress: { position: same('stage', 'key', 'offset'), damagedBlocks: same('generation', 'index'), findings },
       error,
     },
-    last: { ...same('run', 'startedAt', 'finishedAt'), findings, ids: same('nextAtStart', 'damaged') },
+    last: { ...same('run', 'startedAt', 'finishedAt', 'nextVolumeId'), findings },
   }],
   damage: ['keep', 'ignore', 'omit', {
     ...same('generation', 'index', 'sha256', 'failedDigest', 'samples', 'run', 'isHealed', 'nextVolumeId'),

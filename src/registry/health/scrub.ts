@@ -15,6 +15,8 @@ const damage = z.strictObject({
   name: z.string(),
   version: z.string().optional(),
   problem: z.string(),
+  /** Of a volume or snapshot, if the run has a `nextVolumeId`. */
+  volumeId: counter.optional(),
 });
 
 const findings = z.strictObject({
@@ -58,8 +60,7 @@ export const scrubRecord = z.strictObject({
       startedAt: time,
       finishedAt: time,
       findings,
-      /** `damaged` has the id that the name of each finding had at the end, or null. */
-      ids: z.strictObject({ nextAtStart: counter, damaged: z.array(counter.nullable()) }).optional(),
+      nextVolumeId: counter.optional(),
     })
     .nullable(),
   /** Set if the latest run was canceled. */
@@ -77,6 +78,8 @@ export const SCRUB_START: ScrubProgress = {
   damagedBlocks: [],
   findings: { objects: 0, snapshots: 0, unhashedSnapshots: 0, bytes: 0, damagedCount: 0, damaged: [] },
 };
+
+export const hasVolumeIds = ({ damaged }: ScrubProgress['findings']) => damaged.some((each) => 'volumeId' in each);
 
 export const scrubCommands = {
   /**
@@ -113,15 +116,8 @@ export const scrubCommands = {
     counter,
     (state, { run, finishedAt, findings }) => {
       checkTime(finishedAt);
-      const { startedAt, nextVolumeId: nextAtStart } = runningScrub(state, run);
-      const damaged = findings.damaged.map(({ name }) => state.idOfName(name) ?? null);
-      const last = {
-        run,
-        startedAt,
-        finishedAt,
-        findings,
-        ...(nextAtStart !== undefined && { ids: { nextAtStart, damaged } }),
-      };
+      const { startedAt, nextVolumeId } = runningScrub(state, run);
+      const last = { run, startedAt, finishedAt, findings, ...(nextVolumeId !== undefined && { nextVolumeId }) };
       dropUnusedDamage(state);
       return state.putScrub({ ...state.scrub(), running: null, last }).run;
     },

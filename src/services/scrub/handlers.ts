@@ -9,9 +9,9 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type RunJob, STORE_WATCHDOG } from '../../daemon/job/run.ts';
 import { SharedWork, type WorkControl } from '../../daemon/shared-work.ts';
-import { logOf, type Registry, refuseDoubtful, type ScrubProgress, type VolumeRecord } from '../../registry/index.ts';
+import { logOf, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { BLOCK_HASH_JOB, HASH_JOB, type SnapshotHash } from './methods.ts';
-import { nextScrubMs } from './worker.ts';
+import { findingsView, nextScrubMs } from './worker.ts';
 
 /** Each hash has a process of its own. Further requests wait. */
 const MAX_HASHES = 4;
@@ -68,20 +68,20 @@ function scrubView({ registry, clock }: ClusterAccess, config: NodeConfig): Scru
 
 export function scrubResults(registry: Registry): Omit<ScrubView, 'nextAt'> {
   const { run, running, last, canceledAt } = registry.scrub();
-  const viewOf = (findings: ScrubProgress['findings']) => ({
-    ok: findings.damagedCount === 0,
-    ...findings,
-    damaged: [...findings.damaged],
-  });
   return {
     running: running && {
       run,
       startedAt: running.startedAt,
       periodic: running.isPeriodic,
-      ...viewOf(running.progress.findings),
+      ...findingsView(running.progress.findings),
       error: running.error,
     },
-    last: last && { run: last.run, startedAt: last.startedAt, finishedAt: last.finishedAt, ...viewOf(last.findings) },
+    last: last && {
+      run: last.run,
+      startedAt: last.startedAt,
+      finishedAt: last.finishedAt,
+      ...findingsView(last.findings),
+    },
     ...(supports(registry.level, 'damageRecord') && {
       damagedBlocks: registry.damageInUse().map(({ generation, index, sha256 }) => ({ generation, index, sha256 })),
     }),

@@ -25,7 +25,7 @@ const NO_INDEX = {
   scanContents: async () => ({ contents: [], next: null }),
 } satisfies HashmapPagesOptions['index'] & Record<string, unknown>;
 
-export const serveScrub = jobServer(SCRUB_JOB, async ({ config, from, hasIndex }, job) => {
+export const serveScrub = jobServer(SCRUB_JOB, async ({ config, from, hasIndex, recordsIds }, job) => {
   const { blockStore, call, ...parts } = await open(config, job);
   const { store, clusterId, scrub } = config;
   const options = {
@@ -45,7 +45,7 @@ export const serveScrub = jobServer(SCRUB_JOB, async ({ config, from, hasIndex }
   const healer = new Healer({ ...options, damage });
   const volumes = (id: VolumeId) => job.request('volumes', { from: id });
   const damageEntries = () => job.request('damageEntries', {});
-  return new Scrub({ ...options, healer, damageEntries, volumes, report }, from).run();
+  return new Scrub({ ...options, healer, damageEntries, volumes, report, recordsIds }, from).run();
 });
 
 export const serveHash = jobServer(HASH_JOB, async ({ config, map, usesIndex }, job) => {

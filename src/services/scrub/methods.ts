@@ -15,7 +15,7 @@ const SCRUB_PARENT = {
 };
 
 export const SCRUB_JOB: JobKind<
-  { config: NodeConfig; from: ScrubProgress; hasIndex: boolean },
+  { config: NodeConfig; from: ScrubProgress; hasIndex: boolean; recordsIds: boolean },
   ScrubProgress['findings'],
   typeof SCRUB_PARENT
 > = { name: 'scrub', parent: SCRUB_PARENT };

@@ -60,11 +60,11 @@ function describeBlocks([first, ...others]: readonly number[], blockBytes: numbe
 function findingsOf(registry: Records, { id, name, originId }: VolumeRecord) {
   const { last } = registry.scrub();
   if (last === null) return [];
-  const { findings, ids } = last;
-  if (ids === undefined) {
+  const { findings, nextVolumeId } = last;
+  if (nextVolumeId === undefined) {
     const names = [name, originId === null ? null : registry.byId(originId)?.name];
     return findings.damaged.filter((finding) => names.includes(finding.name));
   }
-  const subjects = originId !== null && id >= ids.nextAtStart ? [id, originId] : [id];
-  return findings.damaged.filter((_, place) => subjects.some((subject) => subject === ids.damaged[place]));
+  const subjects = originId !== null && id >= nextVolumeId ? [id, originId] : [id];
+  return findings.damaged.filter(({ volumeId }) => subjects.some((subject) => subject === volumeId));
 }

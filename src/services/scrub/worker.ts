@@ -160,6 +160,7 @@ export class ScrubWorker implements LeaderWorker {
     const everyMs = recorded.isPeriodic ? RECORD_MS.periodic : RECORD_MS.requested;
     let { progress } = recorded;
     let recordAtMs = clock.nowMs() + everyMs;
+    const recordsIds = this.options.registry.scrub().running?.nextVolumeId !== undefined;
     let recording: Promise<unknown> | null = null;
     const scrubbed = (reported: ScrubProgress) => {
       progress = reported;
@@ -181,7 +182,7 @@ export class ScrubWorker implements LeaderWorker {
     const jobOptions = { ...STORE_WATCHDOG, handlers, clock, signal };
     for (let attempt = 1; !signal.aborted; attempt++) {
       const outcome = await this.hasIndex()
-        .then((hasIndex) => runJob(SCRUB_JOB, { config, from: progress, hasIndex }, jobOptions))
+        .then((hasIndex) => runJob(SCRUB_JOB, { config, from: progress, hasIndex, recordsIds }, jobOptions))
         .catch((error: unknown) => ArchipelagoError.from(error, 'scrubbing'));
       await recording;
       if (signal.aborted) break;
@@ -189,7 +190,7 @@ export class ScrubWorker implements LeaderWorker {
         job.commit();
         job.progress = { done: outcome.bytes, total: null, unit: 'bytes' };
         await propose({ type: 'finishScrub', run, finishedAt: this.now(), findings: outcome });
-        return { run, ok: outcome.damagedCount === 0, ...outcome };
+        return { run, ...findingsView(outcome) };
       }
       if (attempt === ATTEMPTS) {
         log.error({ run, error: outcome.message }, 'the scrub is stalled, and will be continued later');
@@ -222,4 +223,9 @@ export class ScrubWorker implements LeaderWorker {
   private now(): string {
     return new Date(this.options.clock.wallMs()).toISOString();
   }
+}
+
+export function findingsView(findings: ScrubProgress['findings']) {
+  const damaged = findings.damaged.map(({ volumeId: _, ...item }) => item);
+  return { ok: findings.damagedCount === 0, ...findings, damaged };
 }

@@ -196,3 +196,15 @@ it('names an unreadable record and an unverifiable snapshot, and verifies what f
     expect.stringContaining('snapshot second: '),
   ]);
 });
+
+it('records the id of each damaged volume, also if a rename has given two of them one name', async () => {
+  await fixture.put('a', SHARED);
+  const [block] = await fixture.blocks('a');
+  for (const place of [0, 1]) {
+    const clone = await fixture.snapshot(`clone${place}`, BLOCK_BYTES, BLOCK_BYTES, { 0: block! });
+    fixture.records[place] = { ...clone, kind: 'volume', name: 'vm' };
+  }
+  await fixture.damage(block, 'cut');
+  const { damaged } = await fixture.scrub({ recordsIds: true });
+  expect(damaged.map(({ volumeId }) => volumeId)).toEqual([undefined, ...fixture.records.map(({ id }) => id)]);
+});

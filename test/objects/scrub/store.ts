@@ -166,6 +166,7 @@ export class StoreFixture {
       volumes: async (first) => this.records.filter(({ id }) => id >= first).slice(0, 2),
       expectStore: async () => undefined,
       report: () => undefined,
+      recordsIds: false,
       bytesPerSecond: 2 ** 40,
       clock: systemClock,
       log: silentLog,

@@ -22,7 +22,9 @@ function scrubbed(problem: string, level: number = LATEST_LEVEL, time = NOON) {
   const before = harness.snapshot(id, 'before');
   const run = harness.do({ type: 'beginScrub', startedAt: time, isPeriodic: false });
   const during = harness.snapshot(id, 'during');
-  const findings = { ...SCRUB_START.findings, damaged: [{ kind: 'volume', name: 'vm', problem } as const] };
+  // From level 6, the volume may have had any name when the scrub reached it.
+  const subject = level < 6 ? { name: 'vm' } : { name: 'former', volumeId: id };
+  const findings = { ...SCRUB_START.findings, damaged: [{ kind: 'volume', ...subject, problem } as const] };
   harness.do({ type: 'finishScrub', run, finishedAt: time, findings });
   const check = (snapshot: VolumeRecord = during) =>
     snapshotDamage(harness.registry, () => Promise.reject(new ArchipelagoError('not-found', 'no page')), snapshot);
@@ -39,7 +41,7 @@ it.each([2020, 2040])('passes copied damage to the later snapshots of that volum
   expect(await check(harness.snapshot(create(), 'other'))).toMatchObject({ problem: null });
 
   const older = scrubbed(COPIED, 5, time);
-  expect(older.harness.registry.scrub().last).not.toHaveProperty('ids');
+  expect(older.harness.registry.scrub().last).not.toHaveProperty('nextVolumeId');
   expect(await older.check()).toMatchObject({ problem: COPIED });
 });
 
