@@ -40,9 +40,9 @@ export async function skipKnownIds(cluster: ClusterAccess, lastKnownId = 0): Pro
   const { nextVolumeId, level } = cluster.registry;
   if (!supports(level, 'siteBackups') || lastKnownId < nextVolumeId) return;
   if (nextVolumeId + countSkippedIds(nextVolumeId, lastKnownId) <= lastKnownId) {
-    const cause = `the target's backups of this cluster have used volume id ${lastKnownId}, which the cluster cannot reach`;
+    const cause = `this cluster cannot reach volume id ${lastKnownId}, which its backups in the target have used`;
     throw new ArchipelagoError('conflict', `${cause}, so restores would prefer them to a new backup`, {
-      hint: 'use a new target: the cluster was rolled back to before a recovery, or a recovered copy of it has used this one',
+      hint: 'use a new target: the cluster was rolled back to before a recovery, or a recovered copy has used this one',
     });
   }
   await cluster.propose({ type: 'skipVolumeIds', lastForeignId: lastKnownId });

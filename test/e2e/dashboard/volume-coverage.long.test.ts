@@ -2,7 +2,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import { forEachBounded } from '../../../src/base/index.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';

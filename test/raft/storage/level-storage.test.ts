@@ -493,7 +493,6 @@ it('has LevelDB sync a batch before it reports it as written', async () => {
   const sample = storage['database'].batch();
   const write = vi.spyOn(Object.getPrototypeOf(sample), 'write');
   onTestFinished(() => write.mockRestore());
-  await sample.close();
   await storage.write(batch({ hardState: { term: 1 as Term, votedFor: 'a' } }));
   await storage.close();
   expect(write).toHaveBeenCalledExactlyOnceWith({ sync: true });
