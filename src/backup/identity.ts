@@ -44,8 +44,15 @@ async function refuseEmptied(context: ClusterContext, volumes: VolumeSelection):
   for (const wasEncrypted of [true, false]) {
     const label = await baseLabelOf(target, wasEncrypted);
     const base = snapshots.find(({ labels }) => label in labels);
-    if (base) throw missingTarget(target, `'${base.origin ?? base.name}' was backed up there before`, wasEncrypted);
+    if (base && (await isStillEmpty(target)))
+      throw missingTarget(target, `'${base.origin ?? base.name}' was backed up there before`, wasEncrypted);
   }
+}
+
+/** A concurrent first backup may have created both the target and its base since the location was inspected. */
+async function isStillEmpty({ identity }: Target): Promise<boolean> {
+  await identity.open();
+  return identity.isEmpty;
 }
 
 /** Scripts reuse one staging directory for different volumes, so the backups of others are no reason to refuse. */
@@ -53,7 +60,7 @@ async function warnOfEmptied(context: ClusterContext): Promise<void> {
   const { target } = context;
   const keys = [await baseLabelOf(target, true), await baseLabelOf(target, false)];
   const base = (await snapshotsOf(context, 'all')).find(({ labels }) => keys.some((key) => key in labels));
-  if (base === undefined) return;
+  if (base === undefined || !(await isStillEmpty(target))) return;
   context.onWarning?.(
     `starting a new target at ${target.name}, which no longer has the backups of '${base.origin ?? base.name}'; ` +
       'check that its file system is mounted',

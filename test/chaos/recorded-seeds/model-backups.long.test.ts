@@ -32,3 +32,5 @@ itCatchesBugsAtRecordedSeeds(MODEL_BACKUPS);
 itRunsClean(MODEL_BACKUPS, [859804841]);
 // A node restarts while a restore clones a temporary snapshot of an existing volume.
 itRunsClean(MODEL_BACKUPS, [735000903]);
+// Another first backup creates the target after this one has found the location empty.
+itRunsClean(MODEL_BACKUPS, [582322128]);
