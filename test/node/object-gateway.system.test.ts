@@ -30,7 +30,7 @@ async function start() {
       await world.before(call);
       return await world.node.owner.handle(call.name, call.request as never);
     } catch (error) {
-      throw ArchipelagoError.fromBody(ArchipelagoError.from(error, call.name).toBody());
+      throw ArchipelagoError.fromBody(ArchipelagoError.from(error, call.name).toResponse());
     }
   }, clock);
   const users = new Users(clock);
