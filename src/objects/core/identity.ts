@@ -1,5 +1,14 @@
 /** The user on whose behalf a request runs. */
 
+/** The limits of a named key. A key with any restriction, even only an expiry, manages no access. */
+export interface KeyRestriction {
+  readonly isReadOnly: boolean;
+  /** The only bucket that the key can use. It belongs to the user's own account. */
+  readonly bucket: string | null;
+  /** Authentication enforces the expiry. */
+  readonly expiresAtMs: number | null;
+}
+
 export interface Identity {
   readonly account: string;
   readonly user: string;
@@ -9,4 +18,6 @@ export interface Identity {
   readonly isOperator: boolean;
   /** A member has only the rights that container ACLs grant. */
   readonly isMember: boolean;
+  /** Absent for an unrestricted key. */
+  readonly restriction?: KeyRestriction;
 }
