@@ -213,12 +213,32 @@ const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]
   507: ['no-space', 'the store has no free space'],
 };
 
-function responseError(subject: string, { status, headers, body }: Response): ArchipelagoError {
+/** The remedies, by the gateway's error code. */
+const HINTS = new Map([
+  ['over-quota', 'free space with `archipelago objects rm`, or ask the operator for a larger quota'],
+  ['no-container', '`archipelago objects ls` lists your buckets'],
+  ['needs-upgrade', 'ask the operator to finish the upgrade'],
+  ['unavailable', 'try again later, or notify the operator'],
+  ['timeout', 'the request may still take effect; try again later, or notify the operator'],
+  ['no-space', 'notify the operator; this is not your quota'],
+  ['corrupt', 'upload the file again, or ask the operator to restore it'],
+]);
+const PROXY_LIMIT_HINT = 'a proxy before the gateway limits the size of requests; its operator must allow 32 MiB';
+
+function responseError(subject: string, response: Response): ArchipelagoError {
+  const { status, headers, body } = response;
   const [code, fallback] = STATUSES[status] ?? ['io-error', 'the request failed'];
   const isText = status >= 400 && headers['content-type']?.startsWith('text/plain') === true;
   const text = (isText && String(body ?? '').trim()) || fallback;
   const sentence = abbreviate(text, MAX_MESSAGE_LENGTH).replace(/\.$/, '');
   const message = `${subject}: ${sentence} (HTTP ${status})`;
-  if (status !== 413) return new ArchipelagoError(code, message);
-  return new QuotaError(code, message, { hint: 'free space with `archipelago objects rm`, or ask for a larger quota' });
+  // Version 0.5.0 sends no codes, but unlike a proxy it sends a transaction id.
+  const isOldQuota = status === 413 && headers['x-trans-id'] !== undefined;
+  const cause = headerOf(response, 'x-error-code') ?? (isOldQuota ? 'over-quota' : '');
+  if (status === 413 && cause === '')
+    return new ArchipelagoError('io-error', `${subject}: the request is too large (HTTP 413)`, {
+      hint: PROXY_LIMIT_HINT,
+    });
+  const hint = HINTS.get(cause);
+  return new (status === 413 ? QuotaError : ArchipelagoError)(code, message, { ...(hint && { hint }) });
 }

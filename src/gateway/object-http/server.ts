@@ -19,6 +19,7 @@ import { limitConnections } from '../../sockets/connection-limit.ts';
 import { listenAt } from '../../sockets/listeners.ts';
 import { loggablePath } from './access-log.ts';
 import { Connections } from './connections.ts';
+import { withCode } from './error-codes.ts';
 import { type HttpRequest, type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
 import { type RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
@@ -44,7 +45,10 @@ const LIMITS = {
 /** The limit for draining an unread body. Most clients read the response only after they have sent everything. */
 const MAX_DISCARDED_BYTES = 64 << 20;
 
-const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Send the request again.');
+const ACCOUNT_BUSY = withCode(
+  'account-busy',
+  text(503, 'This account has too many requests in flight. Send the request again.'),
+);
 
 export interface ObjectServerOptions extends ProxyOptions {
   readonly host: string;

@@ -1,6 +1,7 @@
 /** CORS for containers and their objects, as the container's `X-Container-Meta-Access-Control-*` headers set it. */
 import * as core from '../../objects/index.ts';
 import { type CorsRule, corsHeaders, corsRequestOf, findCorsRule, isPreflight, withCors } from '../object-http/cors.ts';
+import { ERROR_CODE } from '../object-http/error-codes.ts';
 import { type HttpRequest, type HttpResponse, prefetch } from '../object-http/exchange.ts';
 import { METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX } from './parsing.ts';
@@ -37,6 +38,7 @@ export async function handleCrossOrigin(
   if (rule === null) return withCors(response);
   const metadata = Object.keys(response.headers).filter((name) => METADATA.test(name));
   const exposedHeaders = [...ALWAYS_EXPOSED, ...metadata, ...rule.exposedHeaders];
+  if (response.status >= 400) exposedHeaders.push(ERROR_CODE);
   return withCors(response, corsHeaders({ ...rule, exposedHeaders }, asked));
 }
 

@@ -8,12 +8,14 @@ import {
   type ObjectErrorReason,
   SegmentError,
 } from '../../objects/index.ts';
+import { withCode } from '../object-http/error-codes.ts';
 import { type HttpResponse, text } from '../object-http/exchange.ts';
 import { LIMIT_MESSAGES } from '../object-http/limit-messages.ts';
 import { ACCOUNT_PREFIX } from './parsing.ts';
 
 type Failure = readonly [status: number, message: string];
 
+/** Clients receive each reason as the error code, so a released one must keep its name. */
 const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'account-name': [400, `An account name must not exceed ${MAX_ACCOUNT_NAME_BYTES} bytes.`],
   'container-name': [400, `A container name must not exceed ${MAX_CONTAINER_BYTES} bytes.`],
@@ -87,17 +89,21 @@ const FAILURES: Partial<Record<ErrorCode, Failure>> = {
 
 /** The message of a server error may name paths and hosts, so the client gets a fixed text. */
 export function errorResponse(thrown: unknown): HttpResponse {
-  if (thrown instanceof ObjectError) {
-    const [status, message] = REFUSALS[thrown.reason];
-    if (status === 401) return unauthorized(`${ACCOUNT_PREFIX}${thrown.account ?? 'unknown'}`, message);
-    return status === 405 ? notAllowed(['GET', 'HEAD'], message) : text(status, message);
-  }
+  if (thrown instanceof ObjectError) return withCode(thrown.reason, refusalOf(thrown));
   // The message of the error names the segment, which the client may have no right to know.
-  if (thrown instanceof SegmentError) return { ...text(409, BAD_SEGMENT), error: thrown };
+  if (thrown instanceof SegmentError) return withCode('bad-segment', { ...text(409, BAD_SEGMENT), error: thrown });
   const error = ArchipelagoError.from(thrown, 'handling the request');
   // Swift clients match some of these messages exactly.
   if (error.code === 'invalid-argument') return { ...text(400, ''), body: error.message };
-  return { ...text(...(FAILURES[error.code] ?? INTERNAL)), error };
+  const failure = FAILURES[error.code] ?? INTERNAL;
+  const code = failure === DAMAGED ? 'corrupt' : failure === INTERNAL ? 'internal' : error.code;
+  return withCode(code, { ...text(...failure), error });
+}
+
+function refusalOf({ reason, account }: ObjectError): HttpResponse {
+  const [status, message] = REFUSALS[reason];
+  if (status === 401) return unauthorized(`${ACCOUNT_PREFIX}${account ?? 'unknown'}`, message);
+  return status === 405 ? notAllowed(['GET', 'HEAD'], message) : text(status, message);
 }
 
 /** Swift sends a content type even without a body, and clients are tested against that. */

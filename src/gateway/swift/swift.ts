@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
 import { browserHeaders } from '../object-http/cors.ts';
+import { codeOfStatus, ERROR_CODE, withCode } from '../object-http/error-codes.ts';
 import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { handleAstakos, isAstakosPath } from './astakos.ts';
@@ -60,11 +61,12 @@ export class Swift implements http.ProtocolHandler {
     const routed = this.route(request, client);
     const response = await (request.method === 'GET' ? routed.then(http.prefetch) : routed).catch(errorResponse);
     const ids = { 'x-trans-id': id, 'x-openstack-request-id': id };
+    const code = response.status < 400 ? null : { [ERROR_CODE]: codeOfStatus(response.status) };
     return {
       ...response,
       requestId: id,
       user: client.user,
-      headers: { ...browserHeaders(request.method), ...response.headers, ...ids },
+      headers: { ...browserHeaders(request.method), ...code, ...response.headers, ...ids },
     };
   }
 
@@ -81,8 +83,8 @@ export class Swift implements http.ProtocolHandler {
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
     const prefixed = await this.resourceOf(segments, client);
-    if (prefixed === null) return { ...text(412, ''), body: 'Invalid UTF8 or contains NULL' };
-    if (prefixed.account === '') return { ...text(412, ''), body: 'Bad URL' };
+    if (prefixed === null) return badPath('Invalid UTF8 or contains NULL');
+    if (prefixed.account === '') return badPath('Bad URL');
     const parsed = { ...request, query: new URLSearchParams(query) };
     if (request.headers.origin === undefined) return this.handleStorage(parsed, prefixed, client);
     // The user pays for the lookup of the CORS rules.
@@ -180,6 +182,8 @@ export class Swift implements http.ProtocolHandler {
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);
   }
 }
+
+const badPath = (body: string) => withCode('invalid-argument', { ...text(412, ''), body });
 
 const tokenOf = ({ headers }: HttpRequest) =>
   firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
