@@ -195,6 +195,7 @@ export class ObjectService implements ObjectCalls {
 
   lookShared = (request: Request<'lookShared'>) => this.shares.queries.look(request, this.look(request));
   findLink = (request: Request<'findLink'>) => this.shares.queries.link(request);
+  linkedObjects = (request: Request<'linkedObjects'>) => this.shares.queries.linkedObjects(request);
   sharedPaths = (request: Request<'sharedPaths'>) => this.shares.queries.paths(request);
   sharedContainers = (request: Request<'sharedContainers'>) => this.shares.queries.containers(request);
   sharers = (request: Request<'sharers'>) => this.shares.queries.sharers(request);

@@ -1,5 +1,5 @@
 /** The calls about shares and public links. They are sent from feature level 4. */
-import type { ListedContainer, ListedObject, Refused, StatResult } from '../calls.ts';
+import type { ListedContainer, ListedObject, PackedList, Refused, StatResult } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
@@ -13,15 +13,19 @@ export const PATHS_AT_ONCE = 100;
 export interface SharingChange {
   /** Replaces the share. An empty list removes it. */
   readonly grants?: readonly RequestedGrant[];
-  /** The token for a public link, used unless the object has one. An empty one revokes the link. */
+  /** A new public link in its stored form; see `republish` if the path has one. An empty one revokes the link. */
   readonly link?: string;
+  /** The present link loses its expiry. */
+  readonly clearsExpiry?: true;
 }
 
 export interface SharingState {
   /** The nearest share at or above the name. */
   readonly share: SharedPath | null;
-  /** The token of the name's public link, or empty. */
+  /** The public link of the name itself in its stored form. Empty if it has none, or an expired one. */
   readonly link: string;
+  /** The links of the folders that reach the name, without the expired ones. */
+  readonly folderLinks?: readonly string[];
   /** For an account or a container: one of its shares names the reader. */
   readonly namesReader: boolean;
 }
@@ -52,6 +56,8 @@ export interface ShareCalls {
   }): Promise<StatResult>;
   /** The caller must compare the token with that of the object's path. */
   findLink(request: { readonly token: string }): Promise<ObjectKey | null>;
+  /** Lists what the link of the folder `name` reaches. Returns null if the link has ended. From feature level 6. */
+  linkedObjects(request: ObjectKey & { readonly token: string; readonly query: ListQuery }): Promise<PackedList | null>;
   sharedPaths(
     request: ShareFilter & { readonly account: string; readonly container: string; readonly query: ListQuery },
   ): Promise<(ListedPath | Subdirectory)[]>;
@@ -78,6 +84,7 @@ export interface ShareCalls {
 export const REPEATABLE_SHARE_CALLS = [
   'lookShared',
   'findLink',
+  'linkedObjects',
   'sharedPaths',
   'sharedContainers',
   'sharers',

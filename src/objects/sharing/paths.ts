@@ -1,12 +1,13 @@
 /** Which share decides for a name: the nearest one at or above it, where only `/` separates the parts of a path. */
-import { type Grant, SHARING_LIMITS } from './grants.ts';
+import { type Grant, NO_GRANT, SHARING_LIMITS } from './grants.ts';
+import { isFolderLink } from './links.ts';
 
 /** The share and the public link of one path. At least one of them is present. */
 export interface SharedPath {
   readonly name: string;
   /** Empty if the path has only a link. It then decides nothing. */
   readonly grants: readonly Grant[];
-  /** The token of the public link, or empty. */
+  /** The public link in its stored form (see `links.ts`), or empty. */
   readonly link: string;
   /** The path was shared while it had no object, or a folder marker. */
   readonly isFolder: boolean;
@@ -38,6 +39,28 @@ export function nearestShare(name: string, find: (path: string) => SharedPath | 
     if (shared && shared.grants.length > 0) return shared;
   }
   return null;
+}
+
+/** `a` and `a/` are the same folder. */
+export const folderPrefix = (path: string): string => (path.endsWith('/') ? path : `${path}/`);
+
+/** A share inside a folder hides its names from that folder's link, whomever it admits. */
+const hidesFromLink = (share: SharedPath | null, prefix: string): boolean =>
+  share !== null && share.name.length > prefix.length && share.name.startsWith(prefix);
+
+/** Returns the paths whose folder link reaches a name, nearest first. The links may have expired. */
+export function linkedFoldersOf(name: string, find: (path: string) => SharedPath | null | undefined): SharedPath[] {
+  return pathsAbove(name).flatMap((above) => {
+    const [path, prefix] = [find(above), folderPrefix(above)];
+    if (!path || !isFolderLink(path.link) || !name.startsWith(prefix)) return [];
+    return hidesFromLink(nearestShare(name, find), prefix) ? [] : path;
+  });
+}
+
+/** Returns the sorted ranges of the names that the link of a folder reaches. */
+export function linkedRanges(paths: readonly SharedPath[], folder: string): NameRange[] {
+  const root = { name: folderPrefix(folder), grants: [NO_GRANT], link: '', isFolder: true };
+  return rangesOf([root, ...paths.filter((path) => hidesFromLink(path, root.name))], (share) => share === root);
 }
 
 /** Returns the sorted ranges of the names whose nearest share passes the test. */

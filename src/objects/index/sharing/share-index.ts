@@ -13,15 +13,16 @@ import {
   shareKey,
   sharersOf,
 } from '../../core/keys.ts';
-import { audienceOf, groupsOf, isName } from '../../sharing/grants.ts';
+import { audienceOf, groupsOf, isName, SHARING_LIMITS } from '../../sharing/grants.ts';
+import { activeLink } from '../../sharing/links.ts';
 import { pathsAbove, type SharedPath } from '../../sharing/paths.ts';
-import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey } from '../../sharing/records.ts';
+import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey, tallyOf } from '../../sharing/records.ts';
 import { changeAccount } from '../container-changes.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
 import { firstEntry } from '../scans.ts';
 import type { Step, Steps } from '../step.ts';
 import { ShareQueries } from './share-queries.ts';
-import { changeSharing, removeAudience, removePath } from './share-steps.ts';
+import { changeSharing, removeAudience, removeLink, removePath } from './share-steps.ts';
 
 /** Bounds the size of one journal record. */
 const PATHS_A_STEP = 25;
@@ -39,17 +40,28 @@ export class ShareIndex {
     this.table = table;
     this.clock = clock;
     this.steps = steps;
-    this.queries = new ShareQueries(table);
+    this.queries = new ShareQueries(table, clock);
   }
 
-  change({ account, container, name, conditions, ...change }: Request<'changeSharing'>, attempt: Attempt | null) {
+  async change({ account, container, name, conditions, ...change }: Request<'changeSharing'>, attempt: Attempt | null) {
     const key = { account, container, name };
+    if (change.link || change.grants?.length) await this.removeExpiredLinks(key);
     return this.steps.run(attempt, [...objectKeys(key), shareKey(key), tallyKey(key)], (step): Refused | null => {
       const state = readObject(step, key, this.clock);
       if (state.container === null) return { refused: 'no-container' };
       if (evaluateConditions(conditions, state.object) !== 'met') return { refused: 'unmet' };
       return changeSharing(step, this.clock, key, state.object, change);
     });
+  }
+
+  /** An owner sees expired links in listings until the container needs their place. */
+  private async removeExpiredLinks(place: ContainerName): Promise<void> {
+    const tally = await this.table.get(tallyKey(place));
+    if (tally === null || tallyOf(tally)!.count < SHARING_LIMITS.paths) return;
+    const hasExpired = (link: string) => link !== '' && activeLink(link, this.clock.wallMs()) === null;
+    const paths = (await this.queries.pathsOf(place)).filter(({ link }) => hasExpired(link));
+    if (paths.length > 0)
+      await this.inSteps(place, tally, paths, (step, key) => removeLink(step, this.clock, key, hasExpired));
   }
 
   /** Runs the step `remove` once the container has no shares, so that a new container with its name inherits none. */

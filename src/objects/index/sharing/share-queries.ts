@@ -1,4 +1,5 @@
 /** The index owner's lookups and listings of what is shared. Their cost does not depend on what is not shared. */
+import type { Clock } from '../../../base/index.ts';
 import { type ScanQuery, type Table, toBytes, toText } from '../../../mapper/index.ts';
 import { AccountOverload } from '../../account-overload.ts';
 import { LISTED_AT_ONCE, type ListedContainer, type PackedList, type Request, type StatResult } from '../../calls.ts';
@@ -15,7 +16,16 @@ import {
   type SharingState,
 } from '../../sharing/calls.ts';
 import { accessOf, audiencesOf, type Reader } from '../../sharing/grants.ts';
-import { type NameRange, nearestShare, pathsAbove, rangesOf, type SharedPath } from '../../sharing/paths.ts';
+import { activeLink } from '../../sharing/links.ts';
+import {
+  linkedFoldersOf,
+  linkedRanges,
+  type NameRange,
+  nearestShare,
+  pathsAbove,
+  rangesOf,
+  type SharedPath,
+} from '../../sharing/paths.ts';
 import {
   ANY_LINK,
   ANY_PATH,
@@ -36,8 +46,10 @@ const NAMED: NameRange[] = [{ from: Uint8Array.of(0), to: Uint8Array.of(0xff) }]
 
 export class ShareQueries {
   private readonly table: Table;
+  private readonly clock: Clock;
 
-  constructor(table: Table) {
+  constructor(table: Table, clock: Clock) {
+    this.clock = clock;
     this.table = table;
   }
 
@@ -57,11 +69,15 @@ export class ShareQueries {
     if (!found.container?.hasShares) return { ...found, sharing: NOT_SHARED };
     const paths = new Map(above.map((path, place) => [path, sharedPathOf(entries[place] ?? null)]));
     const share = nearestShare(name, (path) => paths.get(path));
-    return { ...found, sharing: { ...NOT_SHARED, share, link: paths.get(name)?.link ?? '' } };
+    const linkAt = (path?: SharedPath | null) => (path && activeLink(path.link, this.clock.wallMs()) ? path.link : '');
+    const folderLinks = linkedFoldersOf(name, (path) => paths.get(path)).flatMap((path) => linkAt(path) || []);
+    const links = { link: linkAt(paths.get(name)), ...(folderLinks.length > 0 && { folderLinks }) };
+    return { ...found, sharing: { ...NOT_SHARED, share, ...links } };
   }
 
   async link({ token }: Request<'findLink'>) {
-    return linkOf(await this.table.get(keys.linkKey(token)));
+    const plain = await this.table.get(keys.linkKey(token));
+    return linkOf(plain ?? (await firstEntry(this.table, keys.linkKey(`${token}.`))));
   }
 
   /** In key order, in which a path precedes those below it. */
@@ -76,10 +92,28 @@ export class ShareQueries {
   /** Lists the objects that shares open to the reader. */
   async objects(place: ContainerName, reader: Reader, query: ListQuery): Promise<PackedList> {
     const audiences = await this.audiences(reader, place.account);
+    const admits = ({ grants }: SharedPath) => accessOf(grants, audiences) !== null;
+    return (await this.objectsWithin(place, query, (paths) => rangesOf(paths, admits)))!;
+  }
+
+  linkedObjects({ account, container, name, token, query }: Request<'linkedObjects'>): Promise<PackedList | null> {
+    return this.objectsWithin({ account, container }, query, (paths) => {
+      const link = activeLink(paths.find((path) => path.name === name)?.link ?? '', this.clock.wallMs());
+      return link?.isFolder && link.token === token ? linkedRanges(paths, name) : null;
+    });
+  }
+
+  /** Returns null if `select` does. */
+  private async objectsWithin(
+    place: ContainerName,
+    query: ListQuery,
+    select: (paths: SharedPath[]) => NameRange[] | null,
+  ) {
     const revision = async () => JSON.stringify(tallyOf(await this.table.get(tallyKey(place))));
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const before = await revision();
-      const ranges = rangesOf(await this.pathsOf(place), ({ grants }) => accessOf(grants, audiences) !== null);
+      const ranges = select(await this.pathsOf(place));
+      if (ranges === null) return null;
       const rows = await this.listWithin(keys.objectsOf(place.account, place.container), ranges, query);
       // Shares and objects from different moments could disclose a name that was never shared.
       if ((await revision()) === before) return packList(rows);

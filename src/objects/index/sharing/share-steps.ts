@@ -14,7 +14,15 @@ import {
   resolveGrants,
   SHARING_LIMITS,
 } from '../../sharing/grants.ts';
-import { isFolderMarker, isTooDeep, nearestShare, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import { isFolderLink, parseLink, republish } from '../../sharing/links.ts';
+import {
+  isFolderMarker,
+  isTooDeep,
+  linkedFoldersOf,
+  nearestShare,
+  pathsAbove,
+  type SharedPath,
+} from '../../sharing/paths.ts';
 import * as records from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Step } from '../step.ts';
@@ -36,14 +44,19 @@ export function changeSharing(
   const owner = { account, headers: ownerHeaders(step, account) };
   const grants = change.grants ? resolveGrants(change.grants, owner, before?.grants ?? []) : (before?.grants ?? []);
   const isFolder = object === null || isFolderMarker(object) || name.endsWith('/');
-  if (change.link && isFolder) return { refused: object === null ? 'nothing-to-publish' : 'public-folder' };
-  const link = change.link === '' ? '' : before?.link || change.link || '';
-  if (grants.length > 0 && isTooDeep(name)) return { refused: 'sharing-limit' };
+  if (change.link && isFolder && !isFolderLink(change.link))
+    return { refused: object === null ? 'nothing-to-publish' : 'public-folder' };
+  const present = before?.link ?? '';
+  const link = change.link
+    ? republish(present, change.link, change.clearsExpiry === true, clock.wallMs())
+    : (change.link ?? present);
+  if ((grants.length > 0 || isFolderLink(link)) && isTooDeep(name)) return { refused: 'sharing-limit' };
   const wasFolder = before !== null && before.grants.length > 0 && before.isFolder;
   const count = storePath(step, clock, key, before, { name, grants, link, isFolder: isFolder || wasFolder });
   if (count > SHARING_LIMITS.paths) return { refused: 'sharing-limit' };
   // Revoking must work on a full store.
-  const isRevocation = before !== null && link.length <= before.link.length && grants.length <= before.grants.length;
+  const isNewLink = link !== '' && parseLink(link)?.token !== parseLink(present)?.token;
+  const isRevocation = before !== null && !isNewLink && grants.length <= before.grants.length;
   if (count > 0 && !(isRevocation && grants.every((grant) => isCovered(grant, before.grants)))) step.grow();
   // Grantees in other accounts reach the container over S3 only through its claim.
   return change.grants?.some(({ text }) => text !== NO_GRANT.text) ? claimBucket(step, key) : null;
@@ -54,21 +67,27 @@ function isCovered({ access, audience }: Grant, grants: readonly Grant[]): boole
   return audience === NO_GRANT.audience || covered === 'write' || covered === access;
 }
 
-/** Ends the link of a deleted object, and the share that was made for it. */
+/** Ends the link of a deleted object, and the share that was made for it. A folder outlives its marker. */
 export function endSharingOfObject(step: Step, clock: Clock, key: ObjectKey): void {
   const before = readPath(step, key);
   if (before === null) return;
   // Without this share the one above would apply, and a deletion must not grant access.
-  const stays = before.isFolder || shareAbove(step, key) !== null;
-  storePath(step, clock, key, before, { ...before, link: '', grants: stays ? before.grants : [] });
+  const stays = before.isFolder || isOpenFromAbove(step, key);
+  const link = isFolderLink(before.link) ? before.link : '';
+  storePath(step, clock, key, before, { ...before, link, grants: stays ? before.grants : [] });
 }
 
 export function removeAudience(step: Step, clock: Clock, key: ObjectKey, audience: string): void {
   const before = readPath(step, key);
   if (before === null || !before.grants.some((grant) => grant.audience === audience)) return;
   const grants = before.grants.filter((grant) => grant.audience !== audience);
-  if (grants.length === 0 && shareAbove(step, key) !== null) grants.push(NO_GRANT);
+  if (grants.length === 0 && isOpenFromAbove(step, key)) grants.push(NO_GRANT);
   storePath(step, clock, key, before, { ...before, grants });
+}
+
+export function removeLink(step: Step, clock: Clock, key: ObjectKey, isDue: (link: string) => boolean): void {
+  const before = readPath(step, key);
+  if (before?.link && isDue(before.link)) storePath(step, clock, key, before, { ...before, link: '' });
 }
 
 export function removePath(step: Step, clock: Clock, key: ObjectKey): void {
@@ -93,7 +112,11 @@ export function indexGroups(step: Step, clock: Clock, account: string, before: H
       step.put(records.audienceEntry(member, place, { count: 1, modifiedAtMs: clock.wallMs() }));
 }
 
-const shareAbove = (step: Step, key: ObjectKey) => findShare(step, key, pathsAbove(key.name).slice(1));
+/** Whether a share or a folder link would reach the path if it had no share of its own. */
+function isOpenFromAbove(step: Step, key: ObjectKey): boolean {
+  if (findShare(step, key, pathsAbove(key.name).slice(1)) !== null) return true;
+  return linkedFoldersOf(key.name, (name) => (name === key.name ? null : readPath(step, { ...key, name }))).length > 0;
+}
 
 function findShare(step: Step, key: ObjectKey, paths: readonly string[]): SharedPath | null {
   step.need(paths.map((name) => shareKey({ ...key, name })));
