@@ -174,6 +174,7 @@ export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';
 export { IndexRepairs } from './repair/index-repairs.ts';
 export type { UserRoles } from './repair/manifests.ts';
 export type { IndexProgress } from './repair/survey.ts';
+export { isTruncated, mayOmitCopiedDamage } from './scrub/findings.ts';
 export { Scrub } from './scrub/scrub.ts';
 export type { Sharer, SharingChange } from './sharing/calls.ts';
 export { GROUP_HEADER, normalizeGroup, parseGrants, SHARING_LIMITS } from './sharing/grants.ts';

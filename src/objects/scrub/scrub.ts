@@ -3,7 +3,7 @@
  * no data against GC. A failed read therefore counts as damage only if the holder of the data still exists afterwards.
  */
 
-import { type ArchipelagoError, abbreviate, BoundedMap, type Log, type VolumeId } from '../../base/index.ts';
+import { type ArchipelagoError, BoundedMap, type Log, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import { type BlockEntry, searchFor } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
@@ -25,11 +25,10 @@ import { contentsFrom, type ScannedContent, type UnreadableContent } from '../da
 import { type Advance, type Verification, Verifier, type VerifierOptions } from '../data/verifier.ts';
 import { positionAfter } from '../index/content-scan.ts';
 import { isolate } from '../isolation.ts';
+import { type Findings, withDamage } from './findings.ts';
 
-/** With these limits, the progress fits into one registry command. The log names all damaged items. */
-const MAX_DAMAGED_JSON_BYTES = 40 << 10;
+/** With this limit, the progress fits into one registry command. */
 const MAX_DAMAGED_BLOCKS = 256;
-const MAX_PROBLEM_LENGTH = 200;
 
 export interface ScrubOptions extends VerifierOptions {
   /** Returns some volumes and snapshots, also hidden ones, with ids from `from` on, ascending; none after the last. */
@@ -44,7 +43,6 @@ export interface ScrubOptions extends VerifierOptions {
 }
 
 type Stage = ScrubProgress['position']['stage'];
-type Findings = ScrubProgress['findings'];
 
 function itemOf({ account, container, name, version }: ScannedContent): Omit<ScrubDamage, 'problem'> {
   const path = `/${account}/${container}/${name}`;
@@ -279,13 +277,11 @@ export class Scrub {
   private addDamage(found: ScrubDamage, blocks: readonly ObjectName[] = []): void {
     this.options.log.error({ ...found }, 'the scrub has found damage');
     const { findings, damagedBlocks } = this.progress;
-    const longer = [...findings.damaged, { ...found, problem: abbreviate(found.problem, MAX_PROBLEM_LENGTH) }];
-    const damaged = Buffer.byteLength(JSON.stringify(longer)) <= MAX_DAMAGED_JSON_BYTES ? longer : findings.damaged;
     const added = blocks.filter((block) => !damagedBlocks.some((known) => isSameBlock(known, block)));
     this.progress = {
       ...this.progress,
       damagedBlocks: [...damagedBlocks, ...added].slice(0, MAX_DAMAGED_BLOCKS),
-      findings: { ...findings, damaged, damagedCount: findings.damagedCount + 1 },
+      findings: withDamage(findings, found),
     };
   }
 

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import type { SnapshotDamage } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
-import { isCopiedDamage } from '../../objects/index.ts';
+import { isCopiedDamage, isTruncated, mayOmitCopiedDamage } from '../../objects/index.ts';
 import { healingStamp, MAX_DAMAGE_ENTRIES, type Registry, type VolumeRecord } from '../../registry/index.ts';
 
 type Records = Pick<Registry, 'damageEntries' | 'scrub' | 'byId'>;
@@ -28,7 +28,9 @@ export async function snapshotDamage(
   );
   const blocksOf = (found: typeof damaged) => [...new Set(found.map(({ block }) => block))];
   const isRecordComplete = entries !== null && entries.filter(({ isHealed }) => !isHealed).length < MAX_DAMAGE_ENTRIES;
-  const finding = findingsOf(registry, snapshot).find(({ problem }) => !isRecordComplete || isCopiedDamage(problem));
+  const finding =
+    findingsOf(registry, snapshot).find(({ problem }) => !isRecordComplete || isCopiedDamage(problem)) ??
+    omittedFinding(registry, isRecordComplete);
   const isCertain = damaged.some(({ entry }) => entry.sha256 !== null);
   const stamps = [...new Set(healed.map(({ entry }) => healingStamp(entry)))].sort();
   return {
@@ -54,6 +56,13 @@ function describeBlocks([first, ...others]: readonly number[], blockBytes: numbe
   if (first === undefined) return null;
   const verb = others.length === 0 ? 'is' : `and ${others.length} more are`;
   return `the block at byte ${first * blockBytes} ${verb} on record as ${isCertain ? '' : 'possibly '}damaged`;
+}
+
+/** A finding that the scrub could not store may concern any snapshot. */
+function omittedFinding(registry: Records, isRecordComplete: boolean) {
+  const findings = registry.scrub().last?.findings;
+  if (findings === undefined || !(isRecordComplete ? mayOmitCopiedDamage : isTruncated)(findings)) return undefined;
+  return { problem: 'it is possibly damaged, because the last scrub found more damage than it could list' };
 }
 
 /** A snapshot that a scrub may have missed has the findings of its volume. Without ids, that is any snapshot. */

@@ -1,6 +1,7 @@
 /** The damage that only the findings of a scrub show. `healed-blocks.system.test.ts` covers the damage record. */
 import { expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { withDamage } from '../../../src/objects/scrub/findings.ts';
 import { SCRUB_START } from '../../../src/registry/health/scrub.ts';
 import { type DamageEntry, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { snapshotDamage } from '../../../src/services/scrub/snapshot-damage.ts';
@@ -48,6 +49,39 @@ it.each([2020, 2040])('passes copied damage to the later snapshots of that volum
 it('uses other findings only without a damage record, which shows their healing', async () => {
   expect(await scrubbed('bad block', 4).check()).toMatchObject({ problem: 'bad block', damagedBlocks: null });
   expect(await scrubbed('bad block').check()).toMatchObject({ problem: null });
+});
+
+it.each([
+  { level: 6, flood: 'bad block', own: /copied damaged/, other: /^null$/ },
+  { level: 6, flood: COPIED, own: /more damage than/, other: /more damage than/ },
+  { level: 4, flood: 'bad block', own: /copied damaged/, other: /more damage than/ },
+])(
+  'marks damage after more findings than a scrub can list: $flood, level $level',
+  async ({ level, flood, own, other }) => {
+    const { harness, id, check } = scrubbed('', level);
+    const intact = harness.create('intact').id;
+    harness.acquire(intact, 'n1');
+    const run = harness.do({ type: 'beginScrub', startedAt: NOON, isPeriodic: false });
+    const names = [1000, 100, 1].flatMap((length) => Array(45).fill('x'.repeat(length)));
+    const findings = [
+      ...names.map((name) => ({ kind: 'volume' as const, name, problem: flood })),
+      { kind: 'volume' as const, name: 'vm', problem: COPIED, ...(level === 6 && { volumeId: id }) },
+      { kind: 'object' as const, name: '/', problem: '' },
+    ].reduce(withDamage, SCRUB_START.findings);
+    harness.do({ type: 'finishScrub', run, finishedAt: NOON, findings });
+    expect(`${(await check(harness.snapshot(id, 'after'))).problem}`).toMatch(own);
+    expect(`${(await check(harness.snapshot(intact, 'other'))).problem}`).toMatch(other);
+  },
+);
+
+it('refuses findings with volume ids below level 6, which the previous version could not read', () => {
+  const { harness, id } = scrubbed('', 5);
+  const run = harness.do({ type: 'beginScrub', startedAt: NOON, isPeriodic: false });
+  const findings = withDamage(SCRUB_START.findings, { kind: 'volume', name: 'vm', problem: '', volumeId: id });
+  expect(() => harness.do({ type: 'recordScrub', run, progress: { ...SCRUB_START, findings }, error: null })).toThrow(
+    /level/,
+  );
+  expect(() => harness.do({ type: 'finishScrub', run, finishedAt: NOON, findings })).toThrow(/level/);
 });
 
 it('reports a missing map page as damage, not as a missing route', async () => {

@@ -23,6 +23,7 @@ const HALFWAY: ScrubProgress = {
 
 interface FakeProcess extends PromiseWithResolvers<ScrubProgress['findings']> {
   readonly from: ScrubProgress;
+  readonly recordsIds: boolean;
   readonly signal: AbortSignal;
   readonly report: (progress: ScrubProgress) => void;
 }
@@ -33,8 +34,8 @@ function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
   const now = () => new Date(clock.wallMs()).toISOString();
   for (let next = registry.level + 1; next <= level; next++) harness.do({ type: 'raiseLevel', level: next });
   const runJob = ((_, parameters, { handlers, signal }) => {
-    const { from } = parameters as { from: ScrubProgress };
-    const process = { ...Promise.withResolvers<never>(), from, signal, report: handlers['scrubbed'] };
+    const { from, recordsIds } = parameters as FakeProcess;
+    const process = { ...Promise.withResolvers<never>(), from, recordsIds, signal, report: handlers['scrubbed'] };
     onAbort(signal!, () => process.reject(new ArchipelagoError('unavailable', 'stopped')));
     processes.push(process as never);
     return process.promise;
@@ -99,6 +100,13 @@ it.each([{ intervalMs: 0 }, { level: 3 }])('does not start by itself with %o', a
   const node = leader(options);
   node.createIndex();
   expect(await node.pass(2 * HOUR_MS)).toBe(0);
+});
+
+it.each([5, 6])('records volume ids only from level 6 (level %d)', async (level) => {
+  const node = leader({ level });
+  node.request();
+  await node.pass(0);
+  expect(node.processes[0]!.recordsIds).toBe(level === 6);
 });
 
 it('continues from the recorded progress after a change of the leader', async () => {
