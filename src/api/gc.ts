@@ -95,6 +95,10 @@ const adoptionView = (z: Zod) =>
       .array(z.string())
       .exactOptional()
       .describe('admin API tokens that were revoked according to that backup; since 0.4.0'),
+    revokedGrants: z
+      .array(z.object({ volume: z.string(), client: z.string() }))
+      .exactOptional()
+      .describe('NBD grants that were revoked or changed according to that backup; absent if empty; since 0.6.0'),
     unprunedSchedules: z
       .array(z.string())
       .exactOptional()

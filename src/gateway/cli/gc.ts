@@ -114,6 +114,7 @@ function adoptionReport({
   secretRotated,
   s3SecretChanged,
   revokedTokens = [],
+  revokedGrants = [],
   unprunedSchedules,
   collects,
 }: AdoptionView): string {
@@ -141,6 +142,7 @@ function adoptionReport({
       change === 'key' ? 'key updated' : change,
     ]),
     ...revokedTokens.map((name) => [name, 'token', '-', 'revoked']),
+    ...revokedGrants.map(({ volume, client }) => [volume, 'grant', '-', `revoked for '${client}'`]),
     ...(secretRotated ? [['token signing secret', 'secret', '-', 'value updated']] : []),
     ...(s3SecretChanged ? [['S3 secret', 'secret', '-', 'value updated']] : []),
   ];

@@ -166,7 +166,7 @@ export class AdoptionPlanner {
 
   private async planBackedUp(backedUp: VolumeRecord, mayBeOutdated: boolean): Promise<void> {
     const known = this.registry.recordById(backedUp.id);
-    if (known !== null && wasOpenedSinceRecovery(known)) await this.planMissedRevert(backedUp);
+    await this.planMissedRevert(backedUp);
     if (known === null && backedUp.kind === 'table' && this.registry.table() !== null)
       return this.loseSecondIndex(backedUp);
     const lacksLog =

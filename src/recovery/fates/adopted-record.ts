@@ -6,7 +6,8 @@ import { type AdoptionPath, FATES } from './table.ts';
 
 type Field = keyof VolumeRecord;
 type OptionalField = { [Name in Field]-?: undefined extends VolumeRecord[Name] ? Name : never }[Field];
-type IgnoredField = { [Name in Field]-?: `volume.record.${Name}` extends AdoptionPath<'ignore'> ? Name : never }[Field];
+type IgnoredPath = AdoptionPath<'ignore' | 'revoke'>;
+type IgnoredField = { [Name in Field]-?: `volume.record.${Name}` extends IgnoredPath ? Name : never }[Field];
 
 /** Each field of a volume must have a fate of its own. */
 const FIELD_FATES: Record<Field, readonly [...Fate, unknown?]> = FATES.volume[3].record;
@@ -47,7 +48,7 @@ export function adoptedRecord(backedUp: VolumeRecord, level: number): VolumeReco
   const isTaken = (field: Field) => {
     const [, adoption] = FIELD_FATES[field];
     const feature = FIELD_FEATURES[field];
-    return adoption !== 'ignore' && (!feature || supports(level, feature));
+    return adoption !== 'ignore' && adoption !== 'revoke' && (!feature || supports(level, feature));
   };
   const taken = Object.entries(backedUp).filter(([field]) => isTaken(field as Field));
   return { ...EMPTY, ...Object.fromEntries(taken) } as VolumeRecord;

@@ -6,14 +6,15 @@ import { type States, takesNewer } from './merge.ts';
 import type { AdoptionPath } from './table.ts';
 
 /** In the order in which a report lists them. */
-const SUBJECTS = ['users or keys', 'tokens', 'secrets', 'labels', 'I/O limits'] as const;
+const SUBJECTS = ['users or keys', 'tokens', 'NBD grants', 'secrets', 'labels', 'I/O limits'] as const;
 const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
 
 type CommandOf<Type> = Extract<Command, { type: Type }>;
 type UserChange = CommandOf<keyof typeof USER_CHANGES>;
 
 interface MergeReport {
-  readonly outcome: Required<Pick<AdoptionView, 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'>>;
+  readonly outcome: Required<Pick<AdoptionView, 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'>> &
+    Pick<AdoptionView, 'revokedGrants'>;
   reportChange(was: string, record: VolumeRecord): void;
 }
 
@@ -122,6 +123,21 @@ export const ACCESS_MERGES = {
         .map(({ tokenId }) => ({ type: 'removeToken', tokenId })),
     report: ({ outcome }, { name }) => outcome.revokedTokens.push(name),
     subject: 'tokens',
+  }),
+
+  /** A changed grant may have been reduced. */
+  'volume.record.access': rule<'revokeAccess'>({
+    commands: (states) =>
+      commonRecords(states).flatMap((records) =>
+        (records.current.access ?? [])
+          .filter(({ client }) => takesNewer(records, ({ access }) => access?.find((each) => each.client === client)))
+          .map(({ client }) => ({ type: 'revokeAccess', id: records.current.id, client })),
+      ),
+    report({ outcome }, { name, trashed }, { client }) {
+      outcome.revokedGrants ??= [];
+      outcome.revokedGrants.push({ volume: trashed?.name ?? name, client });
+    },
+    subject: 'NBD grants',
   }),
 
   user: rule<UserChange['type']>({

@@ -39,7 +39,7 @@ export const FATES = {
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
       // The grants of a volume that the registry lacked could not be revoked since the recovery.
-      access: ['revoke', 'ignore', 'restore', same('client', 'readOnly', 'snapshots')],
+      access: ['revoke', 'revoke', 'restore', same('client', 'readOnly', 'snapshots')],
       trashed: ['keep', 'update', 'omit', {
         ...same('name', 'removedAt', 'retentionMs', 'blocks'),
         // The lost history may have restored the volume, so it never expires.

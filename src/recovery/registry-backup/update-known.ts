@@ -19,7 +19,10 @@ export async function updateKnown(
     const before = registry.recordById(record.id);
     // An earlier adoption has turned that log into a volume, and two volumes must never share a log.
     if (record.reverted !== undefined && registry.recordById(record.reverted.logId) !== null) return [];
-    return before !== null && isUpdate(before, record) ? [{ before, record }] : [];
+    if (before === null || !isUpdate(before, record)) return [];
+    // A pending shrink must not cut the log of the revert, which the adoption then adds as a separate volume.
+    const { reverted: _, ...unreverted } = record;
+    return [{ before, record: before.zeroFromBytes === null ? record : unreverted }];
   });
   // One rename may free the name for another.
   for (let count = Number.POSITIVE_INFINITY; waiting.length < count; ) {

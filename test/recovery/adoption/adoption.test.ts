@@ -435,6 +435,16 @@ it.each(['its root page is missing', 'the registry has another'])(
   },
 );
 
+it('adopts the log of a missed revert as a separate volume if a shrink has begun since the recovery', async () => {
+  const lost = new Lost();
+  const { id, logId } = await missRevert(lost);
+  await lost.copy();
+  lost.recover();
+  lost.here.do({ type: 'resize', id, epoch: lost.here.volume(id).epoch, sizeBytes: 512, shrink: true });
+  expect(await lost.adoptAsPlanned()).toMatchObject({ doubtful: [{ name: 'disk' }] });
+  expect(lost.here.registry.byName('disk-adopted')).toMatchObject({ id: logId, zeroFromBytes: null });
+});
+
 it('adopts the log of a missed revert as a separate volume if a client has opened the old log', async () => {
   const lost = new Lost();
   const { id, root, logId } = await missRevert(lost);
@@ -738,6 +748,26 @@ it.each([
   lost.recover();
   await lost.adoptAsPlanned(true);
   expect(lost.here.registry.table()?.labels).toEqual(labels);
+});
+
+it('revokes the NBD grants that a newer backup lacks or has changed, and restores none', async () => {
+  const lost = new Lost();
+  const before = lost.harness.registry;
+  before.do({ type: 'raiseLevel', level: 5 });
+  const id = await lost.volume('disk');
+  const grant = (client: string, readOnly = false) =>
+    ({ type: 'grantAccess', id, grant: { client, readOnly, snapshots: false } }) as const;
+  for (const client of ['kept', 'leaked', 'reduced']) before.do(grant(client));
+  await lost.backUpAsBase();
+  before.do({ type: 'revokeAccess', id, client: 'leaked' });
+  before.do(grant('reduced', true));
+  before.do(grant('lost'));
+  await lost.copy();
+  lost.recover();
+  lost.here.do(grant('new'));
+  const { revokedGrants } = await lost.adoptAsPlanned();
+  expect(revokedGrants).toEqual(['leaked', 'reduced'].map((client) => ({ volume: 'disk', client })));
+  expect(lost.here.volume(id).access?.map(({ client }) => client)).toEqual(['kept', 'new']);
 });
 
 it('revokes the tokens that a newer backup lacks, and restores none', async () => {

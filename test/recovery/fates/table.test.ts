@@ -143,7 +143,10 @@ it('an adoption gives each field its fate', async () => {
     const isIgnored = !isAdded && isUnchanged(known);
     return {
       ignore: isIgnored && isUnchanged(added) && isUnchanged(removed),
-      revoke: isIgnored && !isUnchanged(removed),
+      revoke:
+        !isAdded &&
+        [known, removed].some((each) => !isUnchanged(each) && each.after(path).length === 0) &&
+        (isUnchanged(known) || known.after(path).length === 0),
       reset: !isAdded || !isUnchanged(removed),
       copy: isAdded && isUnchanged(known),
       update: isAdded && hasNewer(known),
