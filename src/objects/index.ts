@@ -61,6 +61,7 @@ export type {
 } from './core/records.ts';
 export { MAX_NAME_BYTES } from './core/records.ts';
 export { idOf, numberOf, type VersionId } from './core/versions.ts';
+export { userOfWriter } from './core/writers.ts';
 export { hashRestoredBlock, type RestoredBlock } from './damage/acceptance.ts';
 export { Healer } from './damage/healer.ts';
 export { type DamageCommand, DamageRecord } from './damage/record.ts';
@@ -102,6 +103,7 @@ export {
   confirmAuthorized,
   coreForRequest,
   enforce,
+  enforceUnrestricted,
   isAllowed,
   isFiltered,
   isOwner,

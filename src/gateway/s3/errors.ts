@@ -99,6 +99,7 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   'container-limit': ['TooManyBuckets'],
   'container-name': ['InvalidBucketName'],
   forbidden: ['AccessDenied'],
+  'restricted-key': ['AccessDenied', LIMIT_MESSAGES['restricted-key']],
   'lock-needs-versioning': ['InvalidBucketState'],
   'lock-on-manifest': ['InvalidRequest', 'A Swift large object cannot be locked. Copy it, and lock the copy.'],
   locked: ['AccessDenied', 'Object lock protects this version with a retention or a legal hold.'],

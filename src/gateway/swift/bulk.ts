@@ -32,7 +32,7 @@ export async function handleFolderDelete(request: SwiftRequest, context: core.Co
 }
 
 export async function handleBulkDelete(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
-  core.enforce(context, 'administer');
+  core.enforce(context, 'administer', 'bulk-delete');
   const form = formOf(request);
   if (form === null) return NOT_ACCEPTABLE;
   const outcome: Outcome = { removed: 0, missing: 0, errors: [] };

@@ -43,9 +43,10 @@ export function withHashmapUploads(
 /** A member may post blocks in advance only with the right to write anywhere in a container of its own account. */
 async function postBlocks(request: SwiftRequest, caller: Caller, identity: core.Identity): Promise<HttpResponse> {
   let mustBeRequested = identity.isMember;
-  if (identity.isMember && caller.resource.account === identity.account) {
+  const isInOwnAccount = caller.resource.account === identity.account;
+  if ((identity.isMember && isInOwnAccount) || identity.restriction !== undefined) {
     const context = await tryOpen(request, { ...caller, resource: { ...caller.resource, name: '*' } }, 's3:PutObject');
-    mustBeRequested = context === null;
+    mustBeRequested &&= context === null || !isInOwnAccount;
   } else await core.countRequest(caller.core, identity.account);
   return handleBlockUpload(request, caller.core, identity, mustBeRequested);
 }
@@ -62,7 +63,7 @@ async function abort(
   return empty(204);
 }
 
-/** Returns null if the permission is denied. */
+/** Returns null if the permission is denied to the user. Throws if the key's restriction excludes it. */
 async function tryOpen(request: SwiftRequest, caller: Caller, permission: core.Permission) {
   const credentials = { token: undefined, isSignedWith: null, referer: firstHeader(request.headers, 'referer') };
   const conditionValues = conditionValuesOf(request, request.query);

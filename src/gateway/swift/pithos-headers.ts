@@ -1,6 +1,6 @@
 /** The headers that Pithos adds to the responses for an object. */
 import { hash } from 'node:crypto';
-import type { ObjectContext, StoredObject } from '../../objects/index.ts';
+import { type ObjectContext, type StoredObject, userOfWriter } from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 
 export function pithosHeaders({ principal }: ObjectContext, object: StoredObject): HttpResponse['headers'] {
@@ -11,7 +11,7 @@ export function pithosHeaders({ principal }: ObjectContext, object: StoredObject
   return {
     ...(merkle !== undefined && { 'x-object-hash': merkle }),
     ...(record && { 'x-object-uuid': uuidOf(record.firstUpload ?? record.upload) }),
-    ...(writer !== undefined && { 'x-object-modified-by': writer }),
+    ...(writer !== undefined && { 'x-object-modified-by': userOfWriter(writer) }),
   };
 }
 

@@ -43,6 +43,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'upload-limit': [403, LIMIT_MESSAGES['upload-limit']],
   'hash-limit': [403, LIMIT_MESSAGES['hash-limit']],
   'snapshot-limit': [403, LIMIT_MESSAGES['snapshot-limit']],
+  'restricted-key': [403, LIMIT_MESSAGES['restricted-key']],
   'unrequested-block': [403, 'No open upload of this user needs the block. Send the hashmap first.'],
   'manifest-reach': [403, 'A manifest needs the right to read all its segments, and to list those of a dynamic one.'],
   locked: [403, 'Object lock protects this version until its retention has ended and it has no legal hold.'],

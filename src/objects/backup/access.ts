@@ -2,6 +2,7 @@
 import { grantsAccess, TEMPORARY_URL_KEY } from '../auth/acl.ts';
 import { mergeAttributes } from '../core/attributes.ts';
 import type { Headers } from '../core/records.ts';
+import { userOfWriter } from '../core/writers.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { audienceOf, GROUP_HEADER, type Grant, NO_GRANT } from '../sharing/grants.ts';
 import type { VersionRow } from './rows.ts';
@@ -67,7 +68,7 @@ export class AccessFilter {
   version({ attributes, writer, ...settings }: VersionRow['settings']): VersionRow['settings'] {
     const isClosed = attributes?.isPublic && !this.admits('*');
     // A manifest acts with the rights of its writer. No account name starts with a dot, so this one counts as removed.
-    const author = writer && { writer: this.isSameHolder(writer) ? writer : writer.replace(/^\.?/, '.') };
+    const author = writer && { writer: this.isSameHolder(userOfWriter(writer)) ? writer : writer.replace(/^\.?/, '.') };
     return { ...settings, ...author, ...mergeAttributes(attributes, isClosed ? { isPublic: null } : undefined) };
   }
 

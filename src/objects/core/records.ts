@@ -123,7 +123,7 @@ export interface ObjectRecord extends VersionFields, ObjectBlocks {
   readonly partCount?: number;
   /**
    * `ACCOUNT:USER` of the request that created the object, or that last set its dynamic manifest. Absent for a
-   * temporary URL, and below feature level 4.
+   * temporary URL, and below feature level 4. `writers.ts` has the suffix of a restricted key.
    */
   readonly writer?: string;
   /** Present if the object's own content is a static manifest. Counts and quotas use only the own size. */

@@ -1,8 +1,10 @@
 /** Operations on bucket names. All accounts share them, whereas each account has its own container names. */
 
+import { confinedBucket } from '../auth/restrictions.ts';
 import type { ContainerChange } from '../calls.ts';
 import type { Identity } from '../core/identity.ts';
 import { RESERVED_BUCKETS } from '../index/buckets/bucket-steps.ts';
+import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { type ContainerContext, checkContainerName } from './containers.ts';
 import { enforce, type ObjectCore, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
@@ -16,7 +18,10 @@ export type BucketSettings = Omit<ContainerChange, 'account' | 'container' | 'ma
  */
 export async function resolveBucket(core: ObjectCore, identity: Identity | null, bucket: string) {
   const account = identity?.account ?? null;
-  return core.virtual.has(bucket) ? account : core.index.findBucket({ bucket, account });
+  // A confined key reaches no other account, and must not find out which containers exist.
+  return core.virtual.has(bucket) || confinedBucket(identity) !== null
+    ? account
+    : core.index.findBucket({ bucket, account });
 }
 
 /**
@@ -25,7 +30,9 @@ export async function resolveBucket(core: ObjectCore, identity: Identity | null,
  */
 export async function createBucket(context: ContainerContext, settings: BucketSettings) {
   const { account, container } = context.resource;
-  enforce(context, 'administer');
+  const { headers, ...others } = settings;
+  const hasSettings = Boolean(headers[CANNED_ACL_HEADER]) || Object.values(others).some(Boolean);
+  enforce(context, 'administer', hasSettings ? undefined : 's3:CreateBucket');
   checkContainerName(container);
   if (RESERVED_BUCKETS.has(container) && context.found.container === null) throw new ObjectError('name-taken');
   await requireObjectFeature(context.core, 's3');

@@ -1,6 +1,7 @@
 /** Deletes many objects and containers of one account for an owner. */
 
 import { batchesOf, forEachBounded } from '../../base/index.ts';
+import { keyAllows } from '../auth/restrictions.ts';
 import type { DeleteTarget, Refusal, Refused } from '../calls.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
 import { runBulkChange } from './pacing.ts';
@@ -21,7 +22,7 @@ export async function deleteMany(
   targets: readonly DeleteTarget[],
   progress: () => void,
 ): Promise<({ readonly refused: Refusal | 'forbidden' } | null)[]> {
-  enforce(context, 'administer');
+  enforce(context, 'administer', 'bulk-delete');
   return runBulkChange(context, targets.length, () => deleteAllowed(context, targets, progress));
 }
 
@@ -60,24 +61,26 @@ async function removeInBatches(
   return results;
 }
 
+const permissionOf = ({ name, version }: DeleteTarget) =>
+  name === null ? 's3:DeleteBucket' : version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
+
 async function deniedTargets(context: RequestContext, targets: readonly DeleteTarget[]): Promise<Set<DeleteTarget>> {
-  const { core, resource } = context;
+  const { core, principal, resource } = context;
   const { account } = resource;
   const [guarded, denied] = [new Set<string>(), new Set<DeleteTarget>()];
   // The lookup is needed at every feature level: a policy outlasts a recovery to a lower one.
   await forEachBounded(new Set(targets.map(({ container }) => container)), PARALLEL_LOOKUPS, async (container) => {
     if (hasPolicy(await core.index.look({ account, container, name: null }))) guarded.add(container);
   });
-  const doubtful = targets.filter(({ container }) => guarded.has(container));
+  for (const target of targets)
+    if (!keyAllows(principal.identity, 'write', { account, ...target }, permissionOf(target))) denied.add(target);
+  const doubtful = targets.filter((target) => guarded.has(target.container) && !denied.has(target));
   await forEachBounded(doubtful, PARALLEL_LOOKUPS, async (target) => {
-    const { container, name, version } = target;
-    const ofObject = version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
-    await openOther(context, 'write', { account, container, name }, name === null ? 's3:DeleteBucket' : ofObject).catch(
-      (error: unknown) => {
-        if (!(error instanceof ObjectError)) throw error;
-        denied.add(target);
-      },
-    );
+    const { container, name } = target;
+    await openOther(context, 'write', { account, container, name }, permissionOf(target)).catch((error: unknown) => {
+      if (!(error instanceof ObjectError)) throw error;
+      denied.add(target);
+    });
   });
   return denied;
 }

@@ -1,17 +1,20 @@
 /** Operations on accounts and containers. In a change of metadata, an empty value removes the entry. */
 
+import { withoutSecrets } from '../auth/acl.ts';
 import { allows, type Resource } from '../auth/authorize.ts';
+import { confinedBucket } from '../auth/restrictions.ts';
 import { LISTED_AT_ONCE, type ListedContainer } from '../calls.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
 import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
-import { groupsOf } from '../sharing/grants.ts';
+import { GROUP_HEADER, groupsOf } from '../sharing/grants.ts';
 import { enforceAccessChange, visibleHeaders, withCannedAcl } from './container-access.ts';
 import {
   baseVerdictOf,
   enforce,
   enforceListing,
+  isOwner,
   isVirtual,
   type ObjectCore,
   type RequestContext,
@@ -25,9 +28,40 @@ const EMPTY_ACCOUNT: AccountRecord = { containers: 0, objects: 0, bytes: 0, head
 
 export type ContainerContext = RequestContext<Resource & { readonly container: string }>;
 
-/** Returns the account's record and a function that lists its containers. Both include the virtual ones. */
+/**
+ * Returns the account's record and a function that lists its containers. Both include the virtual ones. For a confined
+ * key, the account consists of that key's bucket.
+ */
 export async function getAccount(context: RequestContext) {
-  enforce(context, 'administer');
+  enforce(context, 'administer', 's3:ListAllMyBuckets');
+  const whole = await describeAccount(context);
+  if (isOwner(context)) return whole;
+  const bucket = confinedBucket(context.principal.identity);
+  if (bucket === null) {
+    const visible = Object.entries(withoutSecrets(whole.headers)).filter(([name]) => !name.startsWith(GROUP_HEADER));
+    return { ...whole, headers: Object.fromEntries(visible) };
+  }
+  const rows = await listOnly(bucket, whole.list);
+  const { objects = 0, bytes = 0 } = rows[0] ?? {};
+  const list = async (query: ListQuery) => listRows(rows, query);
+  return {
+    containers: rows.length,
+    objects,
+    bytes,
+    headers: {},
+    createdAtMs: whole.createdAtMs,
+    quota: undefined,
+    list,
+  };
+}
+
+/** Returns the row of one container, if the listing has it. */
+export async function listOnly(name: string, list: (query: ListQuery) => Promise<(ListedContainer | Subdirectory)[]>) {
+  const rows = await list({ prefix: name, limit: 1, delimiter: '', marker: '', endMarker: '', reverse: false });
+  return rows.filter((row): row is ListedContainer => 'name' in row && row.name === name);
+}
+
+async function describeAccount(context: RequestContext) {
   const { core, principal, resource, found } = context;
   const { account } = resource;
   // Empty virtual containers are hidden, because a client could not delete them.
@@ -98,7 +132,7 @@ export async function putContainer(
   mayCreate: boolean,
   isVersioning?: boolean,
 ) {
-  enforce(context, 'administer');
+  enforce(context, 'administer', Object.keys(requested).length === 0 ? 's3:CreateBucket' : undefined);
   const { account, container } = context.resource;
   checkContainerName(container);
   enforceAccessChange(context, requested);

@@ -10,6 +10,7 @@ import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
 import type { AccountRateLimiter } from '../auth/rate-limit.ts';
+import { isRestricted, keyAllows } from '../auth/restrictions.ts';
 import type { CallOrigin, IndexCaller, ObjectCalls, StatResult } from '../calls.ts';
 import type { Identity } from '../core/identity.ts';
 import type { ListQuery } from '../core/listing.ts';
@@ -128,7 +129,7 @@ export async function openRequest(
     found: NOT_LOOKED_UP,
     trace,
   };
-  const isDeferrable = mayDefer && isSignedWith === null && isOwner(request);
+  const isDeferrable = mayDefer && isSignedWith === null && hasOwnerRole(request);
   const isDeferred = isDeferrable && !isKnownToHavePolicy(core.index, resource);
   const found = isDeferred ? NOT_LOOKED_UP : await lookUp(request);
   if (isDeferrable && !isDeferred) rememberPolicy(core.index, resource, hasPolicy(found));
@@ -190,7 +191,7 @@ async function lookUp(request: Request): Promise<Lookup> {
     throw new ObjectError('account-name');
   const { identity } = principal;
   const mayBeShared = identity !== null && (container === null ? found.account : found.container?.hasShares);
-  if (mayBeShared && !isOwner(request) && (await core.data.supports('sharing')))
+  if (mayBeShared && !hasOwnerRole(request) && (await core.data.supports('sharing')))
     found = await core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
   // An owner must be able to replace a policy that cannot be read.
   if (!hasPolicy(found) || (managesPolicy(permission) && isOwner(request))) return found;
@@ -244,6 +245,8 @@ export function traceAdmission(trace: RequestTrace, { principal, resource, found
 /** Unless a container ACL or a share admits the reader, only the right to list discloses that an object is missing. */
 function admissionOf(request: Request, action: Action): Verdict {
   const { found, resource } = request;
+  if (resource.name === null && !isBucketPermission(request.permission) && isRestricted(request.principal.identity))
+    return enforce(request, action, request.permission ?? leastPermission(action, resource));
   const isMissing = action === 'read' && resource.name !== null && found.container !== null && found.object === null;
   if (!isMissing || allows(baseVerdictOf(request, action)) || reachesOldVersions(request.permission))
     return enforce(request, action);
@@ -254,7 +257,25 @@ function admissionOf(request: Request, action: Action): Verdict {
   return enforce(listing, 'read', 's3:ListBucket');
 }
 
-/** Returns the verdict as it would be without a policy and canned ACLs. */
+/** A Swift request for an account or a container names no permission. Its operation enforces the exact one. */
+function leastPermission(action: Action, { container }: Resource): Permission | undefined {
+  if (action === 'write') return container === null ? 'bulk-delete' : 'write-data';
+  return action === 'browse' && container === null ? 's3:ListAllMyBuckets' : undefined;
+}
+
+function isWithinKey(request: Request, action: Action, permission: Permission | undefined): boolean {
+  const { principal, resource } = request;
+  if (!isRestricted(principal.identity)) return true;
+  const wanted = permission ?? permissionFor(action, resource, request.permission);
+  return keyAllows(principal.identity, action, resource, wanted);
+}
+
+/** Guards the management of access where no role is needed, such as that of a user's own keys. */
+export function enforceUnrestricted(identity: Identity | null): void {
+  if (isRestricted(identity)) throw new ObjectError('restricted-key');
+}
+
+/** Returns the verdict as it would be without a policy, canned ACLs and the key's restriction. */
 export function baseVerdictOf({ core, principal, resource, found }: Request, action: Action): Verdict {
   const headers = found.container?.headers ?? {};
   const sharing = found.sharing && { ...found.sharing, ownerHeaders: found.account?.headers ?? {} };
@@ -263,6 +284,7 @@ export function baseVerdictOf({ core, principal, resource, found }: Request, act
 
 /** `permission` defaults to that of the request if it covers the action, and otherwise follows from the action. */
 export function verdictOf(request: Request, action: Action, permission?: Permission): Verdict {
+  if (!isWithinKey(request, action, permission)) return 'forbidden';
   const base = baseVerdictOf(request, action);
   if (request.found.container === null || (request.found.policy === undefined && allows(base))) return base;
   const wanted = permission ?? permissionFor(action, request.resource, request.permission);
@@ -272,8 +294,17 @@ export function verdictOf(request: Request, action: Action, permission?: Permiss
 export const isAllowed = (request: Request, action: Action, permission?: Permission): boolean =>
   allows(verdictOf(request, action, permission));
 
-/** By the user's role. A policy may still deny an owner something. */
-export const isOwner = (request: Request): boolean => baseVerdictOf(request, 'administer') === 'owner';
+/** Ignores the key's restriction, so it must never be the only guard. */
+export const hasOwnerRole = (request: Request): boolean => baseVerdictOf(request, 'administer') === 'owner';
+
+/** By the user's role, and with an unrestricted key. A policy may still deny an owner something. */
+export const isOwner = (request: Request): boolean =>
+  !isRestricted(request.principal.identity) && hasOwnerRole(request);
+
+/** Must guard the listing of what is shared. The caller must filter an account's containers for a confined key. */
+export function enforceBrowsing(request: Request): void {
+  enforce(request, 'browse', leastPermission('browse', request.resource));
+}
 
 /** Must guard each listing, because a policy can depend on the prefix. */
 export function enforceListing(request: Request, action: Action, query: ListQuery, permission: Permission): void {
@@ -287,8 +318,8 @@ export function enforceListing(request: Request, action: Action, query: ListQuer
 
 /** Whether the client sees the account or container only through its shares. */
 export function isFiltered(context: Request): boolean {
-  enforce(context, 'browse');
-  return !isAllowed(context, 'read');
+  enforceBrowsing(context);
+  return !isAllowed(context, 'read', leastPermission('browse', context.resource));
 }
 
 /** Returns the request as it would be if nothing were shared. A share covers only the current version of an object. */
@@ -300,7 +331,11 @@ export function withoutShares<Context extends Request>(context: Context): Contex
 /** Throws unless the action is allowed. A denial does not disclose whether the resource exists. */
 export function enforce(request: Request, action: Action, permission?: Permission): Verdict {
   const verdict = verdictOf(request, action, permission);
-  if (verdict !== 'owner' && verdict !== 'granted') throw new ObjectError(verdict, request.resource.account);
+  if (verdict !== 'owner' && verdict !== 'granted')
+    throw new ObjectError(
+      isWithinKey(request, action, permission) ? verdict : 'restricted-key',
+      request.resource.account,
+    );
   if (action === 'read' || action === 'browse' || !isVirtual(request.core, request.resource)) return verdict;
   if (!isReadOnly(permission ?? request.permission)) throw new ObjectError('read-only');
   return verdict;

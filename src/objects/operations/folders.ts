@@ -13,7 +13,7 @@ import { ObjectError } from './types.ts';
  * therefore ends although other clients keep uploading. `progress` is called after each batch.
  */
 export async function deleteFolder(context: ContainerContext, delimiter: string, progress: () => void): Promise<void> {
-  enforce(context, 'administer');
+  enforce(context, 'administer', 'write-data');
   const { core, resource, found } = context;
   const { account, container, name } = resource;
   if (found.container === null) throw new ObjectError('no-container');

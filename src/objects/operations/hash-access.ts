@@ -1,5 +1,6 @@
 /** Decides whether a hashmap may take blocks from all objects of the client's account. */
 import { ArchipelagoError } from '../../base/index.ts';
+import { confinedBucket } from '../auth/restrictions.ts';
 import { LISTED_AT_ONCE } from '../calls.ts';
 import type { ContainerRecord } from '../core/records.ts';
 import { containerRecordsIn } from '../packed-list.ts';
@@ -13,11 +14,11 @@ const MAX_CONTAINERS = 10_000;
 
 /**
  * Taking a block reads it, and listings disclose hashes. The hash index does not record which objects have a block, so
- * the client must be an owner to whom no policy denies any object or version.
+ * the client must be an owner to whom no policy denies any object or version, with a key for all buckets.
  */
 export async function mayUseHashIndex(context: RequestContext): Promise<boolean> {
   const { identity } = context.principal;
-  if (identity === null || identity.isMember) return false;
+  if (identity === null || identity.isMember || confinedBucket(identity) !== null) return false;
   const { account } = identity;
   for (let [marker, count] = ['', 0]; count < MAX_CONTAINERS; count += LISTED_AT_ONCE) {
     const query = { prefix: '', delimiter: '', endMarker: '', reverse: false, marker, limit: LISTED_AT_ONCE };

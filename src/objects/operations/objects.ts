@@ -7,6 +7,7 @@ import { headersProblem } from '../core/headers.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
 import { type Checksum, MAX_NAME_BYTES, type ObjectRecord } from '../core/records.ts';
+import { writerName } from '../core/writers.ts';
 import type { UploadTarget } from '../data/object-data.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { reachesOldVersions } from '../policy/permissions.ts';
@@ -143,7 +144,7 @@ export function writerOf(
   const keepsTags = context.keepsTags && allowsEffect(context, 'set-tags');
   const common = { ...(policyRevision !== undefined && { policyRevision }), ...(keepsTags && { keepsTags }) };
   if (principal.identity === null || principal.temporaryUrl !== null) return common;
-  const writer = `${principal.identity.account}:${principal.identity.user}`;
+  const writer = writerName(principal.identity);
   const needsShare = found.sharing !== undefined && verdictOf(withoutShares(context), 'write') === 'forbidden';
   return { writer, ...common, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
 }

@@ -4,7 +4,14 @@ import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListedPending } from '../pending/calls.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, isAllowed, isOwner, type ObjectCore, type RequestContext, requireObjectFeature } from './context.ts';
+import {
+  enforce,
+  hasOwnerRole,
+  isAllowed,
+  type ObjectCore,
+  type RequestContext,
+  requireObjectFeature,
+} from './context.ts';
 import { type HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import type { ObjectContext } from './objects.ts';
 import { checkQuota } from './quotas.ts';
@@ -39,13 +46,13 @@ export async function abortHashmaps(
   context: RequestContext | null,
 ): Promise<void> {
   await requireObjectFeature(core, 'pendingUploads');
-  const abortsAll = context !== null && isOwner(context) && isAllowed(context, 'write', 's3:AbortMultipartUpload');
+  const abortsAll = context !== null && hasOwnerRole(context) && isAllowed(context, 'write', 's3:AbortMultipartUpload');
   await core.index.abortPending({ target, uploader: abortsAll ? null : uploaderOf(identity) });
 }
 
 export async function listHashmaps(context: ContainerContext, marker: string): Promise<ListedPending[]> {
   const { core, resource, found } = context;
-  if (!isOwner(context)) throw new ObjectError('forbidden');
+  if (!hasOwnerRole(context)) throw new ObjectError('forbidden');
   enforce(context, 'read', 's3:ListBucketMultipartUploads');
   await requireObjectFeature(core, 'pendingUploads');
   if (found.container === null) throw new ObjectError('no-container');

@@ -3,11 +3,12 @@
 import { randomBytes } from 'node:crypto';
 import { isReadableByOthers } from '../auth/acl.ts';
 import type { UserRecord } from '../auth/authentication.ts';
+import { confinedBucket } from '../auth/restrictions.ts';
 import type { IndexCaller, ListedContainer } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
-import type { ListQuery, Subdirectory } from '../core/listing.ts';
+import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
 import { isManifest } from '../core/manifests.ts';
 import { MAX_NAME_BYTES } from '../core/records.ts';
 import type { StoredObject } from '../data/stored-object.ts';
@@ -16,11 +17,14 @@ import type { ConditionValues } from '../policy/conditions.ts';
 import { ANYONE, readersOf } from '../policy/policy.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
 import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
-import { type ContainerContext, inPages } from './containers.ts';
+import { type ContainerContext, inPages, listOnly } from './containers.ts';
 import {
   chargeTo,
   enforce,
+  enforceBrowsing,
   enforceListing,
+  enforceUnrestricted,
+  hasOwnerRole,
   isAllowed,
   isOwner,
   type ObjectCore,
@@ -87,7 +91,7 @@ export async function getSharing(context: ObjectContext): Promise<SharingView | 
   const { core, resource, found, principal } = context;
   enforce(context, 'read');
   if (!hasSharing(context) || principal.identity === null || principal.temporaryUrl !== null) return null;
-  if (isOwner(context) && !allowsEffect(context, 'read-access')) return null;
+  if (hasOwnerRole(context) && !allowsEffect(context, 'read-access')) return null;
   const { share, link } = found.sharing ?? (await core.index.lookShared({ ...resource, reader: null })).sharing!;
   const [sharedBy, grants] = [share?.name ?? '', share?.grants ?? []];
   const isPublic = found.object?.attributes?.isPublic === true;
@@ -142,8 +146,9 @@ export function listSharedObjects(context: ContainerContext, query: ListQuery) {
 
 /** Returns null if there is nothing to list. An owner sees all shares, and another user those that name that user. */
 async function filterOf(context: RequestContext, linksOnly: boolean): Promise<ShareFilter | null> {
-  enforce(context, 'browse');
+  enforceBrowsing(context);
   const { identity } = context.principal;
+  if (hasOwnerRole(context)) enforceUnrestricted(identity);
   await requireObjectFeature(context.core, 'sharing');
   return identity && { reader: isOwner(context) ? null : readerOf(identity), linksOnly };
 }
@@ -156,7 +161,9 @@ export async function listSharedContainers(
   const filter = await filterOf(context, linksOnly);
   const { account } = context.resource;
   if (filter === null) return [];
-  return inPages(context, query, (page) => context.core.index.sharedContainers({ account, ...filter, query: page }));
+  const list = (page: ListQuery) => context.core.index.sharedContainers({ account, ...filter, query: page });
+  const bucket = confinedBucket(context.principal.identity);
+  return bucket === null ? inPages(context, query, list) : listRows(await listOnly(bucket, list), query);
 }
 
 /** Lists the shared paths themselves. A path without an object appears as an empty folder. */
@@ -190,6 +197,7 @@ export async function listSharers(core: ObjectCore, identity: Identity, { marker
   for (let pages = 0; next !== null && found.length < limit && pages < MAX_SHARER_PAGES; pages++) {
     const page = await core.index.sharers({ reader: readerOf(identity), marker: next });
     for (const sharer of page.sharers) {
+      if (confinedBucket(identity) !== null && sharer.name !== identity.account) continue;
       const isOwn = sharer.name === identity.account && !identity.isMember;
       if (!isOwn && (await core.authentication.isOpen(sharer.name))) found.push(sharer);
     }

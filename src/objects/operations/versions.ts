@@ -114,8 +114,7 @@ export async function versionsOf(context: ObjectContext): Promise<ListedVersion[
 }
 
 export function enforceVersionAccess(context: RequestContext): void {
-  // A virtual container is read-only, which refuses `administer`, so the account is authorized instead.
-  enforce({ ...context, resource: { ...context.resource, container: null, name: null } }, 'administer');
+  enforce(context, 'administer', 'read-data');
 }
 
 /** A policy can depend on the tags of the version, which the context has only for the current one. */

@@ -65,8 +65,11 @@ export const PERMISSIONS = {
 /** A permission that a bucket policy can allow or deny. */
 export type BucketPermission = keyof typeof PERMISSIONS;
 
-/** The other two belong to the account, so no bucket policy applies to them. */
-export type Permission = BucketPermission | 's3:CreateBucket' | 's3:ListAllMyBuckets';
+/** With these, an owner's operation that S3 lacks declares that it manages no access, and so admits restricted keys. */
+type DataPermission = 'read-data' | 'write-data' | 'bulk-delete';
+
+/** No bucket policy applies to the others. */
+export type Permission = BucketPermission | DataPermission | 's3:CreateBucket' | 's3:ListAllMyBuckets';
 
 export const isBucketPermission = (name: string | undefined): name is BucketPermission =>
   name !== undefined && Object.hasOwn(PERMISSIONS, name);
@@ -75,7 +78,8 @@ export const isBucketPermission = (name: string | undefined): name is BucketPerm
 export const managesPolicy = (permission: Permission | undefined): boolean =>
   permission === 's3:GetBucketPolicy' || permission === 's3:PutBucketPolicy' || permission === 's3:DeleteBucketPolicy';
 
-export const isReadOnly = (permission: Permission | undefined): boolean => /^s3:(Get|List)/.test(permission ?? '');
+export const isReadOnly = (permission: Permission | undefined): boolean =>
+  /^(s3:Get|s3:List|read-data)/.test(permission ?? '');
 
 export const reachesOldVersions = (permission: Permission | undefined): boolean =>
   permission?.includes('ObjectVersion') ?? false;

@@ -1,5 +1,6 @@
 /** Decisions about all names with one prefix, including those that have no object yet. */
 import { allows, authorize } from '../auth/authorize.ts';
+import { keyAllows } from '../auth/restrictions.ts';
 import { accessOf, audiencesOf } from '../sharing/grants.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { type Condition, type ConditionValues, TAG_KEY } from './conditions.ts';
@@ -48,6 +49,7 @@ export function forPrefix<Request extends AccessRequest>(request: Request, prefi
  */
 export function mayReadPrefix(request: AccessRequest, prefix: string, below: readonly SharedPath[]): boolean {
   const { principal, resource, found } = request;
+  if (!keyAllows(principal.identity, 'read', resource, 's3:GetObject')) return false;
   const guarded = { ...resource, headers: found.container?.headers ?? {}, isVirtual: false };
   const isShared = isPrefixShared(request, prefix, below);
   const baseOf = (name: string | null) => (isShared ? 'granted' : authorize(principal, 'read', { ...guarded, name }));

@@ -18,6 +18,7 @@ import {
 } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
+import { hasUserRights, userOfWriter } from '../core/writers.ts';
 import { ContentReader } from '../data/content-reader.ts';
 import { readEntries } from '../operations/large/segments.ts';
 import { parseStoredPolicy } from '../operations/policy-lookups.ts';
@@ -89,7 +90,8 @@ export function manifestsStep({ records, findings }: StepContext, { roles, block
   /** Returns the segments that the writer may not read, or null. */
   async function findForbidden(account: string, record: ObjectRecord): Promise<string | null> {
     const { writer, headers, slo } = record;
-    const identity = writer === undefined ? null : identityOf(writer, roles[writer]);
+    const identity =
+      writer === undefined ? null : identityOf(writer, hasUserRights(record) ? roles[userOfWriter(writer)] : 'member');
     // An owner can replace every access rule of the account.
     if (identity?.isOperator || (identity?.account === account && !identity.isMember)) return null;
     return slo ? findInStatic(identity, account, record) : findInDynamic(identity, account, headers[MANIFEST_HEADER]!);
@@ -104,7 +106,7 @@ export function manifestsStep({ records, findings }: StepContext, { roles, block
         version: isOld ? String(idOf(record)) : null,
         segments,
         writer: record.writer ?? null,
-        writerRemoved: record.writer !== undefined && roles[record.writer] === undefined,
+        writerRemoved: record.writer !== undefined && roles[userOfWriter(record.writer)] === undefined,
       });
     }
   }

@@ -31,6 +31,7 @@ export async function createBucket(request: S3Request, context: core.ContainerCo
   const { headers, ...settings } = settingsOf(request, account);
   const { region, tags } = await readConfiguration(request);
   await core.confirmAuthorized(context);
+  if (tags.length > 0) core.enforceUnrestricted(request.identity);
   const label = region !== '' && region !== DEFAULT_REGION && { [REGION_HEADER]: region };
   const { isNew } = await core.createBucket(context, { ...settings, headers: { ...headers, ...label } });
   if (!isNew && (tags.length > 0 || Object.values({ ...headers, ...settings }).some(Boolean)))

@@ -4,6 +4,7 @@ import { type Conditions, exactTime } from '../../core/conditions.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { type ByteRange, isManifest } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import { hasUserRights } from '../../core/writers.ts';
 import type { StoredObject } from '../../data/stored-object.ts';
 import type { ConditionValues } from '../../policy/conditions.ts';
 import { NOT_LOOKED_UP, type ObjectCore, type RequestContext } from '../context.ts';
@@ -51,6 +52,10 @@ export async function openLargeObjectAsWriter(
   record: ObjectRecord,
   conditionValues?: ConditionValues,
 ) {
+  if (!hasUserRights(record)) {
+    const hint = 'with an unrestricted key, copy the manifest onto itself with ?multipart-manifest=get';
+    throw new SegmentError(key, 'is a dynamic manifest that a restricted key has written', hint);
+  }
   const identity = await findWriter(core, record);
   if (identity === null) throw new SegmentError(key, 'is a manifest whose writer no longer exists');
   const reader: RequestContext<ObjectKey> = {

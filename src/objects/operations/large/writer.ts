@@ -3,6 +3,7 @@
 import type { Identity } from '../../core/identity.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import { hasUserRights } from '../../core/writers.ts';
 import { isVirtual, type ObjectCore, type RequestContext } from '../context.ts';
 import { allowsEffect } from '../effects.ts';
 
@@ -30,9 +31,9 @@ export async function writerToAuthorize(
   dynamic: ObjectRecord,
   nested: ObjectRecord,
 ): Promise<RequestContext | null> {
-  if (nested.writer === dynamic.writer) return null;
-  const identity = await findWriter(reader.core, dynamic);
-  // A removed writer has no rights left to check. `enforceRenewal` guards the time.
+  if (nested.writer === dynamic.writer && hasUserRights(dynamic)) return null;
+  const identity = hasUserRights(dynamic) ? await findWriter(reader.core, dynamic) : null;
+  // A removed writer or a restricted key has no rights left to check. `enforceRenewal` guards the time.
   const isRemoved = identity === null && dynamic.writer !== undefined;
   if (isRemoved && nested.modifiedAtMs <= dynamic.modifiedAtMs) return null;
   return { ...reader, principal: { identity, temporaryUrl: null, referer: reader.principal.referer } };

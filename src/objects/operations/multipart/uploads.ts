@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { LISTED_AT_ONCE } from '../../calls.ts';
 import type { ListQuery, Subdirectory } from '../../core/listing.ts';
 import { MAX_NAME_BYTES, type ObjectRecord } from '../../core/records.ts';
+import { userOfWriter } from '../../core/writers.ts';
 import type { ListedPart, ListedUpload } from '../../multipart/calls.ts';
 import { readParts } from '../../multipart/completion.ts';
 import {
@@ -36,9 +37,9 @@ export async function createUpload(context: ObjectContext, settings: Omit<Upload
   checkTarget(context, { ...settings.metadata, conditions: {} });
   await requireObjectFeature(core, 'multipartUploads');
   await checkQuota(context, 0);
-  const { writer: initiator } = writerOf(context);
+  const { writer } = writerOf(context);
   const id = newUploadId(context.wallMs);
-  const request = { ...resource, id, settings: { ...settings, ...(initiator && { initiator }) } };
+  const request = { ...resource, id, settings: { ...settings, ...(writer && { initiator: userOfWriter(writer) }) } };
   unlessRefused(await core.index.createUpload(request));
   return id;
 }
