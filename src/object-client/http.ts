@@ -3,6 +3,8 @@ import { setMaxListeners } from 'node:events';
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { ArchipelagoError, type Clock, EMPTY, isSystemError, pause } from '../base/index.ts';
+import { hostnameOf, ProxyRefusal, TunnelAgent, throughProxy, timeoutError } from './proxy.ts';
+import { type Wait, WaitMonitor } from './waits.ts';
 
 /** The longest time without a byte in either direction. A gateway waits 30 s for the object index by itself. */
 const IDLE_TIMEOUT_MS = 120_000;
@@ -38,6 +40,7 @@ export interface Request {
   readonly maxBodyBytes?: number;
   /** Fewer retries than by default. */
   readonly retries?: number;
+  readonly idleTimeoutMs?: number;
 }
 
 export interface Response {
@@ -54,6 +57,8 @@ export interface HttpOptions {
   readonly signal: AbortSignal;
   /** The certificate authorities to trust, instead of Node's. */
   readonly ca?: Buffer;
+  readonly proxy?: URL | null;
+  readonly onWait?: ((wait: Wait) => void) | undefined;
 }
 
 /** The server sends damaged data as a truncated response, so this concerns one object and not the whole server. */
@@ -63,10 +68,13 @@ export class HttpClient {
   private readonly options: HttpOptions;
   private readonly plain = new Agent({ keepAlive: true });
   private readonly secure: TlsAgent;
+  private readonly waits: WaitMonitor | undefined;
 
   constructor(options: HttpOptions) {
     this.options = options;
-    this.secure = new TlsAgent({ keepAlive: true, ...(options.ca && { ca: options.ca }) });
+    const tls = { keepAlive: true, ...(options.ca && { ca: options.ca }) };
+    this.secure = options.proxy ? new TunnelAgent(options.proxy, tls) : new TlsAgent(tls);
+    this.waits = options.onWait && new WaitMonitor(options.clock, options.onWait);
     // Closing the connections fails the requests in flight, and is cheaper than a listener for each.
     options.signal.addEventListener('abort', this.close);
     // Each pause before a retry listens, and the callers bound their number.
@@ -74,21 +82,9 @@ export class HttpClient {
   }
 
   /** The request must be idempotent. After the last retry, a transient status is returned like any other. */
-  async send(request: Request): Promise<Response> {
-    const { clock, signal } = this.options;
-    const delaysMs = RETRY_DELAYS_MS.slice(0, request.retries);
-    for (let isRetry = false; ; isRetry = true) {
-      signal.throwIfAborted();
-      const delayMs = delaysMs.shift();
-      try {
-        const response = await this.attempt(request);
-        if (delayMs === undefined || !TRANSIENT_STATUSES.includes(response.status)) return { ...response, isRetry };
-      } catch (error) {
-        signal.throwIfAborted();
-        if (delayMs === undefined || !isTransient(error)) throw connectionError(request.origin, error);
-      }
-      await pause(clock, delayMs, signal);
-    }
+  send(request: Request): Promise<Response> {
+    const response = this.sendWithRetries(request);
+    return this.waits?.watch(request.origin, response) ?? response;
   }
 
   readonly close = (): void => {
@@ -97,26 +93,52 @@ export class HttpClient {
     this.secure.destroy();
   };
 
-  private attempt({ method, origin, path, headers, body = EMPTY, maxBodyBytes }: Request): Promise<Response> {
+  private async sendWithRetries(request: Request): Promise<Response> {
+    const { clock, signal, proxy } = this.options;
+    const delaysMs = RETRY_DELAYS_MS.slice(0, request.retries);
+    let deadlineMs = Number.POSITIVE_INFINITY;
+    const isLast = () => delaysMs.length === 0 || clock.nowMs() >= deadlineMs;
+    for (let isRetry = false; ; isRetry = true) {
+      signal.throwIfAborted();
+      try {
+        const response = await this.attempt(request);
+        if (response.status === 407) throw new ProxyRefusal(response.status);
+        if (!TRANSIENT_STATUSES.includes(response.status) || isLast()) return { ...response, isRetry };
+        this.waits?.recordFailure(`${response.headers['x-error-code'] ?? 'unavailable'} (HTTP ${response.status})`);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isTransient(error) || isLast()) throw connectionError(request.origin, proxy, error);
+        this.waits?.recordFailure(causeOf(error));
+      }
+      // Slow attempts count too: without a quorum, the gateway holds each one for seconds.
+      if (!isRetry) deadlineMs = delaysMs.reduce((sum, delayMs) => sum + delayMs, clock.nowMs());
+      await pause(clock, delaysMs.shift()!, signal);
+    }
+  }
+
+  private attempt(request: Request): Promise<Response> {
+    const { method, origin, path, headers, body = EMPTY, maxBodyBytes, idleTimeoutMs = IDLE_TIMEOUT_MS } = request;
+    const proxy = origin.protocol === 'http:' && this.options.proxy;
     return new Promise((resolve, reject) => {
-      const outgoing = startRequest({
+      const direct = {
         protocol: origin.protocol,
         // Given a URL, Node copies all of its fields several times for each request.
-        hostname: origin.hostname.replace(/^\[|\]$/g, ''),
+        hostname: hostnameOf(origin),
         port: origin.port,
         auth: origin.username ? decodeURIComponent(`${origin.username}:${origin.password}`) : undefined,
         method,
         path,
         headers: { ...headers, ...((method === 'PUT' || method === 'POST') && { 'content-length': body.byteLength }) },
         agent: origin.protocol === 'https:' ? this.secure : this.plain,
-        timeout: IDLE_TIMEOUT_MS,
+        timeout: idleTimeoutMs,
         maxHeaderSize: MAX_HEADER_BYTES,
-      });
-      const timedOut = () => Object.assign(new Error('the server does not respond'), { code: 'ETIMEDOUT' });
-      outgoing.on('timeout', () => outgoing.destroy(timedOut()));
+      };
+      const outgoing = startRequest(proxy ? throughProxy(proxy, origin, direct) : direct);
+      outgoing.on('timeout', () => outgoing.destroy(timeoutError()));
       outgoing.on('error', reject);
       outgoing.on('response', (incoming) => {
         outgoing.off('error', reject).on('error', (error) => incoming.destroy(error));
+        if (this.waits && incoming.statusCode! < 300) incoming.on('data', this.waits.recordProgress);
         receive(incoming, maxBodyBytes ?? MAX_BODY_BYTES).then((response) => {
           // After an early response the caller may reuse the body's buffer, so the rest must not be sent.
           if (!outgoing.writableFinished) outgoing.destroy();
@@ -147,19 +169,32 @@ function receive(incoming: IncomingMessage, maxBodyBytes: number): Promise<Respo
 }
 
 function isTransient(error: unknown): boolean {
+  if (error instanceof ProxyRefusal) return error.status >= 500;
   const isResolverBusy = (error as NodeJS.ErrnoException).code === 'EAI_AGAIN';
   return error instanceof TruncatedResponse || isResolverBusy || isSystemError(error, ...TRANSIENT_ERRORS);
 }
 
-function connectionError({ origin }: URL, cause: unknown): ArchipelagoError {
+const causeOf = (error: unknown): string =>
+  (error as Error).message.trim() || String((error as NodeJS.ErrnoException).code);
+
+function connectionError({ origin }: URL, proxy: HttpOptions['proxy'], cause: unknown): ArchipelagoError {
   if (cause instanceof TruncatedResponse)
     return new ArchipelagoError('io-error', `every response from ${origin} ended early`, {
       cause,
-      hint: 'the object may be damaged; the log of the node has the cause',
+      hint: 'the object may be damaged; the operator finds the cause in the log of the node',
     });
-  const { code = '', message } = cause as NodeJS.ErrnoException;
-  const hint = /CERT|SIGNATURE/.test(code)
-    ? "set OS_CACERT to the file of the server's certificate authority"
-    : 'check ST_AUTH, and that the node is running';
-  return new ArchipelagoError('unavailable', `cannot reach ${origin}: ${message || code}`, { cause, hint });
+  const message = `cannot reach ${origin}${proxy ? ` through the proxy ${proxy.origin}` : ''}: ${causeOf(cause)}`;
+  return new ArchipelagoError('unavailable', message, { cause, hint: remedyFor(cause, proxy) });
+}
+
+function remedyFor(cause: unknown, proxy: HttpOptions['proxy']): string {
+  const { code = '' } = cause as NodeJS.ErrnoException;
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return "use a host name that the server's certificate lists";
+  if (/CERT|SIGNATURE/.test(code))
+    return "name the file of the server's certificate authority with `archipelago login --cacert` or in OS_CACERT";
+  if (code === 'EPROTO') return 'check that the gateway uses HTTPS on this port';
+  if (cause instanceof ProxyRefusal && [401, 407].includes(cause.status))
+    return 'the proxy needs a valid password, as in http://USER:PASSWORD@HOST:PORT';
+  if (proxy) return 'check the URL and the proxy; an empty ARCHIPELAGO_PROXY connects directly';
+  return 'check the URL of your login or ST_AUTH; if you need a proxy, use `login --proxy` or ARCHIPELAGO_PROXY';
 }

@@ -1,16 +1,21 @@
 /** An authenticated session with an object gateway (TempAuth), and the errors that its responses stand for. */
 import { readFile } from 'node:fs/promises';
 import { ArchipelagoError, abbreviate, type Clock, type ErrorCode } from '../base/index.ts';
-import { HttpClient, type Request, type Response } from './http.ts';
+import { type Credentials, credentialsOf, endpointOf, httpUrl } from './credentials.ts';
+import { HttpClient, type HttpOptions, type Request, type Response } from './http.ts';
+import type { Environment } from './stored-login.ts';
 
 export const ACCOUNT_PREFIX = 'AUTH_';
 /** A wrong URL must fail soon, but a gateway needs a moment to start after the first user is created. */
-const FIRST_RETRIES = 5;
+const FIRST_LIMITS = { retries: 5, idleTimeoutMs: 30_000 };
 const MAX_MESSAGE_LENGTH = 300;
 
 export interface SessionOptions {
-  /** Has ST_AUTH, ST_USER and ST_KEY, and optionally OS_CACERT. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Has the credentials, or locates the stored login. */
+  readonly environment: Environment;
+  /** Replaces the credentials of the environment. */
+  readonly credentials?: Credentials;
+  readonly onWait?: HttpOptions['onWait'];
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -21,11 +26,10 @@ export interface StorageRequest extends Omit<Request, 'origin' | 'path'> {
   readonly query?: Readonly<Record<string, string>>;
 }
 
-interface Credentials {
-  readonly authUrl: URL;
-  readonly user: string;
-  readonly key: string;
-}
+/** The capabilities at `/info`. A section is absent if the gateway lacks the feature. */
+type GatewayInfo = Readonly<Record<string, Readonly<Record<string, unknown>> | undefined>> & {
+  readonly pithos: { readonly max_hashes: number };
+};
 
 interface Grant {
   readonly token: string;
@@ -38,15 +42,15 @@ export class QuotaError extends ArchipelagoError {}
 
 /** Authenticates, runs `work`, and closes the connections. */
 export async function withSession<Result>(
-  { environment, clock, signal }: SessionOptions,
+  { environment, credentials = credentialsOf(environment), clock, signal, onWait }: SessionOptions,
   work: (session: ClientSession) => Promise<Result>,
 ): Promise<Result> {
-  const credentials = credentialsOf(environment);
-  const ca = environment.OS_CACERT ? await readAuthority(environment.OS_CACERT) : undefined;
-  const http = new HttpClient({ clock, signal, ...(ca && { ca }) });
+  const { caFile, proxy } = credentials;
+  const ca = caFile ? await readAuthority(caFile) : undefined;
+  const http = new HttpClient({ clock, signal, proxy, onWait, ...(ca && { ca }) });
   try {
-    const grant = await authenticate(http, credentials, { retries: FIRST_RETRIES });
-    return await work(new ClientSession(http, credentials, grant, await readHashmapLimit(http, grant.root)));
+    const grant = await authenticate(http, credentials, FIRST_LIMITS);
+    return await work(new ClientSession(http, credentials, grant, await readInfo(http, grant.root)));
   } finally {
     http.close();
   }
@@ -55,14 +59,21 @@ export async function withSession<Result>(
 export class ClientSession {
   /** The user's own account. */
   readonly account: string;
+  /** As ACCOUNT:USER. */
+  readonly user: string;
+  readonly authUrl: URL;
+  readonly info: GatewayInfo;
   /** The number of blocks in the largest hashmap that the server accepts. */
   readonly maxHashes: number;
   private readonly http: HttpClient;
   private readonly credentials: Credentials;
   private grant: Promise<Grant>;
 
-  constructor(http: HttpClient, credentials: Credentials, grant: Grant, maxHashes: number) {
-    this.maxHashes = maxHashes;
+  constructor(http: HttpClient, credentials: Credentials, grant: Grant, info: GatewayInfo) {
+    this.info = info;
+    this.maxHashes = info.pithos.max_hashes;
+    this.authUrl = credentials.authUrl;
+    this.user = credentials.user;
     this.http = http;
     this.credentials = credentials;
     this.account = credentials.user.split(':')[0]!;
@@ -112,59 +123,44 @@ export class ClientSession {
   }
 }
 
-function credentialsOf(environment: SessionOptions['environment']): Credentials {
-  const { ST_AUTH: url, ST_USER: user, ST_KEY: key } = environment;
-  const invalid = (message: string) =>
-    new ArchipelagoError('invalid-argument', message, {
-      hint: 'export ST_AUTH, ST_USER and ST_KEY as `archipelago account create` prints them',
-    });
-  if (!url || !user || !key) throw invalid(`${url ? (user ? 'ST_KEY' : 'ST_USER') : 'ST_AUTH'} is not set`);
-  const authUrl = httpUrl(url);
-  if (authUrl === null) throw invalid(`ST_AUTH '${url}' is not an HTTP or HTTPS URL`);
-  if (!/^[^:]+:./.test(user)) throw invalid(`ST_USER '${user}' does not have the form ACCOUNT:USER`);
-  if (/[^\P{Cc}\t]/u.test(user + key)) throw invalid('ST_USER or ST_KEY contains a control character');
-  return { authUrl, user, key };
-}
-
-function httpUrl(text: string): URL | null {
-  const url = URL.parse(text);
-  return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null;
-}
-
 function readAuthority(path: string): Promise<Buffer> {
   return readFile(path).catch((error) => {
-    throw ArchipelagoError.from(error, 'cannot read OS_CACERT');
+    throw ArchipelagoError.from(error, 'cannot read the file of OS_CACERT or `login --cacert`');
   });
 }
 
 async function authenticate(
   http: HttpClient,
-  { authUrl, user, key }: Credentials,
-  limits: Pick<Request, 'retries'> = {},
+  { authUrl, user, key, proxy, rejectionHint }: Credentials,
+  limits: Pick<Request, 'retries' | 'idleTimeoutMs'> = {},
 ): Promise<Grant> {
   const headers = { 'x-auth-user': toHeader(user), 'x-auth-key': toHeader(key) };
   const response = await http.send({ method: 'GET', origin: authUrl, path: authUrl.pathname, headers, ...limits });
   if (response.status === 401)
     throw new ArchipelagoError('forbidden', `cannot authenticate as '${user}': the user or the key is wrong`, {
-      hint: 'check ST_USER and ST_KEY',
+      hint: rejectionHint,
     });
-  if (response.status >= 500) throw responseError(authUrl.href, response);
+  const subject = `${endpointOf(authUrl)}${proxy ? ` through the proxy ${proxy.origin}` : ''}`;
+  if (response.status >= 500 || [403, 429].includes(response.status)) throw responseError(subject, response);
   const token = headerOf(response, 'x-auth-token');
   const root = httpUrl(/^(.*\/)v1\/[^/]+$/.exec(headerOf(response, 'x-storage-url') ?? '')?.[1] ?? '');
   if (response.status === 200 && token !== null && root !== null) return { token, root };
-  throw new ArchipelagoError('invalid-argument', `${authUrl.href} issued no token (HTTP ${response.status})`, {
-    hint: 'ST_AUTH must be the authentication URL, which ends with /auth/v1.0',
+  const location = headerOf(response, 'location');
+  throw new ArchipelagoError('invalid-argument', `${subject} issued no token (HTTP ${response.status})`, {
+    hint: location
+      ? `it redirects to ${abbreviate(location, MAX_MESSAGE_LENGTH)}; use that URL if you trust it`
+      : 'the URL must be that of the object gateway; in ST_AUTH, it must end with /auth/v1.0',
   });
 }
 
 /** Also rejects version 0.3.0, which would store a hashmap as content, and take a share for a change of metadata. */
-async function readHashmapLimit(http: HttpClient, root: URL): Promise<number> {
+async function readInfo(http: HttpClient, root: URL): Promise<GatewayInfo> {
   const subject = `${root.href}info`;
   const response = await http.send({ method: 'GET', origin: root, path: `${root.pathname}info` });
-  const info = jsonOf(subject, expectStatus(subject, response, 200)) as { pithos?: { max_hashes?: unknown } } | null;
-  if (typeof info?.pithos?.max_hashes === 'number') return info.pithos.max_hashes;
+  const info = jsonOf(subject, expectStatus(subject, response, 200)) as GatewayInfo | null;
+  if (typeof info?.pithos?.max_hashes === 'number') return info;
   throw new ArchipelagoError('unsupported-version', `the server at ${root.origin} has no hashmaps and no sharing`, {
-    hint: 'upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `swift` or `rclone`',
+    hint: 'ask the operator to upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `swift` or `rclone`',
   });
 }
 
@@ -215,8 +211,8 @@ const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]
 
 /** The remedies, by the gateway's error code. */
 const HINTS = new Map([
-  ['over-quota', 'free space with `archipelago objects rm`, or ask the operator for a larger quota'],
-  ['no-container', '`archipelago objects ls` lists your buckets'],
+  ['over-quota', 'free space (see `archipelago objects usage`), or ask the operator for a larger quota'],
+  ['no-container', '`archipelago objects ls object:/ACCOUNT` lists the buckets'],
   ['needs-upgrade', 'ask the operator to finish the upgrade'],
   ['unavailable', 'try again later, or notify the operator'],
   ['timeout', 'the request may still take effect; try again later, or notify the operator'],

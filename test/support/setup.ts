@@ -1,4 +1,4 @@
-/** Runs before each test file: fixes the seed of fast-check, and hides any node or mapped volume that this host has. */
+/** Runs before each test file: fixes the seed of fast-check, and hides this host's nodes, mapped volumes and login. */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -12,7 +12,9 @@ fc.configureGlobal({ seed: SEED });
 process.setSourceMapsEnabled(false);
 
 const nowhere = join(tmpdir(), `archipelago-none-${process.pid}`);
-delete process.env['ARCHIPELAGO_SOCKET'];
+for (const name of ['ARCHIPELAGO_SOCKET', 'ARCHIPELAGO_PROXY', 'ST_AUTH', 'ST_USER', 'ST_KEY'])
+  delete process.env[name];
+process.env['ARCHIPELAGO_LOGIN_FILE'] = join(nowhere, 'login.json');
 process.env['ARCHIPELAGO_RUN_DIR'] = nowhere;
 process.env['ARCHIPELAGO_MAPPED'] = join(nowhere, 'mapped');
 

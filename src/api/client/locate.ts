@@ -116,8 +116,10 @@ export function locate({ socket, node }: LocateOptions, context: LocateContext):
     if (nodes.length > 0) return node === undefined ? nodes : findNode(node, directory, host);
   }
   const places = directories.map((directory, index) => (index === 0 ? `./${DEFAULT_DIRECTORY}` : directory));
+  const hasStoppedCluster = directories.some((directory) => existsSync(join(directory, 'archipelago.json')));
   throw new ArchipelagoError('unavailable', `found no running node in ${places.join(', ')}`, {
     hint: `${startHint(host)}, or name the socket of a node with --socket`,
+    reason: hasStoppedCluster ? undefined : 'no-node',
   });
 }
 
@@ -178,7 +180,11 @@ function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] 
     if (isSystemError(error, 'EACCES') && existsSync(directory)) {
       const own = serviceNodes(host).length > 0 ? '' : ', or start your own cluster with `archipelago up`';
       const hint = `run the command as the user of the node, name a socket with --socket${own}`;
-      throw new ArchipelagoError('forbidden', `no permission to read ${file}`, { cause: error, hint });
+      throw new ArchipelagoError('forbidden', `no permission to read ${file}`, {
+        cause: error,
+        hint,
+        reason: 'no-node',
+      });
     }
     return socketsIn(directory);
   }

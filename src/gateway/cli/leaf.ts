@@ -134,3 +134,9 @@ export function addGroup(parent: Command, name: string, summary: string): Comman
     .helpOption('-h, --help', 'show this help')
     .helpCommand(false);
 }
+
+/** Scans the raw arguments, because options are unavailable when parsing fails. */
+export function wantsJson(args: readonly string[]): boolean {
+  const end = args.indexOf('--');
+  return (end === -1 ? args : args.slice(0, end)).includes('--json');
+}

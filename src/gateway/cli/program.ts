@@ -1,7 +1,7 @@
 /** The CLI: commands, usage errors and exit statuses. */
 
 import { Command, CommanderError } from 'commander';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, hasReason } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
 import { addAccessCommands } from './accounts/access.ts';
 import { addAccountCommands } from './accounts/account.ts';
@@ -24,8 +24,10 @@ import { addCsiCommand } from './integrations/csi.ts';
 import { addGanetiCommands } from './integrations/ganeti.ts';
 import { addKubernetesCommands } from './integrations/kubernetes.ts';
 import { addJobCommands } from './jobs.ts';
-import { addGroup, type CliSession, jsonOption, nodeOptions, pathOf, subcommandOf } from './leaf.ts';
+import { addGroup, type CliSession, jsonOption, nodeOptions, wantsJson } from './leaf.ts';
+import { addLoginCommands } from './objects/login.ts';
 import { addObjectCommands } from './objects/objects.ts';
+import { hasTenantCredentials } from './objects/session.ts';
 import { addShareCommands } from './objects/share.ts';
 import { addSyncCommand } from './objects/sync.ts';
 import { warnOfRepeatedOptions } from './options/repeated-options.ts';
@@ -33,6 +35,7 @@ import { addScheduleCommands } from './schedules/schedule.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addTopCommand } from './top/top.ts';
 import { addTransferCommands } from './transfer/commands.ts';
+import { usageError } from './usage-errors.ts';
 import { addDiffCommand } from './volumes/diff.ts';
 import { addLimitCommand } from './volumes/io-limits.ts';
 import { addMappingCommands } from './volumes/mapping.ts';
@@ -62,13 +65,18 @@ export async function runCli(args: readonly string[], { handlers, clock, version
     await allPrinted();
     return session.exitStatus;
   } catch (error) {
-    const coded = error instanceof CommanderError ? usageError(error, program, args) : codedError(error);
+    const coded = error instanceof CommanderError ? usageError(error, program) : codedError(error);
     printError(coded, asJson);
     return coded.exitStatus;
   }
 }
 
 function codedError(error: unknown): ArchipelagoError {
+  if (hasReason(error, 'no-node') && hasTenantCredentials())
+    return new ArchipelagoError(error.code, `this command is for the cluster's operator: ${error.message}`, {
+      cause: error,
+      hint: 'your key works with `archipelago objects`, `sync`, `share` and `key`; operators name a node with --socket',
+    });
   if ((error as NodeJS.ErrnoException | null)?.syscall !== 'uv_cwd')
     return ArchipelagoError.from(error, 'internal error');
   return new ArchipelagoError('not-found', 'the current directory no longer exists', {
@@ -123,6 +131,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addTokenCommands(program, session);
   addAccessCommands(program, session);
+  addLoginCommands(program, session);
   addObjectCommands(program, session);
   addSyncCommand(program, session);
   addShareCommands(program, session);
@@ -163,32 +172,4 @@ function requireSubcommand(command: Command): void {
     });
   });
   command.allowExcessArguments();
-}
-
-function usageError(error: CommanderError, program: Command, args: readonly string[]): ArchipelagoError {
-  const [first = 'invalid arguments', ...more] = error.message.replace(/^error: /, '').split('\n');
-  const command = commandOf(program, args);
-  const names = command.commands.map((each) => each.name()).filter((name) => !name.startsWith('_'));
-  const advice =
-    names.length > 0
-      ? `one of ${names.join(', ')}; see \`${pathOf(command)} --help\``
-      : `see \`${pathOf(command)} --help\``;
-  return new ArchipelagoError('invalid-argument', first, { cause: error, hint: [...more, advice].join(' ').trim() });
-}
-
-/** Returns the innermost command that the arguments name. */
-function commandOf(program: Command, args: readonly string[]): Command {
-  let command = program;
-  for (const word of args.filter((arg) => !arg.startsWith('-'))) {
-    const inner = subcommandOf(command, word);
-    if (inner === undefined) break;
-    command = inner;
-  }
-  return command;
-}
-
-/** Scans the raw arguments, because options are unavailable when parsing fails. */
-function wantsJson(args: readonly string[]): boolean {
-  const end = args.indexOf('--');
-  return (end === -1 ? args : args.slice(0, end)).includes('--json');
 }

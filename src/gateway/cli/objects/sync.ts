@@ -9,7 +9,7 @@ import { addLeaf, type CliSession } from '../leaf.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { interruptible, progressOf } from '../progress.ts';
 import { progressForm, progressOption } from '../transfer/commands.ts';
-import { CREDENTIALS } from './session.ts';
+import { CREDENTIALS, printWait } from './session.ts';
 
 interface SyncFlags {
   delete?: true;
@@ -60,6 +60,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
           environment: process.env,
           clock,
           signal,
+          onWait: printWait,
           deletes: options.delete === true,
           isDryRun: options.dryRun === true,
           verifies: options.verify === true,
