@@ -20,6 +20,7 @@ packages=(
   exfatprogs exfat-fuse           # a file system that ignores case
   etcd-server etcd-client         # the peer of the raft benchmark
   python3-swiftclient rclone      # clients of object storage
+  tinyproxy-bin                   # an HTTP proxy; no service is started
   awscli python3-boto3 s3cmd restic # clients of S3
   procps iproute2 iptables        # ps, pgrep; ip, tc and iptables, for hosts that exist for one test
   chromium fonts-liberation       # the browser for the tests of the dashboard

@@ -136,12 +136,13 @@ async function authenticate(
 ): Promise<Grant> {
   const headers = { 'x-auth-user': toHeader(user), 'x-auth-key': toHeader(key) };
   const response = await http.send({ method: 'GET', origin: authUrl, path: authUrl.pathname, headers, ...limits });
-  if (response.status === 401)
+  // Some proxies reject their own password with 401.
+  if (response.status === 401 && !(proxy && response.headers['x-trans-id'] === undefined))
     throw new ArchipelagoError('forbidden', `cannot authenticate as '${user}': the user or the key is wrong`, {
       hint: rejectionHint,
     });
   const subject = `${endpointOf(authUrl)}${proxy ? ` through the proxy ${proxy.origin}` : ''}`;
-  if (response.status >= 500 || [403, 429].includes(response.status)) throw responseError(subject, response);
+  if (response.status >= 500 || [401, 403, 429].includes(response.status)) throw responseError(subject, response);
   const token = headerOf(response, 'x-auth-token');
   const root = httpUrl(/^(.*\/)v1\/[^/]+$/.exec(headerOf(response, 'x-storage-url') ?? '')?.[1] ?? '');
   if (response.status === 200 && token !== null && root !== null) return { token, root };
@@ -194,7 +195,7 @@ export function unexpectedResponse(subject: string, cause?: unknown): Archipelag
 /** The text stands in for a response without a body. */
 const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]>> = {
   400: ['invalid-argument', 'the request is invalid'],
-  401: ['forbidden', 'the token was rejected'],
+  401: ['forbidden', 'the credentials were rejected'],
   403: ['forbidden', 'access is denied'],
   404: ['not-found', 'it does not exist'],
   405: ['read-only', 'it is read-only'],
