@@ -152,6 +152,8 @@ export const FEATURES = {
   extraLabels: 6,
   /** The findings of a scrub follow their volumes by id, whatever the names and dates. */
   scrubIds: 6,
+  /** The trash of a bucket, and what versions and delete markers record for it. */
+  objectTrash: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

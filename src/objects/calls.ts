@@ -27,6 +27,7 @@ import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion 
 import { REPEATABLE_PENDING_CALLS } from './pending/calls.ts';
 import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
+import { REPEATABLE_TRASH_CALLS, type TrashCalls } from './trash/calls.ts';
 
 /** The reason why the owner changed nothing. */
 export type Refusal =
@@ -51,6 +52,8 @@ export type Refusal =
   | 'locked'
   /** A lock needs a container with object lock and an object that is no manifest. Object lock needs versioning. */
   | ('no-lock' | 'lock-on-manifest' | 'lock-needs-versioning')
+  /** A trash needs versioning. A new or shorter retention would delete existing versions. */
+  | ('trash-needs-versioning' | 'needs-confirmation')
   /** The request would exceed `SHARING_LIMITS`. */
   | 'sharing-limit'
   /** A public link needs an object that is not a folder marker. */
@@ -348,6 +351,7 @@ export interface ObjectCalls
   extends BucketCalls,
     ShareCalls,
     VersionCalls,
+    TrashCalls,
     LockCalls,
     PostedCalls,
     PieceCalls,
@@ -409,6 +413,9 @@ export const CHANGES = {
   changeConfiguration: { idempotent: true },
   removeVersion: { idempotent: false },
   changeAttributes: { idempotent: false },
+  changeRetention: { idempotent: true },
+  undelete: { idempotent: false },
+  purgeVersions: { idempotent: false },
   postBlock: { idempotent: true },
   createUpload: { idempotent: false },
   commitPart: { idempotent: false },
@@ -545,6 +552,7 @@ const REPEATABLE = [
   ...REPEATABLE_MULTIPART_CALLS,
   ...REPEATABLE_BUCKET_CALLS,
   ...REPEATABLE_PENDING_CALLS,
+  ...REPEATABLE_TRASH_CALLS,
   'findHashes',
   'reserveBlocks',
   'takeBlocks',

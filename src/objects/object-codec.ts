@@ -68,6 +68,9 @@ const OBJECT_FIELDS = {
   checksum: { id: 40, type: 'Checksum' },
   attributes: { id: 41, type: 'Attributes' },
   pausedDeleteAt: { id: 60, type: 'double' },
+  writtenAtMs: { id: 70, type: 'double' },
+  isMoved: { id: 71, type: 'bool' },
+  sharedPath: { id: 72, type: 'string' },
 };
 const TOMBSTONE_FIELDS = {
   epoch: { id: 1, type: 'double' },
@@ -93,6 +96,7 @@ interface StoredSnapshot {
 interface StoredObject
   extends StoredTag,
     VersionFields,
+    Pick<ObjectRecord, 'writtenAtMs' | 'isMoved' | 'sharedPath'>,
     Pick<ObjectRecord, 'upload' | 'size' | 'blockBytes' | 'contentType' | 'headers' | 'modifiedAtMs' | 'writer'> {
   readonly deleteAt?: number;
   readonly pausedDeleteAt?: number;
@@ -142,6 +146,9 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(writer && { writer }),
     ...versionFieldsOf(stored),
     ...(stored.pausedDeleteAt && { pausedDeleteAt: stored.pausedDeleteAt }),
+    ...(stored.writtenAtMs && { writtenAtMs: stored.writtenAtMs }),
+    ...(stored.isMoved && { isMoved: true }),
+    ...(stored.sharedPath && { sharedPath: stored.sharedPath }),
     ...(stored.partCount && { partCount: stored.partCount }),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
@@ -173,6 +180,9 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     ...(merkle !== undefined && !isManifest(record) && { merkle: Buffer.from(merkle, 'hex') }),
     ...(writer !== undefined && { writer }),
     ...(record.pausedDeleteAt !== undefined && { pausedDeleteAt: record.pausedDeleteAt }),
+    ...(record.writtenAtMs !== undefined && { writtenAtMs: record.writtenAtMs }),
+    ...(record.isMoved && { isMoved: record.isMoved }),
+    ...(record.sharedPath !== undefined && { sharedPath: record.sharedPath }),
     ...(record.partCount !== undefined && { partCount: record.partCount }),
     ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
     ...(record.checksum !== undefined && { checksum: record.checksum }),

@@ -101,6 +101,11 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   forbidden: ['AccessDenied'],
   'restricted-key': ['AccessDenied', LIMIT_MESSAGES['restricted-key']],
   'lock-needs-versioning': ['InvalidBucketState'],
+  'trash-needs-versioning': [
+    'InvalidBucketState',
+    'A bucket with a trash must keep versioning enabled. Turn the trash off first.',
+  ],
+  'needs-confirmation': ['InvalidBucketState'],
   'lock-on-manifest': ['InvalidRequest', 'A Swift large object cannot be locked. Copy it, and lock the copy.'],
   locked: ['AccessDenied', 'Object lock protects this version with a retention or a legal hold.'],
   'md5-mismatch': ['BadDigest'],

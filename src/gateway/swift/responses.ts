@@ -50,6 +50,8 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'no-lock': [400, 'The container does not have object lock.'],
   'lock-on-manifest': [409, 'The container locks new objects, but cannot lock segments. Upload the object whole.'],
   'lock-needs-versioning': [409, 'A container with object lock must keep versioning enabled.'],
+  'trash-needs-versioning': [409, 'A bucket with a trash must keep versioning enabled. Turn the trash off first.'],
+  'needs-confirmation': [409, 'The retention would also delete existing old versions. Confirm with confirm=true.'],
   'no-container': [404, 'The container does not exist.'],
   'no-upload': [404, 'The multipart upload does not exist.'],
   'part-number': [400, 'A part number must be between 1 and 10000.'],

@@ -19,6 +19,7 @@ import { handleLink, LINK_PREFIX } from './public-links.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
 import { listSharers, withSharing } from './sharing.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
+import { handleTrash } from './trash.ts';
 import { refuseUnsupported } from './unsupported.ts';
 import { handleVersions } from './versions.ts';
 
@@ -178,7 +179,10 @@ export class Swift implements http.ProtocolHandler {
         trace: request.trace,
       },
     );
-    const response = refuseUnsupported(request, resource, context.wallMs) ?? withSharing(request, context, dispatch);
+    const response =
+      refuseUnsupported(request, resource, context.wallMs) ??
+      handleTrash(request, context) ??
+      withSharing(request, context, dispatch);
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);
   }
 }

@@ -11,6 +11,7 @@ import { isDamageError } from '../damage/healer.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Matcher } from '../policy/wildcards.ts';
+import { deletesByAge } from '../trash/retention.ts';
 import { missingAccess, REVOKED_ACCESS } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
 import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
@@ -80,7 +81,7 @@ export class RestoredBucket {
     if (after === null && !context.dryRun) return this.refuse('it was deleted during the restore');
     this.record = after ?? settings;
     this.isNew = before === null && this.isOriginal;
-    this.hasLifecycle = (after ?? row).configurations?.lifecycle !== undefined;
+    this.hasLifecycle = deletesByAge((after ?? row).configurations);
     if (after?.deletionPauses || (this.isNew && this.hasLifecycle)) this.countPause();
     if (after?.hasShares && row.shares > 0) await this.shares.readPresent(context.index, key);
     if (!this.isNew) return this.openExisting(after!, settings.headers, policy, denials);

@@ -100,6 +100,14 @@ export interface VersionFields {
   readonly isMarker?: true;
 }
 
+/** What a delete marker records for the trash, from feature level 6. */
+export interface DeletionFields {
+  /** The object has got another name in its account. */
+  readonly isMoved?: true;
+  /** The path of the share that decided who had access to the object. */
+  readonly sharedPath?: string;
+}
+
 /** A checksum that the uploading client has asked for. */
 export interface Checksum {
   /** S3's name, such as `CRC32`. */
@@ -108,7 +116,7 @@ export interface Checksum {
   readonly value: string;
 }
 
-export interface ObjectRecord extends VersionFields, ObjectBlocks {
+export interface ObjectRecord extends VersionFields, DeletionFields, ObjectBlocks {
   /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */
@@ -133,6 +141,8 @@ export interface ObjectRecord extends VersionFields, ObjectBlocks {
   readonly contentType: string;
   readonly headers: Headers;
   readonly modifiedAtMs: number;
+  /** From feature level 6, with versioning: the version's first time, if a change of metadata has renewed it. */
+  readonly writtenAtMs?: number;
   /** The expiry time in Unix seconds, or null for none. */
   readonly deleteAt: number | null;
   /** From feature level 5: the expiry time of a restored object, until an operator confirms the restore. */
@@ -166,4 +176,5 @@ export interface Tombstone extends IndexTime, PieceContent {
   readonly modifiedAtMs: number;
 }
 
-export type ConfigurationKind = 'policy' | 'cors' | 'lifecycle' | 'tags';
+/** The lifecycle walk finds the kinds that start with `lifecycle` in one key range. */
+export type ConfigurationKind = 'policy' | 'cors' | 'lifecycle' | 'lifecycleTrash' | 'tags';

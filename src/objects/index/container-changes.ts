@@ -69,6 +69,7 @@ export function changeContainer(
     ...(lock && { lock }),
   };
   if (after.lock && after.versioning !== 'enabled') return { refused: 'lock-needs-versioning' };
+  if (isVersioning === false && after.configurations?.lifecycleTrash) return { refused: 'trash-needs-versioning' };
   if (headersProblem(after.headers) !== null) return { refused: 'too-many-headers' };
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();
   const wantsClaim =

@@ -183,7 +183,8 @@ export class ObjectCommits {
       if (completed) endUpload(step, this.service.clock, completed, stored);
       if (request.pending !== undefined) completePending(step, request.pending);
       if (after.attributes?.isPublic) claimBucket(step, key);
-      if (moved) replaceObject(this.service, step, readObject(step, moved, this.service.clock), null);
+      if (moved)
+        replaceObject(this.service, step, readObject(step, moved, this.service.clock), null, moved.account === account);
       const lifecycle = lifecycleSubject(state.container, name, stored);
       const result = lifecycle === undefined ? committed(stored) : { ...committed(stored), lifecycle };
       return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? result;

@@ -3,7 +3,7 @@
  * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
 
-import { assert, type Clock } from '../../base/index.ts';
+import { assert, type Clock, supports } from '../../base/index.ts';
 import { toText } from '../../mapper/index.ts';
 import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
@@ -60,13 +60,15 @@ import { PendingIndex } from './pending/pending-index.ts';
 import { PieceLists } from './piece-lists.ts';
 import { PostedBlocks } from './posted-blocks.ts';
 import { isFull } from './quotas.ts';
-import { Receipts } from './receipts.ts';
+import { partOf, Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
 import { ShareIndex } from './sharing/share-index.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
 import { StoredHashmaps } from './stored-hashmaps.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
+import { purgeableVersions, restorableVersions } from './trash/scans.ts';
+import { changeRetention, purgeVersions, undelete } from './trash/steps.ts';
 import { matchingTombstone, mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
 import { listVersions } from './version-listing.ts';
@@ -224,6 +226,17 @@ export class ObjectService implements ObjectCalls {
 
   versions = (request: Request<'versions'>): ReturnType<ObjectCalls['versions']> => listVersions(this, request);
 
+  restorableVersions = (request: Request<'restorableVersions'>) => restorableVersions(this.options.table, request);
+  purgeableVersions = (request: Request<'purgeableVersions'>) => purgeableVersions(this.options.table, request);
+  changeRetention = (request: Request<'changeRetention'>, attempt: Attempt | null = null): Promise<Refused | null> =>
+    changeRetention(this, request, attempt);
+  undelete = (request: Request<'undelete'>, attempt: Attempt | null = null): Promise<boolean[]> =>
+    undelete(this, request, attempt);
+
+  purgeVersions(request: Request<'purgeVersions'>, attempt: Attempt | null = null): ReturnType<typeof purgeVersions> {
+    return purgeVersions(this, request, attempt);
+  }
+
   scanContents = (request: Request<'scanContents'>) => scanContents(this.options.table, this.clock.wallMs(), request);
 
   surveyLocks = (request: Request<'surveyLocks'>) => surveyLocks(this.options.table, this.clock.wallMs(), request);
@@ -290,7 +303,9 @@ export class ObjectService implements ObjectCalls {
       const { writer: previous, pausedDeleteAt, ...kept } = object;
       const current = changesSegments(object.headers, changed.headers) ? writer : previous;
       const paused = isMerge && deleteAt === null && pausedDeleteAt !== undefined && { pausedDeleteAt };
+      const keepsTime = state.container?.versioning !== undefined && supports(step.level, 'objectTrash');
       const after = {
+        ...(keepsTime && { writtenAtMs: object.modifiedAtMs }),
         ...kept,
         ...changed,
         ...paused,
@@ -340,15 +355,13 @@ export class ObjectService implements ObjectCalls {
     attempt: Attempt | null = null,
   ): Promise<(Refused | null)[]> {
     assert(targets.length <= REMOVED_AT_ONCE, 'a bulk delete is within its limit');
-    // Each target has a step of its own, and therefore a receipt of its own.
-    const partOf = (index: number) => attempt && { ...attempt, id: `${attempt.id}.${index}` };
     const objects = targets.map(({ container, name, version }, index) =>
-      name === null ? null : this.removeTarget({ account, container, name }, version, partOf(index)),
+      name === null ? null : this.removeTarget({ account, container, name }, version, partOf(attempt, index)),
     );
     const results = await Promise.all(objects);
     // Containers come last, so one request can remove a container together with its objects.
     for (const [index, { container, name }] of targets.entries())
-      if (name === null) results[index] = await this.removeContainer({ account, container }, partOf(index));
+      if (name === null) results[index] = await this.removeContainer({ account, container }, partOf(attempt, index));
     return results;
   }
 

@@ -70,6 +70,10 @@ export class Receipts {
   }
 }
 
+/** For a request with several steps, each of which needs a receipt of its own. */
+export const partOf = (attempt: Attempt | null, index: number) =>
+  attempt && { ...attempt, id: `${attempt.id}.${index}` };
+
 export function receiptExpired(): ArchipelagoError {
   return new ArchipelagoError(
     'timeout',

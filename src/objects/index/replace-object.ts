@@ -17,6 +17,7 @@ import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
 import { endSharingOfObject } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import type { Tombstones } from './tombstones.ts';
+import { deletionFields } from './trash/markers.ts';
 
 const MARKER = {
   isMarker: true,
@@ -65,13 +66,14 @@ export function readAccount(step: Step, account: string, clock: Clock): AccountR
 
 /**
  * Null removes the object. A record with the same upload id changes only the metadata. Returns the newest version
- * afterwards: `after` with its number, a delete marker, or null.
+ * afterwards: `after` with its number, a delete marker, or null. With `isMove`, the trash omits the removed object.
  */
 export function replaceObject(
   parts: ReplacementParts,
   step: Step,
   state: ObjectState,
   after: ObjectRecord | null,
+  isMove = false,
 ): ObjectRecord | null {
   const { clock, lists } = parts;
   const { key, container, before } = state;
@@ -88,7 +90,7 @@ export function replaceObject(
     enforceAccountQuota(step, key.account, readAccount(step, key.account, clock));
     enforceContainerQuota(step, key.account, key.container, container);
   }
-  if (container.versioning !== undefined) return keepVersions(parts, step, state, stored);
+  if (container.versioning !== undefined) return keepVersions(parts, step, state, stored, isMove);
   if (before !== null) bury(parts, step, key, before);
   return stored;
 }
@@ -100,9 +102,16 @@ function referToSnapshot(step: Step, account: string, key: Uint8Array): void {
   enforceLimit(step, account, 'hiddenSnapshots');
 }
 
-function keepVersions(parts: ReplacementParts, step: Step, state: ObjectState, stored: ObjectRecord | null) {
+function keepVersions(
+  parts: ReplacementParts,
+  step: Step,
+  state: ObjectState,
+  stored: ObjectRecord | null,
+  isMove: boolean,
+) {
   const { key, container, before } = state;
   const old = new OldVersions(step, key);
+  const deletion = stored === null && deletionFields(step, state, old.get(old.history.marker), isMove);
   const isEnabled = container?.versioning === 'enabled';
   if (before !== null && isKept(before, container)) old.add(before);
   else if (before !== null) bury(parts, step, key, before);
@@ -115,7 +124,7 @@ function keepVersions(parts: ReplacementParts, step: Step, state: ObjectState, s
   // While versioning is suspended, a marker that hides nothing would only keep the container from being deleted.
   const needsMarker = stored === null && (isEnabled || old.history.count > 0);
   const marker = needsMarker
-    ? numbered(parts.clock, step, state, { ...MARKER, modifiedAtMs: parts.clock.wallMs() })
+    ? numbered(parts.clock, step, state, { ...MARKER, ...deletion, modifiedAtMs: parts.clock.wallMs() })
     : null;
   if (marker !== null) old.add(marker);
   old.setNewestMarker(marker);
@@ -124,7 +133,7 @@ function keepVersions(parts: ReplacementParts, step: Step, state: ObjectState, s
 
 /** Gives a new record its version. A copy arrives with the version of its source. */
 function numbered(clock: Clock, step: Step, { key, container }: ObjectState, record: ObjectRecord): ObjectRecord {
-  const { version: _version, isVersioned: _isVersioned, ...rest } = record;
+  const { version: _version, isVersioned: _isVersioned, writtenAtMs: _writtenAtMs, ...rest } = record;
   if (!supports(step.level, 'versioning') && container?.versioning === undefined) return rest;
   const account = readAccount(step, key.account, clock);
   const version = nextNumber(account.lastVersion, step.epoch);

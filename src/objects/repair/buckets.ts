@@ -5,13 +5,19 @@ import type { ConfigurationKind, ContainerRecord } from '../core/records.ts';
 import type { IndexRecord, RecordOf, SurvivingRecords } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
-const CONFIGURATION_KINDS = ['cors', 'lifecycle', 'policy', 'tags'] as const satisfies ConfigurationKind[];
+const CONFIGURATION_KINDS = [
+  'cors',
+  'lifecycle',
+  'lifecycleTrash',
+  'policy',
+  'tags',
+] as const satisfies ConfigurationKind[];
 
 /** Returns the fields with which a rebuilt container keeps its surviving claim and configurations. */
 export async function bucketFieldsOf(
   records: SurvivingRecords,
   [account = '', container = '']: readonly ByteString[],
-): Promise<Pick<ContainerRecord, 'hasClaim' | 'configurations'>> {
+): Promise<Pick<ContainerRecord, 'hasClaim' | 'configurations' | 'versioning'>> {
   const configurations: Partial<Record<ConfigurationKind, string>> = {};
   for (const kind of CONFIGURATION_KINDS) {
     const stored = await records.get('k', [kind, account, container]);
@@ -19,7 +25,11 @@ export async function bucketFieldsOf(
     if (stored !== null) configurations[kind] = stored.value.revision || 'lost';
   }
   const hasClaim = (await records.get('b', [container]))?.value === toText(account);
-  return { configurations, ...(hasClaim && { hasClaim }) };
+  return {
+    configurations,
+    ...(hasClaim && { hasClaim }),
+    ...(configurations.lifecycleTrash && { versioning: 'enabled' }),
+  };
 }
 
 export function bucketsStep(context: StepContext): RebuildStep {

@@ -28,7 +28,10 @@ import { bury, replaceObject } from '../replace-object.ts';
 
 export interface Judgement {
   readonly rules: readonly LifecycleRule[];
-  readonly revision: string;
+  /** That of the trash, or null. */
+  readonly retentionMs: number | null;
+  /** The revisions of the rules and the retention. Undefined for one that does not take part. */
+  readonly revisions: Readonly<Record<'lifecycle' | 'lifecycleTrash', string | undefined>>;
   /** See `time.ts` for both. */
   presentMs(): number;
   writtenMs(stampMs: number): number;
@@ -136,7 +139,13 @@ export class Expirations {
   }
 
   private hasRules(container: ContainerRecord | null): boolean {
-    return container?.configurations?.lifecycle === this.judgement.revision && !container.deletionPauses;
+    if (container === null || container.deletionPauses) return false;
+    const { lifecycle, lifecycleTrash } = container.configurations ?? {};
+    const { revisions } = this.judgement;
+    return (
+      (revisions.lifecycle ?? lifecycle) === lifecycle &&
+      (revisions.lifecycleTrash ?? lifecycleTrash) === lifecycleTrash
+    );
   }
 
   private isObjectDue(name: string, object: ObjectRecord | null): boolean {
@@ -162,10 +171,18 @@ export class Expirations {
     const { rules, writtenMs } = this.judgement;
     const ownMs = writtenMs(version.modifiedAtMs);
     if (history.marker === numberOf(version))
-      return history.count === 1 && this.isDue(markerExpiry(rules, name, ownMs));
+      return history.count === 1 && (this.isPastRetention(ownMs) || this.isDue(markerExpiry(rules, name, ownMs)));
     if (successor === null || numberOf(successor) <= numberOf(version)) return false;
     const sinceMs = Math.max(ownMs, writtenMs(successor.modifiedAtMs));
-    return this.isDue(noncurrentExpiry(rules, candidateOf(name, version), sinceMs, newerVersions));
+    return (
+      this.isPastRetention(sinceMs) ||
+      this.isDue(noncurrentExpiry(rules, candidateOf(name, version), sinceMs, newerVersions))
+    );
+  }
+
+  private isPastRetention(sinceMs: number): boolean {
+    const { retentionMs, presentMs } = this.judgement;
+    return retentionMs !== null && sinceMs + retentionMs <= presentMs();
   }
 
   private isDue(expiry: Expiry | null): boolean {

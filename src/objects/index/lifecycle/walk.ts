@@ -1,6 +1,6 @@
 /**
- * The paced walk that applies lifecycle rules. The buckets take turns with one slice each, so a huge bucket delays no
- * other. An index without rules costs one empty scan for each run, and is never changed.
+ * The paced walk that applies lifecycle rules and trash retentions. The buckets take turns with one slice each, so a
+ * huge bucket delays no other. An index without rules costs one empty scan for each run, and is never changed.
  */
 
 import { crc32 } from 'node:zlib';
@@ -15,13 +15,14 @@ import { decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { advanceTime, type LifecycleTime, MAX_SKEW_MS, startTime, writtenMs } from '../../lifecycle/time.ts';
 import { UPLOADS } from '../../multipart/records.ts';
 import type { ContainerName } from '../../sharing/records.ts';
+import { decodeRetention } from '../../trash/retention.ts';
 import { VERSIONS } from '../../version-codec.ts';
 import type { MaintenanceTask } from '../maintenance.ts';
 import type { ObjectService } from '../object-service.ts';
 import { Expirations, type NewerVersions } from './expirations.ts';
 
-/** The key prefix of all lifecycle configurations. */
-const CONFIGURATIONS = configurationKey('lifecycle', { account: '', container: '' }).subarray(0, -1);
+/** The key prefix of all lifecycle configurations, which the trash retentions follow. */
+const CONFIGURATIONS = configurationKey('lifecycle', { account: '', container: '' }).subarray(0, -2);
 const SLICE_ENTRIES = 100;
 /** The limits of one run. */
 const MAX_SLICES = 200;
@@ -33,6 +34,8 @@ const MAX_WALKS = 1000;
 const MAX_RESTS = 100_000;
 /** A bucket rests after its walk: longer if it is large, or if there are many. */
 const REST_MS = { least: 60_000, perEntry: 10, perBucket: 1000, afterFailure: 10 * 60_000 };
+/** Most buckets may have a trash, so its walk rests for this part of the retention. */
+const RETENTION_REST = 0.01;
 const RECORD_EVERY_MS = 60_000;
 
 /** What a walk has begun with. A change of either ends the rest that follows it. */
@@ -45,6 +48,9 @@ interface Occasion {
 
 interface Walk extends Occasion {
   readonly place: ContainerName;
+  /** The configuration that has started the walk. Each has its own rest, but a walk applies both. */
+  readonly kind: string;
+  retentionMs?: number | null;
   /** Null at the start. */
   cursor: Uint8Array | null;
   entries: number;
@@ -113,7 +119,15 @@ export class LifecycleWalk {
     for (const cursor of progress.cursors) {
       const { account, container } = placeOf(cursor);
       // With a day that has passed, a complete walk follows this one.
-      const walk = { place: { account, container }, checksum: 0, day: 0, cursor, entries: 0, newer: null };
+      const walk = {
+        place: { account, container },
+        kind: 'lifecycle',
+        checksum: 0,
+        day: 0,
+        cursor,
+        entries: 0,
+        newer: null,
+      };
       this.walks.set(idOf(walk.place), walk);
     }
   }
@@ -152,32 +166,32 @@ export class LifecycleWalk {
 
   /** Begins the walk of a bucket that is due. Returns false if it must wait for a free place. */
   private admit(entry: TableEntry): boolean {
-    const [account = '', container = ''] = Buffer.from(entry.key.subarray(CONFIGURATIONS.length))
-      .toString()
-      .split('\0');
+    const [kind = '', account = '', container = ''] = Buffer.from(entry.key.subarray(1)).toString().split('\0');
     const place = { account, container };
     const [id, day] = [idOf(place), Math.floor(this.presentMs / DAY_MS)];
     const checksum = crc32(entry.value);
-    const rest = this.rests.get(id);
+    const rest = this.rests.get(`${kind}/${id}`);
     const isResting = rest?.checksum === checksum && rest.day === day && this.service.clock.nowMs() < rest.untilMs;
     if (isResting || this.walks.has(id)) return true;
     if (this.walks.size >= MAX_WALKS) return false;
-    this.walks.set(id, { place, checksum, day, cursor: null, entries: 0, newer: null });
+    this.walks.set(id, { place, kind, checksum, day, cursor: null, entries: 0, newer: null });
     return true;
   }
 
   private async takeTurn(id: string, walk: Walk, time: LifecycleTime): Promise<void> {
     const { task, rests } = this;
     const { errors } = task;
-    const hasMore = await task.run(() => this.applySlice(walk, time), configurationKey('lifecycle', walk.place));
+    const hasMore = await task.run(() => this.applySlice(walk, time), configurationKey(walk.kind, walk.place));
     walk.hasSkipped ||= task.errors > errors;
+    const trashRestMs = walk.kind === 'lifecycle' ? 0 : (walk.retentionMs ?? 0) * RETENTION_REST;
     const restMs = walk.hasSkipped
       ? REST_MS.afterFailure
-      : Math.max(REST_MS.least, walk.entries * REST_MS.perEntry, rests.size * REST_MS.perBucket);
+      : Math.max(REST_MS.least, trashRestMs, walk.entries * REST_MS.perEntry, rests.size * REST_MS.perBucket);
     this.walks.delete(id);
-    rests.delete(id);
+    const restId = `${walk.kind}/${id}`;
+    rests.delete(restId);
     if (hasMore) this.walks.set(id, walk);
-    else rests.set(id, { checksum: walk.checksum, day: walk.day, untilMs: this.service.clock.nowMs() + restMs });
+    else rests.set(restId, { checksum: walk.checksum, day: walk.day, untilMs: this.service.clock.nowMs() + restMs });
   }
 
   /** Returns true if the walk has more. */
@@ -185,10 +199,13 @@ export class LifecycleWalk {
     const { table, clock } = this.service.options;
     const { place, cursor } = walk;
     const container = containerOf(await table.get(containerKey(place.account, place.container)));
-    const configuration = configurationOf(await table.get(configurationKey('lifecycle', place)));
-    if (container === null || configuration === null || container.deletionPauses) return false;
-    const rules = decodeLifecycle(configuration.text).filter(({ isEnabled }) => isEnabled);
-    const [range, following] = rangesOf(place, container, rules).filter(
+    if (container === null || container.deletionPauses) return false;
+    const lifecycle = await this.readConfiguration(configurationKey('lifecycle', place), decodeLifecycle);
+    const trash = await this.readConfiguration(configurationKey('lifecycleTrash', place), decodeRetention);
+    const rules = lifecycle?.value.filter(({ isEnabled }) => isEnabled) ?? [];
+    const retentionMs = trash?.value ?? null;
+    walk.retentionMs = retentionMs;
+    const [range, following] = rangesOf(place, container, rules, retentionMs !== null).filter(
       (prefix) => cursor === null || Buffer.compare(cursor, prefixEnd(prefix)) < 0,
     );
     if (range === undefined) return false;
@@ -196,7 +213,8 @@ export class LifecycleWalk {
     const { entries, next } = await this.task.scan({ from, to: prefixEnd(range), limit: SLICE_ENTRIES });
     const expirations = new Expirations(this.service, this.task, {
       rules,
-      revision: configuration.revision,
+      retentionMs,
+      revisions: { lifecycle: lifecycle?.revision, lifecycleTrash: trash?.revision },
       // The clock may be set back during the run.
       presentMs: () => Math.min(this.presentMs, clock.wallMs()),
       writtenMs: (stampMs) => writtenMs(time, stampMs),
@@ -208,12 +226,25 @@ export class LifecycleWalk {
     walk.cursor = next ?? following ?? null;
     return walk.cursor !== null;
   }
+
+  /** A damaged configuration must not stop the bucket's other one. */
+  private readConfiguration<Value>(key: Uint8Array, decode: (text: string) => Value) {
+    return this.task.attempt(key, async () => {
+      const stored = configurationOf(await this.service.options.table.get(key));
+      return stored && { revision: stored.revision, value: decode(stored.text) };
+    });
+  }
 }
 
 const idOf = ({ account, container }: ContainerName): string => `${account}/${container}`;
 
 /** Returns the key prefixes within which the rules can find something, in key order. */
-function rangesOf(place: ContainerName, container: ContainerRecord, rules: readonly LifecycleRule[]): Uint8Array[] {
+function rangesOf(
+  place: ContainerName,
+  container: ContainerRecord,
+  rules: readonly LifecycleRule[],
+  hasTrash: boolean,
+): Uint8Array[] {
   const objects = objectsOf(place.account, place.container);
   const kinds = [
     [objects.subarray(0, 1), container.objects, (rule) => rule.expiration?.days ?? rule.expiration?.dateMs],
@@ -222,6 +253,7 @@ function rangesOf(place: ContainerName, container: ContainerRecord, rules: reado
   ] satisfies [Uint8Array, number | undefined, (rule: LifecycleRule) => unknown][];
   return kinds.flatMap(([letter, count, actionOf]) => {
     const prefixes = rules.filter((rule) => actionOf(rule) !== undefined).map(({ filter }) => filter.prefix ?? '');
+    if (hasTrash && letter === VERSIONS) prefixes.push('');
     return count && prefixes.length > 0 ? [Buffer.concat([letter, objects.subarray(1), commonPrefix(prefixes)])] : [];
   });
 }

@@ -9,6 +9,7 @@ import { accountKey, bucketKey, containerKey, linkKey, shareKey } from '../../co
 import type { ConfigurationKind, ContainerRecord } from '../../core/records.ts';
 import { exceedsGroupLimits, SHARING_LIMITS } from '../../sharing/grants.ts';
 import { type ContainerName, sharedPathOf, tallyKey, tallyOf } from '../../sharing/records.ts';
+import { deletesByAge } from '../../trash/retention.ts';
 import { changeConfiguration, claimName } from '../buckets/bucket-steps.ts';
 import type { ObjectService } from '../object-service.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
@@ -85,7 +86,7 @@ function createBucket(step: Step, { account, container, ...request }: Request<'r
     // The revision of a lost configuration must match no stored one.
     configurations[kind] = stored.revision || 'lost';
   }
-  const pause = configurations.lifecycle !== undefined && { deletionPauses: 1 };
+  const pause = deletesByAge(configurations) && { deletionPauses: 1 };
   const record = { ...settings, objects: 0, bytes: 0, configurations, ...pause };
   step.grow();
   step.put(

@@ -15,6 +15,7 @@ import { MAX_ACCOUNT_BYTES, usageOf } from '../../core/quotas.ts';
 import type { ObjectBlocks, ObjectRecord } from '../../core/records.ts';
 import { hasId, idOf, nextNumber, numberOf } from '../../core/versions.ts';
 import { objectOf } from '../../object-codec.ts';
+import { deletesByAge } from '../../trash/retention.ts';
 import { historyKey, historyOf, versionKey } from '../../version-codec.ts';
 import { addToCount } from '../account-counts.ts';
 import { newPieceKeys } from '../hash-index.ts';
@@ -147,7 +148,12 @@ function hasContent({ etag, size, headers }: ObjectRecord, settings: Settings): 
 const identityOfCopy = (settings: Settings) =>
   hash('sha256', `${settings.firstUpload}/${numberOf(settings)}`, 'base64url');
 
-function settingsOfCopy(clock: Clock, step: Step, { account }: ObjectKey, settings: Settings): Settings {
+function settingsOfCopy(
+  clock: Clock,
+  step: Step,
+  { account }: ObjectKey,
+  { writtenAtMs: _, ...settings }: Settings,
+): Settings {
   return {
     ...settings,
     firstUpload: identityOfCopy(settings),
@@ -184,7 +190,7 @@ function insert({ clock, lists }: ObjectService, step: Step, key: ObjectKey, ver
     });
   if ((account.lastVersion ?? 0) < numberOf(record))
     step.put(accountEntry(accountKey(key.account), { ...account, lastVersion: numberOf(record) }));
-  if (deleteAt !== null || state.container?.configurations?.lifecycle !== undefined) pauseDeletion(step, key);
+  if (deleteAt !== null || deletesByAge(state.container?.configurations)) pauseDeletion(step, key);
 }
 
 function pauseDeletion(step: Step, { account, container }: ObjectKey): void {

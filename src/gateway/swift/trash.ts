@@ -1,0 +1,109 @@
+/**
+ * `?trash` on a bucket, and `?usage` on an account. Every change is a POST without a body, which changes nothing at a
+ * gateway of version 0.5.0. An unknown parameter is refused, because ignoring a misspelled one would select too much.
+ */
+import { ArchipelagoError } from '../../base/index.ts';
+import * as core from '../../objects/index.ts';
+import { type HttpResponse, json } from '../object-http/exchange.ts';
+import type { SwiftRequest } from './parsing.ts';
+import { notAllowed } from './responses.ts';
+
+interface Operation {
+  readonly method: 'GET' | 'POST';
+  readonly parameters: readonly string[];
+  run(context: core.ContainerContext, query: URLSearchParams): Promise<HttpResponse>;
+}
+
+const SELECTION = ['name', 'prefix', 'cursor', 'horizon'];
+
+const OPERATIONS: Readonly<Record<string, Operation>> = {
+  '': { method: 'GET', parameters: [], run: (context) => core.getTrash(context).then(json) },
+  set: {
+    method: 'POST',
+    parameters: ['retention', 'confirm'],
+    async run(context, query) {
+      const retentionMs = retentionIn(query);
+      await core.setTrash(context, retentionMs, flagIn(query, 'confirm'));
+      return json({ retentionSeconds: retentionMs && retentionMs / 1000 });
+    },
+  },
+  list: {
+    method: 'GET',
+    parameters: [...SELECTION, 'shallow'],
+    run: (context, query) => core.listTrash(context, selectionIn(query), flagIn(query, 'shallow')).then(pageResponse),
+  },
+  restore: {
+    method: 'POST',
+    parameters: [...SELECTION, 'at', 'since', 'expose'],
+    run(context, query) {
+      const [atMs, sinceMs, mayExpose] = [timeIn(query, 'at'), timeIn(query, 'since'), flagIn(query, 'expose')];
+      return core.restoreFromTrash(context, selectionIn(query), { atMs, sinceMs, mayExpose }).then(pageResponse);
+    },
+  },
+  empty: {
+    method: 'POST',
+    parameters: [...SELECTION, 'all-versions'],
+    run: (context, query) =>
+      core.emptyTrash(context, selectionIn(query), flagIn(query, 'all-versions')).then(pageResponse),
+  },
+};
+
+/** Returns null for a request that is about neither the trash nor usage. */
+export function handleTrash({ method, query }: SwiftRequest, context: core.RequestContext) {
+  if (query.size === 0) return null;
+  const { account, container, name } = context.resource;
+  if (container === null && method === 'GET' && query.has('usage'))
+    return core.getUsage(context, nameIn(query, 'cursor')).then(json);
+  const given = query.get('trash');
+  if (given === null || (name !== null && (method === 'GET' || method === 'HEAD'))) return null;
+  if (container === null || name !== null) throw invalid('?trash needs the URL of a bucket.');
+  if (!Object.hasOwn(OPERATIONS, given)) throw invalid('?trash takes no value, or set, list, restore or empty.');
+  const operation = OPERATIONS[given]!;
+  if (method !== operation.method) return notAllowed([operation.method]);
+  const known = ['trash', 'format', ...operation.parameters];
+  if ([...query.keys()].some((each) => !known.includes(each) || query.getAll(each).length > 1))
+    throw invalid(`This request takes only these parameters, each once: ${known.join(', ')}.`);
+  return operation.run({ ...context, resource: { account, container, name } }, query);
+}
+
+const pageResponse = (page: { readonly horizon: number }) => json({ ...page, horizon: String(page.horizon) });
+
+function selectionIn(query: URLSearchParams): core.TrashSelection {
+  const isExact = query.has('name');
+  const prefix = nameIn(query, isExact ? 'name' : 'prefix');
+  if (isExact && (query.has('prefix') || prefix === '')) throw invalid('name must not be empty, and excludes prefix.');
+  const cursor = query.get('cursor') ?? '';
+  const horizon = query.has('horizon') ? core.parseLimit(query.get('horizon')!) : undefined;
+  if (horizon === null || !/^[\w-]{0,1400}$/.test(cursor))
+    throw invalid('cursor and horizon must be "next" and "horizon" of the previous response.');
+  return { prefix, isExact, cursor, horizon };
+}
+
+function nameIn(query: URLSearchParams, parameter: string): string {
+  const name = query.get(parameter) ?? '';
+  if (Buffer.byteLength(name) <= core.MAX_NAME_BYTES && !name.includes('\0')) return name;
+  throw invalid(`${parameter} must have at most ${core.MAX_NAME_BYTES} bytes, and no zero byte.`);
+}
+
+function retentionIn(query: URLSearchParams): number | null {
+  if (query.get('retention') === 'off') return null;
+  const retentionMs = (core.parseLimit(query.get('retention') ?? '') ?? 0) * 1000;
+  if (core.isRetention(retentionMs)) return retentionMs;
+  throw invalid(`retention must be off, or 1 to ${core.MAX_RETENTION_MS / 1000} seconds.`);
+}
+
+function timeIn(query: URLSearchParams, parameter: string): number | undefined {
+  const given = query.get(parameter);
+  if (given === null) return undefined;
+  const time = new Date(given);
+  if ([given, given.replace(/Z$/, '.000Z')].includes(time.toJSON())) return time.getTime();
+  throw invalid(`${parameter} must be a time in UTC, as in 2026-01-31T12:00:00Z or 2026-01-31T12:00:00.250Z.`);
+}
+
+function flagIn(query: URLSearchParams, parameter: string): boolean {
+  const given = query.get(parameter) ?? 'false';
+  if (given !== 'true' && given !== 'false') throw invalid(`${parameter} must be true or false.`);
+  return given === 'true';
+}
+
+const invalid = (message: string) => new ArchipelagoError('invalid-argument', message);

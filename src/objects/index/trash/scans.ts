@@ -1,0 +1,161 @@
+/**
+ * Pages through the old versions of a bucket. The work for a page is bounded, however many versions a name has. A scan
+ * only selects candidates: the step that changes one reads its name again.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Table, TableEntry } from '../../../mapper/index.ts';
+import type { Request } from '../../calls.ts';
+import { type ObjectKey, objectKey, objectsOf, placeOf, prefixEnd } from '../../core/keys.ts';
+import type { Subdirectory } from '../../core/listing.ts';
+import { isManifest } from '../../core/manifests.ts';
+import type { ObjectRecord } from '../../core/records.ts';
+import { numberOf } from '../../core/versions.ts';
+import { candidateOf } from '../../lifecycle/rules.ts';
+import { objectOf } from '../../object-codec.ts';
+import type { NamedNumber, PurgeScope, RestorableVersion, TrashPage, TrashRange } from '../../trash/calls.ts';
+import { historyKey, historyOf, oldVersionOf, VERSIONS, versionKey } from '../../version-codec.ts';
+import { lostShare, shareKeysOf } from './markers.ts';
+
+/** A deleted name has at least three. */
+const PAGE_ENTRIES = 400;
+/** A page ends after this many characters of JSON, so that it fits into a response between nodes. */
+const PAGE_CHARACTERS = 128 << 10;
+/** A version below more markers than this is restored by a copy. */
+const MAX_MARKERS = 32;
+/** The gateway reads each manifest, and looks up its segments. */
+const MAX_MANIFESTS = 8;
+
+type Row = RestorableVersion | Subdirectory;
+
+export async function restorableVersions(
+  table: Table,
+  request: Request<'restorableVersions'>,
+): Promise<TrashPage<Row>> {
+  const { prefix, atMs, isShallow } = request;
+  const { start, end, position, cursorOf } = rangeOf(request);
+  const { entries, hasMore } = await readPage(table, position ?? start, end);
+  const groups = [...Map.groupBy(entries, ({ key }) => placeOf(key).name).values()];
+  const rows: Row[] = [];
+  let [from, characters, manifests] = [start, 0, 0];
+  for (const group of groups) {
+    const first = group[0]!.key;
+    if (Buffer.compare(first, from) < 0) continue;
+    const isPartial = hasMore && group === groups.at(-1);
+    if ((isPartial && groups.length > 1) || characters > PAGE_CHARACTERS || manifests === MAX_MANIFESTS)
+      return { rows, next: cursorOf(first) };
+    const key = placeOf(first);
+    const row = await selectVersion(table, key, group, atMs);
+    // The next page repeats the last version, whose time is the end of its predecessor.
+    if (row === 'older' && isPartial) return { rows, next: cursorOf(group.at(-1)!.key) };
+    from = prefixEnd(historyKey(key));
+    if (row === null || row === 'older') continue;
+    const subdir = isShallow ? key.name.slice(0, key.name.indexOf('/', prefix.length) + 1) : '';
+    if (subdir !== '') from = prefixEnd(historyKey({ ...key, name: subdir }).subarray(0, -1));
+    rows.push(subdir === '' ? row : { subdir });
+    characters += JSON.stringify(rows.at(-1)).length;
+    manifests += Number(row.isManifest);
+  }
+  return { rows, next: hasMore && Buffer.compare(from, end) < 0 ? cursorOf(from) : null };
+}
+
+/** Returns `older` if the wanted version is not among the entries, and null if the name has nothing to restore. */
+async function selectVersion(
+  table: Table,
+  key: ObjectKey,
+  entries: readonly TableEntry[],
+  atMs: number | undefined,
+): Promise<RestorableVersion | 'older' | null> {
+  const newest = await newestOf(table, key);
+  if (newest === null || (atMs === undefined ? !isDeletion(newest) : writtenAt(newest) <= atMs)) return null;
+  const versions = entries.flatMap((entry) => oldVersionOf(entry) ?? []);
+  const index = versions.findIndex((each) => (atMs === undefined ? !each.isMarker : writtenAt(each) <= atMs));
+  if (index === -1) return 'older';
+  const [version, newer] = [versions[index]!, versions.slice(0, index)];
+  const current = newest.isMarker ? null : newest;
+  if (version.isMarker || (current !== null && isDeepStrictEqual(stateOf(version), stateOf(current)))) return null;
+  const history = versions.length < entries.length ? historyOf(entries[0]!) : null;
+  const isOnlyDeleted = history?.marker === numberOf(newest) && newer.every(({ isMarker }) => isMarker);
+  const { sharedPath } = newer.findLast((each) => each.sharedPath !== undefined) ?? newest;
+  const shares = sharedPath === undefined ? [] : await Promise.all(shareKeysOf(key).map((each) => table.get(each)));
+  return {
+    ...candidateOf(key.name, version),
+    version: numberOf(version),
+    markers: isOnlyDeleted && newer.length <= MAX_MARKERS ? newer.map(numberOf) : [],
+    insertions: history?.insertions ?? 0,
+    contentType: version.contentType,
+    modifiedAtMs: version.modifiedAtMs,
+    replacedAtMs: writtenAt(newer.at(-1) ?? newest),
+    newest: numberOf(newest),
+    current: current && { etag: current.etag, modifiedAtMs: current.modifiedAtMs },
+    isManifest: isManifest(version),
+    lostShare: lostShare(sharedPath, shares),
+  };
+}
+
+/** Scans backwards, so that an interrupted purge leaves the last version of a name, and never an outdated one. */
+export async function purgeableVersions(
+  table: Table,
+  request: Request<'purgeableVersions'>,
+): Promise<TrashPage<NamedNumber>> {
+  const { start, end, position, cursorOf } = rangeOf(request);
+  const { entries, next } = await table.scan({ from: start, to: position ?? end, limit: PAGE_ENTRIES, reverse: true });
+  const rows: NamedNumber[] = [];
+  let characters = 0;
+  for (const [name, group] of Map.groupBy(entries, ({ key }) => placeOf(key).name)) {
+    if (!isPurgeable(await newestOf(table, placeOf(group[0]!.key)), request)) continue;
+    for (const entry of group) {
+      const version = oldVersionOf(entry);
+      if (version === null) continue;
+      rows.push({ name, version: numberOf(version) });
+      characters += JSON.stringify(rows.at(-1)).length;
+      if (characters > PAGE_CHARACTERS) return { rows, next: cursorOf(entry.key) };
+    }
+  }
+  return { rows, next: next !== null && Buffer.compare(next, start) > 0 ? cursorOf(next) : null };
+}
+
+/** `newest` is the current object of a name, or the delete marker in its place. */
+export function isPurgeable(newest: ObjectRecord | null, { horizon, hasAllVersions }: PurgeScope): boolean {
+  return newest !== null && numberOf(newest) <= horizon && (hasAllVersions || isDeletion(newest));
+}
+
+const isDeletion = ({ isMarker, isMoved }: ObjectRecord): boolean => isMarker === true && !isMoved;
+
+const writtenAt = ({ writtenAtMs, modifiedAtMs }: ObjectRecord): number => writtenAtMs ?? modifiedAtMs;
+
+/** What a copy has in common with its source. Each copy of a snapshot has its own ETag. */
+function stateOf({ snapshot, slo, etag, size, contentType, headers }: ObjectRecord) {
+  return [slo ?? [size, snapshot === null ? etag : snapshot.root], contentType, { ...headers }];
+}
+
+async function newestOf(table: Table, key: ObjectKey): Promise<ObjectRecord | null> {
+  const { marker } = historyOf(await table.get(historyKey(key)));
+  return objectOf(await table.get(marker === 0 ? objectKey(key) : versionKey(key, marker)));
+}
+
+/** A cursor is the rest of a key after the prefix, so no cursor leads out of the range. */
+function rangeOf({ account, container, prefix, cursor }: TrashRange) {
+  const start: Uint8Array = Buffer.concat([VERSIONS, objectsOf(account, container).subarray(1), Buffer.from(prefix)]);
+  return {
+    start,
+    end: prefixEnd(start),
+    position: cursor === '' ? null : Buffer.concat([start, Buffer.from(cursor, 'base64url')]),
+    cursorOf: (key: Uint8Array) => Buffer.from(key.subarray(start.length)).toString('base64url'),
+  };
+}
+
+/** A scan may stop before its limit. */
+async function readPage(table: Table, start: Uint8Array, to: Uint8Array) {
+  const entries: TableEntry[] = [];
+  let from: Uint8Array | null = start;
+  while (from !== null && entries.length < PAGE_ENTRIES) {
+    const page: Awaited<ReturnType<Table['scan']>> = await table.scan({
+      from,
+      to,
+      limit: PAGE_ENTRIES - entries.length,
+    });
+    entries.push(...page.entries);
+    from = page.next;
+  }
+  return { entries, hasMore: from !== null };
+}

@@ -1,0 +1,108 @@
+/**
+ * Restores one page of names. A version that only delete markers hide becomes current again, which needs no quota. Any
+ * other is copied, so that the newer versions stay.
+ */
+import { batchesOf, DAY_MS, forEachBounded } from '../../../base/index.ts';
+import { exactTime } from '../../core/conditions.ts';
+import { currentExpiry, type LifecycleRule } from '../../lifecycle/rules.ts';
+import { CHANGED_AT_ONCE, type RestorableVersion } from '../../trash/calls.ts';
+import type { ContainerContext } from '../containers.ts';
+import { enforce } from '../context.ts';
+import { copyObject } from '../copy.ts';
+import { allowsEffect, enforceEffect } from '../effects.ts';
+import { type ObjectContext, writerOf } from '../objects.ts';
+import { runBulkChange } from '../pacing.ts';
+import { ObjectError } from '../types.ts';
+import { missingSegment } from './segments.ts';
+import { openSelection, type SkippedObject, type TrashSelection, versionContext } from './selection.ts';
+import { lifecycleRulesOf } from './status.ts';
+
+const PARALLEL_NAMES = 16;
+const PARALLEL_CALLS = 4;
+
+interface RestoreOptions {
+  /** Restores the versions of this moment, also over newer ones. The default is the last version of deleted names. */
+  readonly atMs: number | undefined;
+  /** Leaves out what was deleted or overwritten earlier. */
+  readonly sinceMs: number | undefined;
+  readonly mayExpose: boolean;
+}
+
+interface Restore extends RestoreOptions {
+  readonly horizon: number;
+  readonly rules: readonly LifecycleRule[];
+}
+
+type Outcome = 'copied' | 'to-undelete' | Omit<SkippedObject, 'name'>;
+
+export async function restoreFromTrash(context: ContainerContext, selection: TrashSelection, options: RestoreOptions) {
+  enforce(context, 'administer', 'write-data');
+  const { core } = context;
+  const { atMs, sinceMs = 0, mayExpose } = options;
+  const { range, horizon } = await openSelection(context, selection);
+  const { account, container } = range;
+  const restore = { ...options, horizon, rules: await lifecycleRulesOf(context) };
+  const page = await core.index.restorableVersions({ ...range, atMs });
+  const rows = page.rows.filter((row) => 'name' in row).filter(({ replacedAtMs }) => replacedAtMs >= sinceMs);
+  const skipped: SkippedObject[] = [];
+  await runBulkChange(context, rows.length, async () => {
+    const deleted: RestorableVersion[] = [];
+    await forEachBounded(rows, PARALLEL_NAMES, async (row) => {
+      core.origin?.keepAlive();
+      const outcome = await checkOrCopy(context, row, restore).catch(outcomeOf);
+      if (outcome === 'to-undelete') deleted.push(row);
+      else if (outcome !== 'copied') skipped.push({ name: row.name, ...outcome });
+    });
+    await forEachBounded(batchesOf(deleted, CHANGED_AT_ONCE), PARALLEL_CALLS, async (batch) => {
+      core.origin?.keepAlive();
+      const targets = batch.map(({ name, version, markers, insertions }) => ({ name, version, markers, insertions }));
+      const results = await core.index.undelete({ account, container, targets, mayExpose });
+      for (const [index, { name }] of batch.entries()) if (!results[index]) skipped.push({ name, reason: 'changed' });
+    });
+  });
+  skipped.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return { restored: rows.length - skipped.length, skipped, next: page.next, horizon };
+}
+
+async function checkOrCopy(bucket: ContainerContext, row: RestorableVersion, restore: Restore): Promise<Outcome> {
+  const context = await versionContext(bucket, row, row.isManifest);
+  enforceEffect(context, 'read-version');
+  enforceEffect(context, 'write');
+  if (row.newest > restore.horizon) return { reason: 'changed' };
+  if (row.lostShare !== null && !restore.mayExpose) return { reason: 'would-expose', path: row.lostShare };
+  if (row.lostShare !== null) enforceEffect(context, 'grant-access');
+  const segment = row.isManifest ? await missingSegment(context) : null;
+  if (segment !== null) return { reason: 'missing-segment', path: segment };
+  // With its original time, the object would soon be deleted by the same lifecycle rule again.
+  const expiry = currentExpiry(restore.rules, row, row.modifiedAtMs);
+  const needsNewTime = expiry !== null && expiry.atMs <= context.wallMs + DAY_MS;
+  // A policy that protects versions also protects delete markers.
+  if (row.markers.length > 0 && !needsNewTime && allowsEffect(context, 'destroy-version')) return 'to-undelete';
+  // The copy would replace the `null` version.
+  if (context.found.container?.versioning !== 'enabled') return { reason: 'versioning-suspended' };
+  // The copy of a manifest would have the rights of this user instead of those of its writer.
+  if (row.isManifest && context.found.object?.writer !== writerOf(context).writer) return { reason: 'other-writer' };
+  await copyVersion(context, row);
+  return 'copied';
+}
+
+function copyVersion(context: ObjectContext, { version, current }: RestorableVersion) {
+  const conditions =
+    current === null
+      ? { noneMatch: ['*'] }
+      : { match: [current.etag], unmodifiedSinceMs: exactTime(current.modifiedAtMs) };
+  const metadata = { headers: {}, contentType: null, deleteAt: null, isFresh: false };
+  // With a key of its own, the target is looked up: the context has the old version instead of the current object.
+  const ends = { from: context.resource, to: { ...context.resource }, version, asManifest: true };
+  return copyObject({ ...context, trace: undefined }, ends, ({ bytes }) => ({
+    ...metadata,
+    conditions,
+    fromConditions: {},
+    range: { start: 0, end: bytes },
+  }));
+}
+
+function outcomeOf(error: unknown): Outcome {
+  if (!(error instanceof ObjectError)) throw error;
+  return { reason: error.reason === 'unmet' || error.reason === 'no-object' ? 'changed' : error.reason };
+}
