@@ -154,6 +154,10 @@ export const FEATURES = {
   scrubIds: 6,
   /** The trash of a bucket, and what versions and delete markers record for it. */
   objectTrash: 6,
+  /** Public links for folders, and with an expiry. */
+  linkOptions: 6,
+  /** `account reset` ends all keys, temporary URLs and links of an account. */
+  accessReset: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -13,6 +13,10 @@ export interface Share {
   readonly read: readonly string[];
   readonly write: readonly string[];
   readonly publicUrl: string | null;
+  /** The URL serves the names below the path. */
+  readonly isFolderLink?: true;
+  /** Absent for a permanent link. The time may have passed. */
+  readonly publicExpiresAt?: string;
 }
 
 interface ReceivedShare {
@@ -30,6 +34,8 @@ export interface ShareChange {
   readonly read: readonly string[];
   readonly write: readonly string[];
   readonly isPublic: boolean;
+  /** In seconds. Without it, a new link is permanent, and a working one keeps its expiry. */
+  readonly expiresAfter?: number | 'never' | undefined;
   /** Removes what the other fields name, or everything if they name nothing. */
   readonly revokes: boolean;
 }
@@ -44,6 +50,8 @@ interface ShareRow {
   name: string;
   x_object_sharing?: string;
   x_object_public?: string;
+  x_object_public_kind?: string;
+  x_object_public_expires?: string;
   x_object_allowed_to?: string;
 }
 
@@ -76,7 +84,15 @@ export async function changeShare(
           warnings.push(`'${grantee}' was not in the ${right} list of ${formatLocation(path)}`);
     }
   } else if (hasGrantees(change) || change.isPublic) await grant(session, path, change);
-  const [share, parent] = await Promise.all([getAccess(session, path), findParent(session, path)]);
+  const [own, { parent, linkedFolders }] = await Promise.all([getAccess(session, path), findAbove(session, path)]);
+  const { publicUrl, isFolderLink, publicExpiresAt } = await getShare(session, otherSpelling(path));
+  const folderLink = own.publicUrl === null &&
+    isFolderLink && { publicUrl, isFolderLink, ...(publicExpiresAt && { publicExpiresAt }) };
+  const share = { ...own, ...folderLink };
+  for (const folder of hasGrantees(share) ? [] : linkedFolders) {
+    const until = folder.publicExpiresAt ? ` until ${folder.publicExpiresAt}` : '';
+    warnings.push(`the public URL of ${folder.path} covers this path${until}; --read .none hides it`);
+  }
   if (hasGrantees(share) && !(await exists(session, location)))
     warnings.push(`no object is at or below ${share.path} yet`);
   return { ...share, parent, warnings };
@@ -134,9 +150,39 @@ function isGroupOf(account: string, name: string, grantees: readonly string[]): 
 
 async function grant(session: ClientSession, path: Path, change: ShareChange): Promise<void> {
   const { read, write } = await getShare(session, path);
-  await update(session, path, {
-    ...(hasGrantees(change) && sharingHeader(withGrantees(read, change.read), withGrantees(write, change.write))),
-    ...(change.isPublic && { 'x-object-public': 'true' }),
+  const grants =
+    hasGrantees(change) && sharingHeader(withGrantees(read, change.read), withGrantees(write, change.write));
+  if (!change.isPublic) return update(session, path, { ...grants });
+  const { expiresAfter } = change;
+  const kind = (await isFolder(session, path)) ? 'folder' : 'true';
+  if ((kind === 'folder' || expiresAfter !== undefined) && !('public_links' in session.info))
+    throw new ArchipelagoError('unsupported-version', 'the gateway has no links for folders or with an expiry', {
+      hint: 'ask the operator to upgrade the cluster, and to run `archipelago cluster upgrade --finish`',
+    });
+  const link = { 'x-object-public': expiresAfter === undefined ? kind : `${kind}; expires-after=${expiresAfter}` };
+  // Whichever spelling the user types, a new expiry must apply to the link that the folder has.
+  const isLinkedThere = kind === 'folder' && (await getShare(session, otherSpelling(path))).isFolderLink;
+  if (!isLinkedThere) return update(session, path, { ...grants, ...link });
+  await update(session, otherSpelling(path), link);
+  if (grants) await update(session, path, grants);
+}
+
+const otherSpelling = ({ name, ...path }: Path): Path => ({
+  ...path,
+  name: name.endsWith('/') ? name.slice(0, -1) : `${name}/`,
+});
+
+/** A name that has both a file and objects below it means the file, unless it ends with a slash or has a folder link. */
+async function isFolder(session: ClientSession, path: Path): Promise<boolean> {
+  if ((await getShare(session, path)).isFolderLink) return true;
+  const name = path.name.replace(/\/$/, '');
+  const container = new Container(session, path.account, path.container);
+  const object = await container.stat(name);
+  if (typeof object !== 'string' && object.isFolderMarker) return true;
+  if (object !== 'missing' && name === path.name) return false;
+  if (await container.hasObjects(`${name}/`)) return true;
+  throw new ArchipelagoError('not-found', `there is no object or folder ${formatLocation(path)}`, {
+    hint: 'upload it before you publish it',
   });
 }
 
@@ -179,26 +225,35 @@ async function getAccess(session: ClientSession, path: Path): Promise<Share> {
   return { ...share, publicUrl: headerOf(response, 'x-object-public') };
 }
 
-async function findParent(session: ClientSession, path: Path): Promise<Share | null> {
+/** Returns the nearest share above the path, and the folders up to it that have a link. */
+async function findAbove(session: ClientSession, path: Path) {
+  const linkedFolders: Share[] = [];
   const above = Array.from(path.name.matchAll(/\//g), ({ index }) => [index, index + 1]).flat();
   for (const length of above.filter((each) => each > 0 && each < path.name.length).reverse()) {
     const share = await getShare(session, { ...path, name: path.name.slice(0, length) });
-    if (hasGrantees(share)) return share;
+    const isOtherFolder = path.name.slice(length) !== '/';
+    if (share.isFolderLink && isOtherFolder) linkedFolders.push(share);
+    if (hasGrantees(share)) return { parent: share, linkedFolders };
   }
-  return null;
+  return { parent: null, linkedFolders };
 }
 
 async function exists(session: ClientSession, { account, container, name }: Path): Promise<boolean> {
-  if ((await new Container(session, account, container).stat(name)) !== 'missing') return true;
-  const query = { prefix: `${name}/`, limit: '1' };
-  const page = await session.list(formatLocation({ account, container, name }), [account, container], query).next();
-  return page.value?.rows.length > 0;
+  const bucket = new Container(session, account, container);
+  return (await bucket.stat(name)) !== 'missing' || bucket.hasObjects(`${name}/`);
 }
 
-function shareOf(path: Path, { x_object_sharing: sharing = '', x_object_public: publicUrl }: ShareRow): Share {
+function shareOf(path: Path, { x_object_sharing: sharing = '', x_object_public: publicUrl, ...row }: ShareRow): Share {
   const listOf = (right: string) =>
     parseGrantees(new RegExp(`(?:^|;)\\s*${right}\\s*=([^;]*)`).exec(sharing)?.[1] ?? '');
-  return { path: formatLocation(path), read: listOf('read'), write: listOf('write'), publicUrl: publicUrl || null };
+  return {
+    path: formatLocation(path),
+    read: listOf('read'),
+    write: listOf('write'),
+    publicUrl: publicUrl || null,
+    ...(row.x_object_public_kind === 'folder' && { isFolderLink: true }),
+    ...(row.x_object_public_expires && { publicExpiresAt: row.x_object_public_expires }),
+  };
 }
 
 /** Lists the accounts, containers or paths that have shares. */

@@ -45,6 +45,7 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
   uploads: 'listing',
   parts: 'listing',
   partContents: 'listing',
+  linkedObjects: 'listing',
   sharedPaths: 'listing',
   sharedContainers: 'listing',
   sharers: 'listing',

@@ -133,6 +133,7 @@ export {
   type SegmentMismatch,
   type SegmentProblem,
 } from './operations/large/static.ts';
+export * from './operations/links.ts';
 export * from './operations/listing-pages.ts';
 export { getLockConfiguration, putLockConfiguration } from './operations/locks.ts';
 export { updateObject } from './operations/metadata-changes.ts';
@@ -185,3 +186,4 @@ export { Scrub } from './scrub/scrub.ts';
 export type { Sharer, SharingChange } from './sharing/calls.ts';
 export { GROUP_HEADER, normalizeGroup, parseGrants, SHARING_LIMITS } from './sharing/grants.ts';
 export { isRetention, MAX_RETENTION_MS } from './trash/retention.ts';
+export type { Link } from './sharing/links.ts';

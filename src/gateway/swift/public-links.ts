@@ -1,10 +1,11 @@
-/** Public links: URLs that serve one object to any client. The token in the path is the only credential. */
+/** Public links: URLs that serve an object or a folder to any client. The token in the path is the only credential. */
 
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
-import type { HttpRequest, HttpResponse } from '../object-http/exchange.ts';
+import { type HttpRequest, type HttpResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
-import { isReading } from './parsing.ts';
+import { folderResponse } from './link-folders.ts';
+import { decodePath, isReading } from './parsing.ts';
 import { notAllowed } from './responses.ts';
 import { filenameParameters } from './temporary-urls.ts';
 
@@ -15,22 +16,48 @@ export const LINK_PREFIX = '/v1/public/';
 const SHOWN = /^(accept-ranges|content-.*|etag|last-modified|x-object-meta-public-.*|x-static-large-object)$/;
 
 const PROTECTION = {
-  // A page gets an origin of its own, and runs no scripts.
-  'content-security-policy': 'sandbox',
   'referrer-policy': 'no-referrer',
   // A cache must not serve a revoked link.
   'cache-control': 'no-cache',
   'x-robots-tag': 'noindex',
 };
 
-export const linkUrl = ({ origin }: HttpRequest, token: string): string => `${origin}${LINK_PREFIX}${token}`;
+/** Browsers take the last type of a list with commas, and render every `+xml` type as a document. */
+const MEDIA = /^(audio|video)\/[\w.-]+(?=\s*(;|$))|^application\/ogg(?=\s*(;|$))/i;
+/** HTML and XML declare their own encoding, which a header would override. */
+const TEXT_WITHOUT_CHARSET = /^(text\/(?!html|xml)[\w.-]+|application\/javascript)\s*(;(?!.*charset)[^,]*)?$/i;
 
-/** The query is ignored, so a link never serves a manifest, a hashmap or an older version. */
-export async function handleLink(request: HttpRequest, objectCore: core.ObjectCore, token: string) {
+export const linkUrl = ({ origin }: HttpRequest, { token }: core.Link): string => `${origin}${LINK_PREFIX}${token}`;
+
+/** `rest` follows the prefix. A download ignores the query, so it never serves a manifest, a hashmap or a version. */
+export async function handleLink(request: HttpRequest, objectCore: core.ObjectCore, rest: string) {
   if (!isReading(request.method)) return notAllowed(['GET', 'HEAD']);
-  const object = await core.getLinkedObject(objectCore, token, conditionValuesOf(request), request.trace);
+  // The scope of such a worker would include the links of all accounts.
+  if (request.headers['service-worker'] !== undefined) return text(403, 'A public link cannot be a service worker.');
+  const [token = '', ...segments] = rest.split('/');
+  const path = decodePath(segments.join('/'));
+  if (path === null) throw new core.ObjectError('no-object');
+  const context = await core.openLink(objectCore, token, conditionValuesOf(request), request.trace);
+  const response =
+    context.link.isFolder && (path === '' || path.endsWith('/'))
+      ? await folderResponse(request, context, { path, depth: segments.length, url: linkUrl(request, context.link) })
+      : objectResponse(request, await core.getLinkedObject(context, segments.length === 0 ? null : path));
+  return { ...response, headers: { ...response.headers, ...PROTECTION } };
+}
+
+function objectResponse(request: HttpRequest, object: core.StoredObject): HttpResponse {
   const response: HttpResponse = downloadResponse(object, request.headers);
   const shown = Object.fromEntries(Object.entries(response.headers).filter(([name]) => SHOWN.test(name)));
   const disposition = `inline; ${filenameParameters(object.name.split('/').at(-1)!)}`;
-  return { ...response, headers: { 'content-disposition': disposition, ...shown, ...PROTECTION } };
+  const display = displayHeaders(String(shown['content-type']));
+  return { ...response, headers: { 'content-disposition': disposition, ...shown, ...display } };
+}
+
+/** No type may run scripts: after a revalidation, a browser can combine its cached type with a newer policy. */
+function displayHeaders(type: string): HttpResponse['headers'] {
+  const [media] = MEDIA.exec(type) ?? [];
+  // The browser's player requests the URL again, which fails from an opaque origin.
+  if (media !== undefined) return { 'content-type': media, 'content-security-policy': 'sandbox allow-same-origin' };
+  const charset = TEXT_WITHOUT_CHARSET.test(type) ? '; charset=utf-8' : '';
+  return { 'content-type': type + charset, 'content-security-policy': 'sandbox' };
 }

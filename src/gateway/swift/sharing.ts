@@ -34,7 +34,7 @@ export function withSharing(request: SwiftRequest, context: core.RequestContext,
 async function change(request: SwiftRequest, context: core.RequestContext, next: Handler): Promise<HttpResponse> {
   const { method, headers, query } = request;
   const { account, container, name } = context.resource;
-  const sharing = parseSharing(request);
+  const sharing = await parseSharing(request, context);
   if (sharing.grants === undefined && sharing.link === undefined) return next(request, context);
   const grantsNothing = !sharing.grants?.length && !sharing.link;
   if (container === null || name === null) {
@@ -71,15 +71,35 @@ const changesAttributes = ({ headers, query }: SwiftRequest) =>
  * rclone sends the headers of a HEAD response back with its POSTs and copies. That must not turn an inherited share
  * into one that outlives the folder's. Only responses have `X-Object-Shared-By`, or a URL in `X-Object-Public`.
  */
-function parseSharing({ headers }: SwiftRequest): core.SharingChange {
+async function parseSharing({ headers }: SwiftRequest, context: core.RequestContext): Promise<core.SharingChange> {
   const grants = headers['x-object-shared-by'] === undefined ? firstHeader(headers, 'x-object-sharing') : undefined;
   const published = firstHeader(headers, 'x-object-public');
-  const isPublic = published?.includes('/v1/') ? undefined : published;
-  if (isPublic && !isTrue(isPublic) && !/^(false|0|no|off|f|n)$/i.test(isPublic))
-    throw invalid('X-Object-Public must be true or false.');
   return {
     ...(grants !== undefined && { grants: core.parseGrants(grants) }),
-    ...(isPublic !== undefined && { link: isTrue(isPublic) ? core.newLinkToken() : '' }),
+    ...(published !== undefined && !published.includes('/v1/') && (await parsePublic(published, context))),
+  };
+}
+
+/** Earlier versions refuse a value with a kind or an expiry. They would ignore a separate header. */
+async function parsePublic(value: string, context: core.RequestContext): Promise<core.SharingChange> {
+  if (/^(false|0|no|off|f|n|)$/i.test(value)) return { link: '' };
+  const [, kind = '', after] = /^(\w+)(?:\s*;\s*expires-after=([1-9]\d{0,9}|never))?$/.exec(value.toLowerCase()) ?? [];
+  if (kind !== 'folder' && !isTrue(kind))
+    throw invalid(
+      'X-Object-Public must be true or false, or have the form true|folder[; expires-after=SECONDS|never].',
+    );
+  const expiresAtMs = after && after !== 'never' ? Math.floor(context.wallMs) + Number(after) * 1000 : null;
+  const link = await core.newLink(context.core, { isFolder: kind === 'folder', expiresAtMs });
+  return { link, ...(after === 'never' && { clearsExpiry: true }) };
+}
+
+/** Returns the headers of a link, or with underscores its fields in a listing. */
+function linkFields(request: SwiftRequest, link: core.Link, separator: '-' | '_'): Record<string, string> {
+  const name = (...suffix: string[]) => ['x', 'object', 'public', ...suffix].join(separator);
+  return {
+    [name()]: linkUrl(request, link),
+    ...(link.isFolder && { [name('kind')]: 'folder' }),
+    ...(link.expiresAtMs !== null && { [name('expires')]: new Date(link.expiresAtMs).toISOString() }),
   };
 }
 
@@ -91,7 +111,7 @@ async function describe(request: SwiftRequest, context: core.ObjectContext, next
     ...(view.sharedBy && { 'x-object-shared-by': encodeURI(view.sharedBy) }),
     ...(view.grants && { 'x-object-sharing': view.grants }),
     ...(view.isPublic && { 'x-object-canned-acl': 'public-read', 'x-object-public': urlOf(request, context.resource) }),
-    ...(view.link && { 'x-object-public': linkUrl(request, view.link) }),
+    ...(view.link && linkFields(request, view.link, '-')),
     ...(view.allowedTo && { 'x-object-allowed-to': view.allowedTo }),
   };
   return { ...response, headers: { ...response.headers, ...headers } };
@@ -133,7 +153,7 @@ async function listShares(request: SwiftRequest, context: core.RequestContext): 
   const target = { ...context, resource: { account, container, name: null } };
   const fieldsOf = ({ sharing: { grants, link, allowedTo } }: { sharing: core.SharingView }) => ({
     ...(grants && { x_object_sharing: grants }),
-    ...(link && { x_object_public: linkUrl(request, link) }),
+    ...(link && linkFields(request, link, '_')),
     ...(allowedTo && { x_object_allowed_to: allowedTo }),
   });
   return listResponse(

@@ -8,7 +8,7 @@ import type { ObjectContext } from './objects.ts';
 import { getOwnContent } from './own-content.ts';
 import { unlessRefused } from './types.ts';
 
-/** `public` is the version's own ACL. `indirect` is a public link, or the container's read ACL. */
+/** `public` is the version's own ACL. `indirect` is a link to it or its folder, or the container's read ACL. */
 export type ObjectAccess = 'private' | 'indirect' | 'public';
 
 export const hasPublicObjects = (container: ContainerRecord | null): boolean =>
@@ -19,7 +19,7 @@ export async function getObjectAccess(context: ObjectContext): Promise<ObjectAcc
   if (record === undefined) return 'private';
   if (record.attributes?.isPublic) return 'public';
   const { container, object, sharing } = await context.core.index.lookShared({ ...context.resource, reader: null });
-  const isOpen = sharing?.link || hasPublicObjects(container);
+  const isOpen = sharing?.link || sharing?.folderLinks || hasPublicObjects(container);
   return isOpen && object?.upload === record.upload ? 'indirect' : 'private';
 }
 

@@ -9,40 +9,31 @@ import type { Conditions } from '../core/conditions.ts';
 import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
-import { isManifest } from '../core/manifests.ts';
 import { MAX_NAME_BYTES } from '../core/records.ts';
-import type { StoredObject } from '../data/stored-object.ts';
 import { objectsIn } from '../packed-list.ts';
-import type { ConditionValues } from '../policy/conditions.ts';
 import { ANYONE, readersOf } from '../policy/policy.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
 import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
+import { formatLink, type Link, parseLink } from '../sharing/links.ts';
 import { type ContainerContext, inPages, listOnly } from './containers.ts';
 import {
-  chargeTo,
   enforce,
   enforceBrowsing,
   enforceListing,
   enforceUnrestricted,
   hasOwnerRole,
-  isAllowed,
   isOwner,
   type ObjectCore,
   type RequestContext,
   requireObjectFeature,
-  traceAdmission,
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
-import { openLargeObjectAsWriter } from './large/open.ts';
 import type { ObjectContext } from './objects.ts';
-import { getOwnContent } from './own-content.ts';
-import { hasPolicy, parseStoredPolicy, withPolicy } from './policy-lookups.ts';
-import { countAnonymousRequest, countRequest } from './rate-limit.ts';
-import type { RequestTrace } from './trace.ts';
+import { hasPolicy, parseStoredPolicy } from './policy-lookups.ts';
+import { countRequest } from './rate-limit.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 const TOKEN_BYTES = 20;
-const TOKEN = /^[0-9a-f]{40}$/;
 /** Bounds the work of one listing of sharers, in calls to the index. */
 const MAX_SHARER_PAGES = 100;
 
@@ -52,15 +43,19 @@ export interface SharingView {
   readonly sharedBy: string;
   /** For an owner, the entries of that share. */
   readonly grants: string;
-  /** For an owner, the token of the public link. */
-  readonly link: string;
+  /** For an owner, the public link. Only listings have expired ones. */
+  readonly link: Link | null;
   /** For an owner, whether the object's ACL opens it to any client by its name. Listings do not have it. */
   readonly isPublic?: boolean;
   /** For another user, the access that the share gives. */
   readonly allowedTo: Access | null;
 }
 
-export const newLinkToken = (): string => randomBytes(TOKEN_BYTES).toString('hex');
+/** Returns the stored form of a link with a new token. */
+export async function newLink(core: ObjectCore, terms: Omit<Link, 'token'>): Promise<string> {
+  if (terms.isFolder || terms.expiresAtMs !== null) await requireObjectFeature(core, 'linkOptions');
+  return formatLink({ token: randomBytes(TOKEN_BYTES).toString('hex'), ...terms });
+}
 
 const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
 
@@ -95,44 +90,10 @@ export async function getSharing(context: ObjectContext): Promise<SharingView | 
   const { share, link } = found.sharing ?? (await core.index.lookShared({ ...resource, reader: null })).sharing!;
   const [sharedBy, grants] = [share?.name ?? '', share?.grants ?? []];
   const isPublic = found.object?.attributes?.isPublic === true;
-  if (isOwner(context)) return { sharedBy, grants: formatGrants(grants), link, isPublic, allowedTo: null };
+  if (isOwner(context))
+    return { sharedBy, grants: formatGrants(grants), link: parseLink(link), isPublic, allowedTo: null };
   const allowedTo = accessOf(grants, audiencesOf(principal.identity, found.account?.headers ?? {}));
-  return allowedTo && { sharedBy, grants: '', link: '', allowedTo };
-}
-
-/** Fails with `no-object` for a link that does not work. Segments are read with the rights of the manifest's writer. */
-export async function getLinkedObject(
-  core: ObjectCore,
-  token: string,
-  conditionValues?: ConditionValues,
-  trace?: RequestTrace,
-): Promise<StoredObject> {
-  const context = { ...(await openLink(core, token)), conditionValues };
-  if (!isAllowed(context, 'read')) throw new ObjectError('no-object');
-  chargeTo(core, context.resource.account);
-  if (trace) traceAdmission(trace, context);
-  const own = await getOwnContent(context);
-  if (own.record === undefined || !isManifest(own.record)) return own;
-  return openLargeObjectAsWriter(core, context.resource, own.record, conditionValues);
-}
-
-async function openLink(core: ObjectCore, token: string): Promise<ObjectContext> {
-  const isPossible = TOKEN.test(token) && (await core.data.supports('sharing'));
-  const resource = isPossible ? await core.index.findLink({ token }) : null;
-  const found = resource && (await core.index.lookShared({ ...resource, reader: null }));
-  if (!resource || found?.sharing?.link !== token || !(await core.authentication.isOpen(resource.account)))
-    throw new ObjectError('no-object');
-  await countAnonymousRequest(core, resource.account);
-  return {
-    core,
-    credentials: { token: undefined, isSignedWith: null, referer: undefined },
-    principal: { identity: null, temporaryUrl: null, referer: undefined, link: resource },
-    action: 'read',
-    resource,
-    found: await withPolicy(core.index, resource, found),
-    wallMs: core.clock.wallMs(),
-    openedMs: core.clock.nowMs(),
-  };
+  return allowedTo && { sharedBy, grants: '', link: null, allowedTo };
 }
 
 export function listSharedObjects(context: ContainerContext, query: ListQuery) {
@@ -182,8 +143,8 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
     if (audiences === null) enforceEffect({ ...context, resource: { account, container, name } }, 'read-access');
     const sharing: SharingView =
       audiences === null
-        ? { sharedBy: name, grants: formatGrants(grants), link, allowedTo: null }
-        : { sharedBy: name, grants: '', link: '', allowedTo: accessOf(grants, audiences) };
+        ? { sharedBy: name, grants: formatGrants(grants), link: parseLink(link), allowedTo: null }
+        : { sharedBy: name, grants: '', link: null, allowedTo: accessOf(grants, audiences) };
     return { ...(object ?? folder), name, sharing };
   });
 }
@@ -216,7 +177,7 @@ export async function isExposed(
   const { account, container, sharing } = plain.container?.hasShares
     ? await ask('lookShared', { ...key, reader: null })
     : plain;
-  if (plain.object?.attributes?.isPublic) return true;
+  if (plain.object?.attributes?.isPublic || sharing?.folderLinks) return true;
   if (container === null || sharing?.link || isReadableByOthers(container.headers, key.account, users)) return true;
   const entries = [...aclEntriesOf(sharing?.share?.grants ?? [], account?.headers ?? {})];
   const policy = hasPolicy(plain) ? await ask('configuration', { ...key, kind: 'policy' }) : null;

@@ -23,6 +23,25 @@ describe('a public link', () => {
     expect(loggablePath(link)).toBe('/v1/public/REDACTED');
   });
 
+  it('has a charset for text, and an origin only for exact media types', async () => {
+    const { must, publish, fetch } = await newSharers(['a']);
+    const link = await publish('a');
+    for (const [stored, sent, policy] of [
+      ['text/plain', 'text/plain; charset=utf-8', 'sandbox'],
+      ['text/plain; charset=iso-8859-7', null, 'sandbox'],
+      ['audio/wav; a=b, text/html', 'audio/wav', 'sandbox allow-same-origin'],
+      ['audio/wav, text/html', null, 'sandbox'],
+      ['video/x+xml', null, 'sandbox'],
+    ] as const) {
+      await must(`PUT ${BOX}/a`, { 'content-type': stored });
+      expect((await fetch(link)).headers).toMatchObject({
+        'content-type': sent ?? stored,
+        'content-security-policy': policy,
+      });
+    }
+    expect((await fetch(link, { headers: { 'service-worker': 'script' } })).status).toBe(403);
+  });
+
   it('outlives overwriting, and never works again after a revocation, deletion or expiry', async () => {
     const { must, publish, fetch, clock, sharingKeys } = await newSharers(['a']);
     const links = [await publish('a')];

@@ -51,8 +51,10 @@ export async function newSharers(names: readonly string[], parts: Partial<WorldP
     ...{ clock, users, tokens, as, status, must, fetch },
     share: (name: string, value: string) => must(`POST ${BOX}/${name}?update`, { 'x-object-sharing': value }),
     group: (name: string, members: string) => must('POST demo?update', { [`x-account-group-${name}`]: members }),
-    async publish(name: string): Promise<string> {
-      await must(`POST ${BOX}/${name}?update`, { 'x-object-public': 'True' });
+    async publish(name: string, value = 'True'): Promise<string> {
+      await must(`POST ${BOX}/${name}?update`, { 'x-object-public': value });
+      if (value.startsWith('folder'))
+        return JSON.parse(String((await must(`GET ${BOX}?public&format=json&prefix=${name}`)).body))[0].x_object_public;
       return String((await must(`HEAD ${BOX}/${name}`)).headers['x-object-public']);
     },
     list: async (user: User, path: string) =>

@@ -1,9 +1,12 @@
 /** `archipelago share`. Its implementation is imported lazily. */
 import { type Command, Option } from 'commander';
+import { ArchipelagoError } from '../../../base/index.ts';
 import type { Group } from '../../../object-client/groups.ts';
-import type { Share, ShareResult } from '../../../object-client/shares.ts';
+import type { Share, ShareChange, ShareResult } from '../../../object-client/shares.ts';
 import { sheet, table, warn } from '../../../terminal/output.ts';
+import { formatTime } from '../../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { parseDuration } from '../options/durations.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { CREDENTIALS, connected } from './session.ts';
 
@@ -15,6 +18,7 @@ export function addShareCommands(program: Command, session: CliSession): void {
 The word \`set\` is optional:
   archipelago share object:/demo/photos/2026 --read other --write demo:carl
   archipelago share object:/demo/images/debian.raw --public
+  archipelago share object:/demo/photos/2026 --public --expires 7d
   archipelago share object:/demo/photos/2026 --revoke`,
   );
   addSetCommand(share, session);
@@ -23,7 +27,7 @@ The word \`set\` is optional:
 }
 
 function addSetCommand(share: Command, session: CliSession): void {
-  addLeaf<{ read?: string[]; write?: string[]; public?: true; revoke?: true }>(share, session, {
+  addLeaf<{ read?: string[]; write?: string[]; public?: true; expires?: string; revoke?: true }>(share, session, {
     usage: 'set <path>',
     isDefault: true,
     summary: 'Grant, revoke or show access to an object or folder',
@@ -34,13 +38,15 @@ function addSetCommand(share: Command, session: CliSession): void {
     options: [
       repeatable('--read <who>', 'allow downloads and listings'),
       repeatable('--write <who>', 'also allow uploads and deletions'),
-      new Option('--public', 'create a URL at which the object can be downloaded without credentials'),
+      new Option('--public', 'create a URL at which the object or folder can be read without credentials'),
+      new Option('--expires <duration>', "end the public URL after this time, such as 7d; 'never' removes an expiry"),
       new Option('--revoke', 'remove what the other options name; by itself, remove all grants and the public URL'),
     ],
     local: true,
     examples: [
       'share set object:/demo/photos/2026 --read other --write demo:carl',
       'share set object:/demo/images/debian.raw --public',
+      'share set object:/demo/photos/2026 --public --expires 7d',
       'share set object:/demo/photos/2026 --revoke --read other',
     ],
     async run({ args, options, clock, asJson }) {
@@ -51,10 +57,24 @@ function addSetCommand(share: Command, session: CliSession): void {
       const location = parseLocation(args[0]!);
       const { read = [], write = [] } = options;
       const change = { read, write, isPublic: options.public === true, revokes: options.revoke === true };
-      const result = await connected(clock, (client) => changeShare(client, location, change));
+      const expiresAfter = options.expires === undefined ? undefined : parseExpiry(options.expires, change);
+      const result = await connected(clock, (client) => changeShare(client, location, { ...change, expiresAfter }));
       if (!asJson) warn(result.warnings);
-      return { json: result, text: shareSheet(result) };
+      return { json: result, text: shareSheet(result, clock.wallMs()) };
     },
+  });
+}
+
+function parseExpiry(text: string, { isPublic, revokes }: ShareChange): number | 'never' {
+  if (!isPublic || revokes)
+    throw new ArchipelagoError('invalid-argument', '--expires applies only to a public URL; grants do not expire', {
+      hint: 'use it with --public, and without --revoke',
+    });
+  if (text === 'never') return text;
+  const seconds = Math.floor(parseDuration(text, '--expires') / 1000);
+  if (seconds >= 1 && seconds <= 36_500 * 86_400) return seconds;
+  throw new ArchipelagoError('invalid-argument', `--expires must be between 1s and 36500d, not ${text}`, {
+    hint: "write 'never' for a permanent URL",
   });
 }
 
@@ -70,7 +90,7 @@ function addListCommand(share: Command, session: CliSession): void {
       const listed = await connected(clock, listShares);
       const received = listed.sharedWithMe.map(({ path, access }) => [path, access]);
       const tables = [
-        listed.shared.length > 0 && table(['SHARED BY YOU', 'READ', 'WRITE', 'PUBLIC URL'], listed.shared.map(cellsOf)),
+        listed.shared.length > 0 && shareTable(listed.shared, clock.wallMs()),
         received.length > 0 && table(['SHARED WITH YOU', 'ACCESS'], received),
         listed.groups.length > 0 && groupTable(listed.groups),
       ];
@@ -101,6 +121,20 @@ function cellsOf({ path, read, write, publicUrl }: Share): string[] {
   return [path, listText(read), listText(write), publicUrl ?? '-'];
 }
 
+function expiryText({ publicUrl, publicExpiresAt: time }: Share, wallMs: number): string {
+  if (time === undefined) return publicUrl === null ? '-' : 'never';
+  return Date.parse(time) <= wallMs ? `${formatTime(time)} (expired)` : formatTime(time);
+}
+
+function shareTable(shares: readonly Share[], wallMs: number): string {
+  const header = ['SHARED BY YOU', 'READ', 'WRITE', 'PUBLIC URL'];
+  if (!shares.some(({ publicExpiresAt }) => publicExpiresAt)) return table(header, shares.map(cellsOf));
+  return table(
+    [...header, 'URL EXPIRES'],
+    shares.map((share) => [...cellsOf(share), expiryText(share, wallMs)]),
+  );
+}
+
 function groupTable(groups: readonly Group[]): string {
   return table(
     ['GROUP', 'MEMBERS'],
@@ -108,7 +142,7 @@ function groupTable(groups: readonly Group[]): string {
   );
 }
 
-function shareSheet({ parent, ...own }: ShareResult): string {
+function shareSheet({ parent, ...own }: ShareResult, wallMs: number): string {
   const isInherited = parent !== null && own.read.length + own.write.length === 0;
   const { read, write } = isInherited ? parent : own;
   return sheet([
@@ -117,5 +151,7 @@ function shareSheet({ parent, ...own }: ShareResult): string {
     ['write', listText(write)],
     ...(parent === null ? [] : [[isInherited ? 'inherited from' : 'overrides', parent.path] as const]),
     ['public URL', own.publicUrl ?? '-'],
+    ...(own.isFolderLink ? [['URL covers', 'the folder, except paths with a share of their own'] as const] : []),
+    ...(own.publicExpiresAt ? [['URL expires', expiryText(own, wallMs)] as const] : []),
   ]);
 }

@@ -53,7 +53,7 @@ export function changeSharing(
   if ((grants.length > 0 || isFolderLink(link)) && isTooDeep(name)) return { refused: 'sharing-limit' };
   const wasFolder = before !== null && before.grants.length > 0 && before.isFolder;
   const count = storePath(step, clock, key, before, { name, grants, link, isFolder: isFolder || wasFolder });
-  if (count > SHARING_LIMITS.paths) return { refused: 'sharing-limit' };
+  if (before === null && count > SHARING_LIMITS.paths) return { refused: 'sharing-limit' };
   // Revoking must work on a full store.
   const isNewLink = link !== '' && parseLink(link)?.token !== parseLink(present)?.token;
   const isRevocation = before !== null && !isNewLink && grants.length <= before.grants.length;
