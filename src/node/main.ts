@@ -61,7 +61,8 @@ const handlers: CliHandlers = {
       const config = await loadAsNodeUser(configFile);
       checkTokenFile(config.http, openLog(config, 'control'));
       if (config.nbd.tls !== null) checkMutualTls('nbd', config.nbd.tls);
-      await runControlProcess(config, options);
+      const { recordManualStart } = await import('../setup/local/manual-start.ts');
+      await runControlProcess(config, options, (log) => recordManualStart(configFile, log));
     } catch (error) {
       hasFailedToStart = true;
       throw error;

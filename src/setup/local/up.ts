@@ -125,7 +125,7 @@ async function start(
   if (missing.length === 0 && !isNew) {
     writeClusterFile(directory, clusterFileOf(nodes));
     throw new ArchipelagoError('already-running', `all ${nodes.length} nodes of ${directory} are already running`, {
-      hint: '`archipelago down` stops them',
+      hint: 'the cluster needs no further start; `archipelago down` stops it',
     });
   }
   const monitor = monitorOf(nodes, timeoutMs, environment);

@@ -30,7 +30,7 @@ export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFa
 function startHint(nodes: readonly NodeView[]): string {
   return (
     `Check the network, and start ${listOf(nodes)}: \`systemctl start archipelago@${argumentOf(nodes, 'NODE')}\` ` +
-    'on its host, or `archipelago node start --config FILE`.'
+    'on its host, or `archipelago up --detach` for a local cluster.'
   );
 }
 

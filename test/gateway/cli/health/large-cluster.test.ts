@@ -11,9 +11,9 @@ it('lists the voters, some failed learners and the zones', () => {
   expect(briefClusterReport(view)).toMatchInlineSnapshot(`
     "WARNING [node-down] Nodes host201, host202, host203, host204, host205 and 95 more are down or unreachable.
       Remedy: Check the network, and start host201, host202, host203, host204, host205 and 95 more:
-              \`systemctl start archipelago@NODE\` on its host, or \`archipelago node start --config FILE\`.
-              If a node is permanently lost, join a replacement with \`archipelago cluster invite\`, then
-              run \`archipelago cluster remove NODE\`.
+              \`systemctl start archipelago@NODE\` on its host, or \`archipelago up --detach\` for a local
+              cluster. If a node is permanently lost, join a replacement with
+              \`archipelago cluster invite\`, then run \`archipelago cluster remove NODE\`.
     WARNING [zone-majority] Zone rack1 holds the majority: it has 4 of 7 votes. The cluster stops if that zone fails.
       Remedy: Run nodes that may vote in at least three zones, and set \`zone\` in each node.toml. The
               votes then spread automatically.
