@@ -28,6 +28,7 @@ const objectEntryView = (z: Zod) =>
       bytes: z.number().nullable().describe('null for a dynamic large object, whose size depends on its segments'),
       contentType: z.string(),
       modifiedAt: timestamp(z),
+      public: z.literal(true).exactOptional().describe('it has a public ACL, or a public link reaches it'),
     }),
   ]);
 

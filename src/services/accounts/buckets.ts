@@ -1,7 +1,7 @@
 /** The handlers that list an account's buckets and objects. A page costs the same in a bucket of any size. */
 import type { ObjectEntryView } from '../../api/buckets.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, withTimeout } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, supports, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   containersIn,
@@ -9,6 +9,7 @@ import {
   type ListedObject,
   type ListQuery,
   listInParts,
+  type ObjectKey,
   objectsIn,
   type Subdirectory,
 } from '../../objects/index.ts';
@@ -16,6 +17,7 @@ import { publicFlags } from './public-buckets.ts';
 
 /** Allows for a failover of the object index. */
 const INDEX_TIMEOUT_MS = 10_000;
+const LOOKUPS_IN_FLIGHT = 16;
 
 export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
   const { registry, clock } = cluster;
@@ -33,6 +35,16 @@ export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
       });
     });
     return reading;
+  }
+
+  /** Listings have neither links nor ACLs, so each object needs a lookup. */
+  async function markPublic(bucket: Omit<ObjectKey, 'name'>, entries: readonly ObjectEntryView[]): Promise<void> {
+    const objects = entries.filter((entry) => entry.kind === 'object');
+    const mark = async (entry: (typeof objects)[number]) => {
+      const { object, sharing } = await files('lookShared', { ...bucket, name: entry.name, reader: null });
+      if (object?.attributes?.isPublic || sharing?.link || sharing?.folderLinks?.length) entry.public = true;
+    };
+    while (objects.length > 0) await Promise.all(objects.splice(0, LOOKUPS_IN_FLIGHT).map(mark));
   }
 
   const isRegistered = (account: string) =>
@@ -68,7 +80,10 @@ export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
           hint: "check the name in the list of the account's buckets",
         });
       const { rows, next } = pageOf(found, query.limit);
-      return { entries: rows.filter((row) => !hasExpired(row, clock.wallMs())).map(entryOf), next };
+      const entries = rows.filter((row) => !hasExpired(row, clock.wallMs())).map(entryOf);
+      if (supports(registry.level, 'sharing'))
+        await readIndex(`bucket '${query.bucket}'`, () => markPublic(key, entries));
+      return { entries, next };
     },
   } satisfies Partial<AdminHandlers>;
 }

@@ -37,7 +37,7 @@ requireTools(['chromium'])('the dashboard', () => {
     put = async (path, bytes = 0, more = {}) => {
       const url = [session.get('x-storage-url'), ...path.split('/').map(encodeURIComponent)].join('/');
       expect(
-        (await fetch(url, { method: 'PUT', headers: { ...headers, ...more }, body: 'x'.repeat(bytes) })).status,
+        (await fetch(url, { method: 'PUT', headers: { ...headers, ...more }, body: Buffer.alloc(bytes, 'x') })).status,
         path,
       ).toBe(201);
     };
@@ -87,6 +87,13 @@ requireTools(['chromium'])('the dashboard', () => {
     await button(page, /^Clone </).click();
     await cloneAs(page, 'odd');
     expect(await clonesOf(`/demo/${ODD_PATH}`)).toEqual(['odd']);
+  });
+
+  daemonTest('marks a public object, and offers no clone of a text file', async () => {
+    await put('logs/texts/plan.txt', 5, { 'content-type': 'text/plain', 'x-object-public': 'true' });
+    const page = await open('#/accounts/demo?bucket=logs&folder=texts/');
+    await expectNames(page, ['plan.txt Public']);
+    expect(await button(page, /^Clone /).count()).toBe(0);
   });
 
   daemonTest('picks an image in the clone dialog, or takes a typed path', async () => {

@@ -91,6 +91,12 @@ it('skips an expired object, and reports no size for a dynamic large object', as
   ]);
 });
 
+it('marks the objects that have a public link', async () => {
+  const { admin } = await setUp(upload('a', { 'x-object-public': 'true' }), upload('b'));
+  const { entries } = await admin.request('listObjects', { account, query: { bucket } });
+  expect(entries.map((entry) => 'public' in entry)).toEqual([true, false]);
+});
+
 it('returns an empty list only for what exists and is empty', async () => {
   const { admin, calls, addUser, finish } = await setUp();
   const objects = (bucket: string) => admin.request('listObjects', { account, query: { bucket } });

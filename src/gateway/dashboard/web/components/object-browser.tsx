@@ -139,20 +139,38 @@ function bucketColumns({ location: { account }, onOpen }: BrowserProps): Column<
   ];
 }
 
+/** Clients guess types from names, and some take `.raw` for a photo, so only unambiguous types count. */
+const isDocument = (name: string, contentType: string) =>
+  /^(text|audio|video)\/|^image\/(png|jpeg|gif|webp|svg)|^application\/(pdf|json)/.test(contentType) &&
+  !/\.(raw|img|iso|qcow2|vmdk|vhdx?)$/i.test(name);
+
 function objectColumns({ location, onOpen, action, onPick }: BrowserProps): Column<ObjectEntryView>[] {
   const { account, bucket, folder } = location;
-  const nameCell = ({ kind, name }: ObjectEntryView) => {
+  const nameCell = (entry: ObjectEntryView) => {
+    const { name } = entry;
     if (name === folder) return <span class="muted">The marker object of this folder</span>;
     const text = name.slice(folder.length);
-    if (kind === 'object') return <Name wrap text={text} />;
+    if (entry.kind === 'object')
+      return (
+        <>
+          <Name wrap text={text} />
+          {entry.public && (
+            <>
+              {' '}
+              <PublicBadge flag />
+            </>
+          )}
+        </>
+      );
     return <Opener text={text} icon={<Icon name="folder" />} onClick={() => onOpen({ ...location, folder: name })} />;
   };
   const ofObject =
     (cell: (object: Extract<ObjectEntryView, { kind: 'object' }>) => ComponentChildren) => (entry: ObjectEntryView) =>
       entry.kind === 'object' && cell(entry);
   const pick = ofObject(
-    ({ name, bytes }) =>
-      bytes !== 0 && (
+    ({ name, bytes, contentType }) =>
+      bytes !== 0 &&
+      !isDocument(name, contentType) && (
         <Button small label={`${action} ${name}`} onClick={() => onPick(`/${account}/${bucket}/${name}`)}>
           {action}
         </Button>

@@ -1,4 +1,4 @@
-/** Marks a bucket that is public, or may be. */
+/** Marks a bucket or an object that is public, or may be. */
 import { Badge } from './text.tsx';
 
 /** A node before 0.6.0 sends no flag. */
