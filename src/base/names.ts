@@ -82,7 +82,10 @@ export function sizeProblem(sizeBytes: number, blockSizeBytes = MAX_BLOCK_BYTES)
   if (sizeBytes % SECTOR_BYTES !== 0) {
     return {
       text: 'is not a multiple of 512',
-      hint: `the next larger multiple is ${Math.ceil(sizeBytes / SECTOR_BYTES) * SECTOR_BYTES}`,
+      hint:
+        sizeBytes < SECTOR_BYTES
+          ? `a size without a unit is in bytes; did you mean ${sizeBytes}G?`
+          : `the next larger multiple is ${Math.ceil(sizeBytes / SECTOR_BYTES) * SECTOR_BYTES}`,
     };
   }
   if (Math.ceil(sizeBytes / blockSizeBytes) <= MAX_BLOCKS) return null;

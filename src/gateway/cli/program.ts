@@ -35,7 +35,7 @@ import { addScheduleCommands } from './schedules/schedule.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addTopCommand } from './top/top.ts';
 import { addTransferCommands } from './transfer/commands.ts';
-import { usageError } from './usage-errors.ts';
+import { forCommandLine, usageError } from './usage-errors.ts';
 import { addDiffCommand } from './volumes/diff.ts';
 import { addLimitCommand } from './volumes/io-limits.ts';
 import { addMappingCommands } from './volumes/mapping.ts';
@@ -65,7 +65,8 @@ export async function runCli(args: readonly string[], { handlers, clock, version
     await allPrinted();
     return session.exitStatus;
   } catch (error) {
-    const coded = error instanceof CommanderError ? usageError(error, program) : codedError(error);
+    const coded =
+      error instanceof CommanderError ? usageError(error, program) : forCommandLine(codedError(error), program);
     printError(coded, asJson);
     return coded.exitStatus;
   }

@@ -4,6 +4,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { pathOf, subcommandOf } from './leaf.ts';
 
 const MAX_SUGGESTIONS = 3;
+const SCHEMA_HINT = 'see /v1/openapi.json';
 
 /** The words of other tools, in the singular, and the commands that they stand for here. */
 const SYNONYMS: readonly (readonly [words: string, ...commands: string[]])[] = [
@@ -29,6 +30,16 @@ export function usageError(error: CommanderError, program: Command): Archipelago
   const help = `see \`${pathOf(command)} --help\``;
   const advice = error.code === 'archipelago.command' ? `${adviceFor(command)} ${help}` : help;
   return new ArchipelagoError('invalid-argument', first, { cause: error, hint: [...more, advice].join(' ').trim() });
+}
+
+/** Rewrites a node's refusal of a request field, which is worded for users of the API. */
+export function forCommandLine(error: ArchipelagoError, program: Command): ArchipelagoError {
+  if (error.code !== 'invalid-argument' || error.hint !== SCHEMA_HINT) return error;
+  const message = error.message.replaceAll(/('[^']+') in the (?:body|path|query):/g, 'invalid $1:');
+  return new ArchipelagoError(error.code, message, {
+    cause: error,
+    hint: `see \`${pathOf(parsedCommand(program))} --help\``,
+  });
 }
 
 /** Returns the innermost command that has received arguments, which may be the default command of its group. */
