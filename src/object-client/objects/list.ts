@@ -69,7 +69,7 @@ export async function listObjects(session: ClientSession, location: ObjectLocati
 }
 
 export function missingError(subject: string, hasListedVersions = false): ArchipelagoError {
-  const hint = 'in a container with versioning, `archipelago objects ls --versions` also lists deleted objects';
+  const hint = '`archipelago objects ls --deleted` lists the trash, and `--versions` all old versions';
   return new ArchipelagoError('not-found', `${subject} does not exist`, hasListedVersions ? {} : { hint });
 }
 

@@ -13,6 +13,7 @@ import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { interruptible, progressOf } from '../progress.ts';
 import { removeEach } from '../removals.ts';
 import { CREDENTIALS, connected } from './session.ts';
+import { listDeleted } from './trash.ts';
 
 interface ChangeFlags {
   recursive?: true;
@@ -33,12 +34,13 @@ export function addObjectFileCommands(objects: Command, session: CliSession): vo
 }
 
 function addListCommand(objects: Command, session: CliSession): void {
-  addLeaf<{ versions?: true; shallow?: true }>(objects, session, {
+  addLeaf<{ versions?: true; shallow?: true; deleted?: true }>(objects, session, {
     usage: 'ls <path>',
     summary: 'List the objects at or below a path, or the buckets of an account',
     details: `The path is object:/ACCOUNT[/BUCKET[/NAME]]. ${CREDENTIALS}`,
     options: [
       new Option('--versions', 'also list old versions and delete markers, newest first'),
+      new Option('--deleted', 'list only the deleted objects that can be restored').conflicts('versions'),
       new Option('--shallow', 'list subfolders instead of their content'),
     ],
     local: true,
@@ -46,10 +48,12 @@ function addListCommand(objects: Command, session: CliSession): void {
       'objects ls object:/demo',
       'objects ls object:/demo/photos --shallow',
       'objects ls object:/demo/plans/budget.ods --versions',
+      'objects ls object:/demo/plans --deleted',
     ],
     async run({ args: [path = ''], options, clock }) {
       const { listContainers, listObjects } = await import('../../../object-client/objects/list.ts');
       const [hasVersions, isShallow] = [options.versions === true, options.shallow === true];
+      if (options.deleted) return listDeleted(clock, parseLocation(path), isShallow);
       const account = /^object:\/([^/]+)\/?$/.exec(path)?.[1];
       if (account !== undefined && !hasVersions) {
         const views = await connected(clock, (gateway) => listContainers(gateway, account));
@@ -93,7 +97,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
   addLeaf<ChangeFlags>(objects, session, {
     usage: 'rm <path...>',
     summary: 'Delete objects, folders or a version',
-    details: `A deletion can be undone only in a bucket with versioning. The bucket itself stays. ${CREDENTIALS}`,
+    details: `Only a bucket with a trash or versioning can undo this. The bucket itself stays. ${CREDENTIALS}`,
     options: [recursiveOption(), versionOption('permanently delete this version or delete marker')],
     local: true,
     examples: ['objects rm object:/demo/images/old.raw', 'objects rm object:/demo/photos/2019 --recursive'],
@@ -122,7 +126,7 @@ function addVersioningCommand(objects: Command, session: CliSession): void {
     summary: 'Show or set whether a bucket keeps replaced and deleted objects',
     details:
       'The state is on or off. Old versions count towards the quota, ' +
-      `and stay until you delete them. ${CREDENTIALS}`,
+      `and stay until you delete them, unless the bucket has a trash. ${CREDENTIALS}`,
     local: true,
     examples: ['objects versioning object:/demo/plans on'],
     async run({ args: [given = '', state], clock }) {

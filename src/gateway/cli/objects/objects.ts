@@ -8,6 +8,8 @@ import { addGroup, addLeaf, type CliSession, type CommandContext } from '../leaf
 import { withProgress } from '../progress.ts';
 import { addObjectFileCommands } from './files.ts';
 import { describeSuspects } from './suspect-manifests.ts';
+import { addTrashCommands } from './trash.ts';
+import { addUsageCommand } from './usage.ts';
 
 /** `--json` lists up to 100. */
 const SHOWN_PROBLEMS = 10;
@@ -18,8 +20,10 @@ const ADVICE = [
 ].join('\n');
 
 export function addObjectCommands(program: Command, session: CliSession): void {
-  const objects = addGroup(program, 'objects', 'List, copy, move and delete objects; check and repair their index');
+  const objects = addGroup(program, 'objects', 'List, copy, move, delete and restore objects; check their index');
   addObjectFileCommands(objects, session);
+  addTrashCommands(objects, session);
+  addUsageCommand(objects, session);
   addLeaf(objects, session, {
     usage: 'check',
     summary: 'Verify the object index in the store',

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { plural } from '../../../base/index.ts';
 import type { SyncResult } from '../../../object-client/sync/run.ts';
 import { printDiagnostic } from '../../../terminal/output.ts';
-import { formatSize } from '../../../terminal/sizes.ts';
+import { sizeWithUnit } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { repeatable } from '../options/repeated-options.ts';
@@ -92,9 +92,6 @@ function parseCount(text: string): number {
   if (!/^\d+$/.test(text)) throw new InvalidArgumentError('It is not a whole number.');
   return Number(text);
 }
-
-/** In a sentence, a size without a unit would read as a number of files. */
-const sizeWithUnit = (bytes: number): string => (bytes < 1000 ? plural(bytes, 'byte') : formatSize(bytes));
 
 function summaryOf({ files, bytes, transferredBytes, unchanged, deleted, skipped, dryRun, changes }: SyncResult) {
   const copied = `${plural(files, 'file')} ${bytes < 1000 ? 'with' : 'of'} ${sizeWithUnit(bytes)}`;

@@ -1,0 +1,208 @@
+/** The `archipelago objects` commands for the trash of a bucket. Their implementations are imported lazily. */
+import { type Command, Option } from 'commander';
+import { ArchipelagoError, type Clock, plural } from '../../../base/index.ts';
+import { formatLocation, type ObjectLocation, parseLocation } from '../../../object-client/location.ts';
+import type { Trash, TrashStatus } from '../../../object-client/objects/trash.ts';
+import { type Result, table } from '../../../terminal/output.ts';
+import { formatSize, sizeWithUnit } from '../../../terminal/sizes.ts';
+import { visible } from '../../../terminal/text.ts';
+import { formatRetention, formatTime } from '../../../terminal/times.ts';
+import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
+import { parseDuration, parseTime } from '../options/durations.ts';
+import { interruptible, progressOf } from '../progress.ts';
+import { CREDENTIALS, connected } from './session.ts';
+
+const SHOWN_PATHS = 10;
+
+export function addTrashCommands(objects: Command, session: CliSession): void {
+  addRetentionCommand(objects, session);
+  addRestoreCommand(objects, session);
+  addEmptyCommand(objects, session);
+}
+
+function addRetentionCommand(objects: Command, session: CliSession): void {
+  addLeaf<{ yes?: true }>(objects, session, {
+    usage: 'trash <bucket> [retention]',
+    summary: 'Show or set how long a bucket keeps deleted and overwritten objects',
+    details:
+      'The retention is a duration, or off. It enables versioning, and counts from the deletion or overwrite. The ' +
+      `trash counts towards the quota. Turning it off deletes nothing. ${CREDENTIALS}`,
+    options: [new Option('--yes', 'confirm that a new or shorter retention also deletes existing old versions')],
+    local: true,
+    examples: ['objects trash object:/demo/plans 30d', 'objects trash object:/demo/plans'],
+    run({ args: [given = '', retention], options, clock }) {
+      const location = parseLocation(given);
+      if (location.name !== '')
+        throw new ArchipelagoError('invalid-argument', `${given} is not a bucket`, {
+          hint: 'a retention applies to a whole bucket; `archipelago objects rm` puts objects into the trash',
+        });
+      const seconds = retention === undefined ? undefined : parseRetention(retention);
+      const path = formatLocation(location);
+      return withTrash(clock, location, async (trash, signal) => {
+        if (seconds && (await trash.container.isCreatable())) await trash.container.create();
+        if (seconds !== undefined && !(await trash.setRetention(seconds, options.yes === true))) {
+          const effect = `those that were deleted or overwritten more than ${retention} ago will be deleted permanently`;
+          await askToConfirm(`${path} has old versions; ${effect}`, signal);
+          await trash.setRetention(seconds, true);
+        }
+        const { horizon: _, ...status } = await trash.status();
+        return { json: { path, ...status }, text: describeStatus(visible(path), status) };
+      });
+    },
+  });
+}
+
+function addRestoreCommand(objects: Command, session: CliSession): void {
+  addLeaf<{ recursive?: true; at?: string; expose?: true }>(objects, session, {
+    usage: 'restore <path>',
+    summary: 'Restore deleted objects, or the objects of a point in time',
+    details:
+      'A restore deletes nothing: newer objects stay, and replaced content becomes an old version. Public links do ' +
+      `not return. After an interruption, run the command again. ${CREDENTIALS}`,
+    options: [
+      new Option('-r, --recursive', 'include all objects below the path'),
+      new Option('--at <time>', 'restore what existed then, even if it was overwritten or moved; local without a zone'),
+      new Option('--expose', 'also restore objects that a share hid, although that share is gone'),
+    ],
+    local: true,
+    examples: [
+      'objects restore object:/demo/plans/budget.ods',
+      "objects restore object:/demo/plans/2026 --recursive --at '2026-01-31 12:00'",
+    ],
+    async run(call) {
+      const { options, clock } = call;
+      const location = parseLocation(call.args[0]!);
+      const at = options.at === undefined ? undefined : parseTime(options.at, '--at');
+      const flags = { isRecursive: options.recursive === true, mayExpose: options.expose === true, at };
+      return withTrash(clock, location, async (trash) => {
+        const { restored, changed } = await counting('Restoring', call, (onProgress) =>
+          trash.restore({ ...flags, onProgress }),
+        );
+        const warnings = await restoreWarnings(trash, at, clock);
+        const summary = restored === 0 ? 'Nothing to restore.' : `Restored ${plural(restored, 'object')}.`;
+        const lines = [summary, ...listed('Changed during the restore, and left alone:', changed), ...warnings];
+        return { json: { restored, changed, warnings }, text: lines.join('\n') };
+      });
+    },
+  });
+}
+
+function addEmptyCommand(objects: Command, session: CliSession): void {
+  addLeaf<{ yes?: true; allVersions?: true }>(objects, session, {
+    usage: 'empty-trash <path>',
+    summary: 'Permanently delete what is in the trash at or below a path',
+    details:
+      'Deletes all versions of the objects that `objects ls --deleted` lists. Locked versions stay, and so does what ' +
+      `is deleted after the command has started. ${CREDENTIALS}`,
+    options: [
+      new Option('--all-versions', 'also delete the old versions of existing and moved objects'),
+      new Option('--yes', 'do not ask; required without a terminal'),
+    ],
+    local: true,
+    examples: ['objects empty-trash object:/demo/plans', 'objects empty-trash object:/demo/plans/2019 --yes'],
+    run(call) {
+      const location = parseLocation(call.args[0]!);
+      const hasAllVersions = call.options.allVersions === true;
+      return withTrash(call.clock, location, async (trash, signal) => {
+        const { horizon } = await trash.status();
+        const what = hasAllVersions ? 'all old versions and deleted objects' : 'the deleted objects';
+        if (!call.options.yes) await askToConfirm(`${formatLocation(location)} will permanently lose ${what}`, signal);
+        const result = await counting('Emptying', call, (onProgress) =>
+          trash.empty(horizon, hasAllVersions, onProgress),
+        );
+        const { trashBytes } = await trash.status();
+        const rest = `The bucket keeps ${sizeWithUnit(trashBytes)} of old versions${hasAllVersions ? '' : '; see --all-versions'}.`;
+        const lines = [
+          `Deleted ${plural(result.deleted, 'version')}, and freed ${sizeWithUnit(result.freedBytes)}.`,
+          ...listed('Object lock protects:', result.locked),
+          ...(trashBytes > 0 && location.name === '' ? [rest] : []),
+        ];
+        return { json: { ...result, trashBytes }, text: lines.join('\n') };
+      });
+    },
+  });
+}
+
+export async function listDeleted(clock: Clock, location: ObjectLocation, isShallow: boolean): Promise<Result> {
+  const views = await withTrash(clock, location, (trash) => trash.list(isShallow));
+  const rows = views.map(({ name, bytes, deletedAt = '', expiresAt = '' }) => [
+    name,
+    bytes === undefined ? 'folder' : bytes === null ? '' : formatSize(bytes),
+    formatTime(deletedAt),
+    formatTime(expiresAt ?? 'never'),
+  ]);
+  const header = ['NAME', 'SIZE', 'DELETED', 'EXPIRES'];
+  return { json: views, text: rows.length === 0 ? 'No deleted objects.' : table(header, rows, ['SIZE']) };
+}
+
+async function withTrash<Value>(
+  clock: Clock,
+  location: ObjectLocation,
+  work: (trash: Trash, signal: AbortSignal) => Promise<Value>,
+): Promise<Value> {
+  const client = await import('../../../object-client/objects/trash.ts');
+  return interruptible('the command', (signal) =>
+    connected(clock, (gateway) => work(new client.Trash(gateway, location), signal), signal),
+  );
+}
+
+function counting<Value>(
+  title: string,
+  { clock, asJson }: CommandContext<object>,
+  work: (onProgress: (count: number) => void) => Promise<Value>,
+): Promise<Value> {
+  const progress = progressOf(title, clock, asJson ? 'none' : 'bar', String);
+  return work((count) => progress.update(count, null)).finally(progress.stop);
+}
+
+async function askToConfirm(consequence: string, signal: AbortSignal): Promise<void> {
+  const { confirm } = await import('../../../terminal/confirm.ts');
+  const isTerminal = process.stdin.isTTY && process.stderr.isTTY;
+  if (isTerminal && (await confirm(`${visible(consequence)}. Continue?`, signal))) return;
+  throw new ArchipelagoError('conflict', `not confirmed: ${consequence}`, {
+    hint: 'nothing was changed; pass --yes to confirm',
+  });
+}
+
+/** Returns seconds, or null for off. */
+function parseRetention(text: string): number | null {
+  if (text === 'off') return null;
+  const seconds = /^[a-z]+$/.test(text) ? 0 : Math.ceil(parseDuration(text, 'retention') / 1000);
+  if (seconds > 0) return seconds;
+  throw new ArchipelagoError('invalid-argument', `'${text}' is not a retention`, {
+    hint: 'give a duration such as 30d, or off; `archipelago objects empty-trash` empties the trash',
+  });
+}
+
+/** A restore cannot report the versions that no longer exist. */
+async function restoreWarnings(trash: Trash, at: string | undefined, clock: Clock): Promise<string[]> {
+  // The restore has succeeded, even if a policy hides the retention.
+  const status = await trash.status().catch(() => null);
+  if (status?.versioning === 'off') return ['The bucket has no trash. `archipelago objects trash` turns it on.'];
+  if (at === undefined || !status?.retentionSeconds) return [];
+  const isCovered = Date.parse(at) >= clock.wallMs() - status.retentionSeconds * 1000;
+  return isCovered ? [] : ['That time is beyond the retention, so some of its versions may have expired.'];
+}
+
+function describeStatus(path: string, status: Omit<TrashStatus, 'horizon'>): string {
+  const { retentionSeconds, versioning, lifecycleRules, paused, trashBytes } = status;
+  const lines = [
+    retentionSeconds === null
+      ? `The trash of ${path} is off.`
+      : `${path} keeps deleted and overwritten objects for ${formatRetention(retentionSeconds * 1000)}.`,
+    retentionSeconds === null &&
+      versioning === 'on' &&
+      'Versioning is on, so old versions stay until you delete them. `archipelago objects versioning` turns it off.',
+    trashBytes > 0 && `Deleted objects and old versions take ${sizeWithUnit(trashBytes)}.`,
+    lifecycleRules.length > 0 &&
+      `These lifecycle rules also delete old versions: ${visible(lifecycleRules.join(', '))}.`,
+    paused && 'Nothing expires until the operator has confirmed the restore of this bucket from a backup.',
+  ];
+  return lines.filter(Boolean).join('\n');
+}
+
+function listed(title: string, paths: readonly string[]): string[] {
+  const more = paths.length > SHOWN_PATHS ? [`and ${paths.length - SHOWN_PATHS} more`] : [];
+  const lines = [...paths.slice(0, SHOWN_PATHS), ...more].map((line) => `  ${visible(line)}`);
+  return paths.length === 0 ? [] : [title, ...lines];
+}

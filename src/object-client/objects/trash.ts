@@ -1,0 +1,249 @@
+/** `objects trash`, `ls --deleted`, `restore`, `empty-trash` and `usage`. The gateway does one page for each request. */
+import { ArchipelagoError, type ErrorCode, plural } from '../../base/index.ts';
+import { Container } from '../container.ts';
+import { Failures } from '../failures.ts';
+import type { Response } from '../http.ts';
+import { formatLocation, type ObjectLocation } from '../location.ts';
+import { type ClientSession, expectStatus, headerOf, jsonOf, QuotaError, unexpectedResponse } from '../session.ts';
+
+type Query = Readonly<Record<string, string>>;
+
+export interface Usage {
+  readonly usedBytes: number;
+  readonly usedObjects: number;
+  /** Deleted objects and old versions. They are part of `usedBytes` and `usedObjects`. */
+  readonly trashBytes: number;
+  readonly trashVersions: number;
+  readonly quotaBytes: number | null;
+  readonly quotaObjects: number | null;
+}
+
+export interface AccountUsage extends Usage {
+  readonly buckets: (Usage & { readonly name: string })[];
+}
+
+export interface TrashStatus extends Usage {
+  readonly retentionSeconds: number | null;
+  readonly versioning: 'on' | 'suspended' | 'off';
+  /** The ids of the lifecycle rules that also delete old versions. */
+  readonly lifecycleRules: readonly string[];
+  readonly paused: boolean;
+  /** A request with this value leaves out all later changes. */
+  readonly horizon: string;
+}
+
+/** A folder of a shallow listing has only a name and a path. */
+export interface DeletedView {
+  readonly name: string;
+  readonly path: string;
+  readonly bytes?: number | null;
+  readonly deletedAt?: string;
+  readonly expiresAt?: string | null;
+}
+
+interface Skipped {
+  readonly name: string;
+  readonly reason: string;
+  readonly path?: string;
+}
+
+/** Each operation has only its own fields. */
+interface Page {
+  readonly objects: readonly Omit<DeletedView, 'path'>[];
+  readonly folders: readonly string[];
+  readonly restored: number;
+  readonly deleted: number;
+  readonly freedBytes: number;
+  readonly skipped: readonly Skipped[];
+  readonly next: string | null;
+  readonly horizon: string;
+}
+
+interface RestoreOptions {
+  readonly isRecursive?: boolean;
+  readonly at?: string | undefined;
+  readonly mayExpose?: boolean;
+  onProgress?(restored: number): void;
+}
+
+export class Trash {
+  private readonly session: ClientSession;
+  private readonly location: ObjectLocation;
+  readonly container: Container;
+
+  constructor(session: ClientSession, location: ObjectLocation) {
+    this.session = session;
+    this.location = location;
+    this.container = new Container(session, location.account, location.container);
+  }
+
+  async status(): Promise<TrashStatus> {
+    return this.resultOf(await this.send('GET', { trash: '' }));
+  }
+
+  /** Null turns the trash off. Returns false, and changes nothing, if the retention needs confirmation. */
+  async setRetention(seconds: number | null, isConfirmed: boolean): Promise<boolean> {
+    const query = { trash: 'set', retention: String(seconds ?? 'off'), confirm: String(isConfirmed) };
+    const response = await this.send('POST', query);
+    if (headerOf(response, 'x-error-code') === 'needs-confirmation') return false;
+    this.resultOf(response);
+    return true;
+  }
+
+  async list(isShallow = false): Promise<DeletedView[]> {
+    const views: DeletedView[] = [];
+    for await (const { objects, folders } of this.pages('list', this.selections(), { shallow: String(isShallow) }))
+      for (const { name, ...fields } of [...folders.map((name) => ({ name })), ...objects])
+        views.push({ name, path: this.container.describe(name), ...fields });
+    return views;
+  }
+
+  /** Returns the number of restored objects, and the names that other clients have changed meanwhile. */
+  async restore({ isRecursive = false, at, mayExpose = false, onProgress }: RestoreOptions = {}) {
+    const { name, isFolder } = this.location;
+    if (isFolder && !isRecursive) throw this.folderError();
+    const query: Record<string, string> = { expose: String(mayExpose), ...(at !== undefined && { at }) };
+    const skipped = new Map<string, Skipped>();
+    let restored = 0;
+    let selections: Query[] = isRecursive ? this.selections() : [{ name }];
+    while (selections.length > 0) {
+      const before = restored;
+      for await (const page of this.pages('restore', selections, query)) {
+        [restored, query.horizon] = [restored + page.restored, page.horizon];
+        for (const each of page.skipped) skipped.set(each.name, each);
+        onProgress?.(restored);
+      }
+      // The segments of a large object may have been restored after its manifest had its turn.
+      const waiting = [...skipped.values()].filter(({ reason }) => restored > before && reason === 'missing-segment');
+      for (const each of waiting) skipped.delete(each.name);
+      selections = waiting.map((each) => ({ name: each.name }));
+    }
+    if (restored === 0 && skipped.size === 0) await this.expectPresent(isRecursive, at);
+    return { restored, changed: this.check(skipped, 'changed', `restored: ${plural(restored, 'object')}`) };
+  }
+
+  /** Returns the totals, and the names with versions that object lock protects. */
+  async empty(horizon: string, hasAllVersions: boolean, onProgress?: (deleted: number) => void) {
+    const query = { horizon, 'all-versions': String(hasAllVersions) };
+    const skipped = new Map<string, Skipped>();
+    let [deleted, freedBytes] = [0, 0];
+    for await (const page of this.pages('empty', this.selections(), query)) {
+      [deleted, freedBytes] = [deleted + page.deleted, freedBytes + page.freedBytes];
+      for (const each of page.skipped) skipped.set(each.name, each);
+      onProgress?.(deleted);
+    }
+    return { deleted, freedBytes, locked: this.check(skipped, 'locked', `deleted: ${plural(deleted, 'version')}`) };
+  }
+
+  /** Returns the paths that were skipped for the expected reason, and throws for all others. */
+  private check(skipped: ReadonlyMap<string, Skipped>, expected: string, summary: string): string[] {
+    const failures = new Failures();
+    for (const each of skipped.values()) if (each.reason !== expected) failures.add(skipError(this.location, each));
+    failures.check(summary);
+    return Array.from(skipped.keys(), (name) => this.container.describe(name));
+  }
+
+  /** A repeated restore succeeds, and one of a wrong path must not. */
+  private async expectPresent(isRecursive: boolean, at: string | undefined): Promise<void> {
+    const { container } = this;
+    const { name } = this.location;
+    if (name === '' || (await container.probe(name)) !== 'missing') return;
+    const isPresent = await container.hasObjects(`${name}/`);
+    if (isPresent && isRecursive) return;
+    if (!isRecursive && (isPresent || (await this.list(true)).some((each) => each.name !== name)))
+      throw this.folderError();
+    const problem = at === undefined ? 'is not in the trash' : `has no version from ${at}`;
+    throw new ArchipelagoError('not-found', `${container.describe(name)} ${problem}`, {
+      hint: '`archipelago objects ls --deleted` lists the trash, and `--versions` also moved and overwritten objects',
+    });
+  }
+
+  private folderError(): ArchipelagoError {
+    const kind = this.location.name === '' ? 'bucket' : 'folder';
+    return new ArchipelagoError('invalid-argument', `${formatLocation(this.location)} is a ${kind}`, {
+      hint: 'pass --recursive for all objects in it',
+    });
+  }
+
+  /** A path means its own name and the names below it, and never `ab` for `a`. */
+  private selections(): Query[] {
+    const { name, isFolder } = this.location;
+    return [...(isFolder ? [] : [{ name }]), { prefix: name && `${name}/` }];
+  }
+
+  private async *pages(trash: 'list' | 'restore' | 'empty', selections: readonly Query[], query: Query) {
+    for (const selection of selections) {
+      for (let cursor: string | null = ''; cursor !== null; ) {
+        const response = await this.send(trash === 'list' ? 'GET' : 'POST', { trash, ...selection, ...query, cursor });
+        const page = this.resultOf<Page>(response);
+        yield page;
+        cursor = nextOf(this.container.describe(), page, cursor);
+      }
+    }
+  }
+
+  private send(method: 'GET' | 'POST', query: Query): Promise<Response> {
+    return this.session.send({ method, resource: [this.location.account, this.location.container], query });
+  }
+
+  private resultOf<Result>(response: Response): Result {
+    return resultOf(this.container.describe(), response);
+  }
+}
+
+export async function accountUsage(session: ClientSession, account: string): Promise<AccountUsage> {
+  const subject = `object:/${account}`;
+  const buckets: AccountUsage['buckets'] = [];
+  for (let cursor = ''; ; ) {
+    const response = await session.send({ method: 'GET', resource: [account], query: { usage: '', cursor } });
+    const { next, ...page } = resultOf<AccountUsage & Pick<Page, 'next'>>(subject, response);
+    buckets.push(...page.buckets);
+    if (next === null) return { ...page, buckets };
+    cursor = nextOf(subject, { next }, cursor)!;
+  }
+}
+
+function nextOf(subject: string, { next }: Pick<Page, 'next'>, cursor: string): string | null {
+  if (next === null || (typeof next === 'string' && next !== cursor)) return next;
+  throw unexpectedResponse(subject);
+}
+
+/** Version 0.5.0 ignores the parameters, and responds with a plain listing or with nothing. */
+function resultOf<Result>(subject: string, response: Response): Result {
+  expectStatus(subject, response, 200, 204);
+  if (headerOf(response, 'content-type')?.startsWith('application/json')) return jsonOf(subject, response) as Result;
+  throw new ArchipelagoError('unsupported-version', `${subject}: the gateway has no trash and no usage report`, {
+    hint: 'ask the operator to upgrade the cluster',
+  });
+}
+
+function skipError(location: ObjectLocation, { name, reason, path = '' }: Skipped): ArchipelagoError {
+  const problems: Partial<Record<string, readonly [ErrorCode, problem: string, hint?: string]>> = {
+    forbidden: ['forbidden', 'access is denied'],
+    'manifest-reach': ['forbidden', 'access to its segments is denied'],
+    'over-quota': ['no-space', 'a copy of the old version would exceed the quota', 'see `archipelago objects usage`'],
+    'would-expose': [
+      'conflict',
+      `the share of '${path}' that hid it is gone, so a share or link above would open it`,
+      'share that path again with `archipelago share`, or pass --expose',
+    ],
+    'missing-segment': [
+      'conflict',
+      `its segment object:/${location.account}/${path} is missing or has changed`,
+      'restore the segments first; their bucket needs a trash too',
+    ],
+    'other-writer': [
+      'conflict',
+      'another user or key wrote this large object',
+      'copy it with `archipelago objects cp --version-id`',
+    ],
+    'versioning-suspended': [
+      'conflict',
+      'versioning is suspended, so the restore could delete another version',
+      'turn the trash or versioning on',
+    ],
+  };
+  const [code, problem, hint] = problems[reason] ?? ['conflict', `the gateway has refused it (${reason})`];
+  const message = `${formatLocation({ ...location, name })}: ${problem}`;
+  return new (code === 'no-space' ? QuotaError : ArchipelagoError)(code, message, hint === undefined ? {} : { hint });
+}
