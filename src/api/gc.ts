@@ -81,6 +81,14 @@ const adoptionView = (z: Zod) =>
       .array(entry(z).extend({ reason: z.string() }))
       .exactOptional()
       .describe('kept and served, but possibly incomplete or no longer needed; absent if empty; since 0.5.0'),
+    keys: z
+      .array(z.object({ account: z.string(), name: z.string(), key: z.string(), change: z.enum(['added', 'revoked']) }))
+      .exactOptional()
+      .describe('changes of the keys of users in the lost history; absent if empty; since 0.6.0'),
+    unconfirmedKeys: z
+      .array(z.object({ account: z.string(), name: z.string(), key: z.string() }))
+      .exactOptional()
+      .describe('valid, but possibly revoked in the lost history; absent if empty; since 0.6.0'),
     unconfirmedUsers: z
       .array(z.object({ account: z.string(), name: z.string() }))
       .exactOptional()

@@ -158,6 +158,8 @@ export const FEATURES = {
   linkOptions: 6,
   /** `account reset` ends all keys, temporary URLs and links of an account. */
   accessReset: 6,
+  /** Users have named keys, and manage these and their account's members through the object gateway. */
+  namedKeys: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

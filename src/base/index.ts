@@ -123,5 +123,15 @@ export { abbreviate, escapeJsonControls, NOT_IN_XML, plural } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';
 export { nextTurn, Turns } from './turns.ts';
+export {
+  type CallerDescription,
+  CREDENTIAL_LIMITS,
+  DEFAULT_KEY,
+  type IssuedKey,
+  type KeyDescription,
+  type MemberDescription,
+  REVOKED_HASH,
+  type Revocation,
+} from './user-keys.ts';
 export { pause, type RetryOptions, retryUntil, withTimeout } from './waiting.ts';
 export { Windows } from './windows.ts';

@@ -1,12 +1,28 @@
 /** The RPC methods between the object gateway and the control process of its node. */
 
 import type { CertificateProbe } from '../api/probes.ts';
-import { type Feature, type FeatureCheck, featureCheck } from '../base/index.ts';
+import {
+  type Feature,
+  type FeatureCheck,
+  featureCheck,
+  type IssuedKey,
+  type MemberDescription,
+} from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { OperationStatistics } from '../gateway/object-http/monitor.ts';
 import type { TrafficOrder, TrafficReport } from '../gateway/object-http/traffic.ts';
-import type { DamageCommand, DiskMap, DiskQuery, ListedContainer, RequestGrant } from '../objects/index.ts';
+import type {
+  CredentialCall,
+  CredentialResult,
+  DamageCommand,
+  DiskMap,
+  DiskQuery,
+  KeyReset,
+  ListedContainer,
+  RequestGrant,
+  UserChanges,
+} from '../objects/index.ts';
 import type { DamageEntry, User, VolumeRecord } from '../registry/index.ts';
 import { type Caller, method, type None } from '../rpc/index.ts';
 import { ESSENTIAL } from './protocol.ts';
@@ -28,6 +44,10 @@ export const GATEWAY_CONTROL = {
       { account: string; name: string },
       { user: User; tokenSecret: string; s3Secret: string | null } | null
     >(LOOKUP),
+    userChanges: method<{ since: number | null }, UserChanges>(LOOKUP),
+    changeCredentials: method<CredentialCall, CredentialResult>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    resetAccountKeys: method<KeyReset, IssuedKey>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    members: method<{ account: string }, MemberDescription[]>(LOOKUP),
     /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
     level: method<{ feature?: Feature }, number>(LOOKUP),
     /** Returns why the node cannot serve objects, or null. It needs no quorum. */

@@ -4,8 +4,17 @@ export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/acce
 export { normalizeAcl, TEMPORARY_URL_KEY } from './auth/acl.ts';
 export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
+export type {
+  CredentialCall,
+  CredentialChange,
+  CredentialResult,
+  CredentialService,
+  KeyReset,
+} from './auth/credential-service.ts';
+export type { UserChanges } from './auth/freshness.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
+export { describeKey, describeKeys, findKey, keyOfIdentity, type UserKey } from './auth/user-keys.ts';
 export { AccessFilter, type AccessOptions } from './backup/access.ts';
 export type { PieceSource } from './backup/contents.ts';
 export type { RestoreScope } from './backup/restore-scope.ts';
@@ -118,6 +127,13 @@ export {
   withConditionValues,
 } from './operations/context.ts';
 export { copyObject } from './operations/copy.ts';
+export {
+  changeCredentials,
+  describeCaller,
+  listKeys,
+  listMembers,
+  resetAccountKeys,
+} from './operations/credentials.ts';
 export { enforceSharing } from './operations/effects.ts';
 export { deleteFolder } from './operations/folders.ts';
 export { forEachHash, type Hashmap } from './operations/hashmap-blocks.ts';

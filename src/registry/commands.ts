@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { type ErrorResponse, FEATURES } from '../base/index.ts';
 import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
+import { keyCommands } from './accounts/keys.ts';
 import { tokenCommands } from './accounts/tokens.ts';
 import { userCommands } from './accounts/users.ts';
 import { type Basis, type BoundType, hasBasis } from './basis.ts';
@@ -22,7 +23,7 @@ import { clientNodeCommands } from './ownership/client-nodes.ts';
 import { holdCommands } from './ownership/holds.ts';
 import { namedWriterCommands } from './ownership/named-writers.ts';
 import { ownershipCommands } from './ownership/ownerships.ts';
-import type { Frozen } from './records.ts';
+import type { Frozen, User } from './records.ts';
 import { adoptionCommands } from './recovery/adoption.ts';
 import { logCommands } from './recovery/logs.ts';
 import { recoveryCommands } from './recovery/recovery.ts';
@@ -65,6 +66,7 @@ export const COMMANDS = {
   ...healthMuteCommands,
   ...accountCommands,
   ...siteRestoreCommands,
+  ...keyCommands,
 };
 
 type Commands = typeof COMMANDS;
@@ -84,6 +86,8 @@ export type CommandValues = { readonly [Type in keyof Commands]: Frozen<z.output
 
 export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorResponse };
 
+const hasKeyFields = ({ keys, requestIds }: User) => keys !== undefined || requestIds !== undefined;
+
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
   if (hasBasis(command)) return FEATURES.basis;
@@ -92,5 +96,7 @@ export function levelOf(command: Command): number {
     return FEATURES.scheduleOptions;
   if (command.type === 'recordScrub' && hasVolumeIds(command.progress.findings)) return FEATURES.scrubIds;
   if (command.type === 'finishScrub' && hasVolumeIds(command.findings)) return FEATURES.scrubIds;
+  if (command.type === 'addUser' && hasKeyFields(command.user)) return FEATURES.namedKeys;
+  if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return FEATURES.namedKeys;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

@@ -1,3 +1,4 @@
+export { canAdoptKey, isRestrictedKey, keysOf, planCredentialChange } from './accounts/keys.ts';
 export type { Token } from './accounts/tokens.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';

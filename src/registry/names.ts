@@ -34,10 +34,10 @@ export function checkNodeName(name: string): void {
 }
 
 /** Checks an account or user name. Clients write `ACCOUNT:USER`, and the account appears in URLs. */
-export function checkUserName(what: 'account' | 'user', name: string): void {
+export function checkUserName(what: 'account' | 'user' | 'key', name: string): void {
   if (USER_NAME.test(name)) return;
   const rule = 'it is 1 to 64 of A-Z a-z 0-9 . _ - and starts with a letter or digit';
-  throw invalid(`${quote(name)} is no name for ${what === 'user' ? 'a user' : 'an account'}`, rule);
+  throw invalid(`${quote(name)} is no name for ${what === 'account' ? 'an account' : `a ${what}`}`, rule);
 }
 
 export function checkSize(sizeBytes: number, blockSizeBytes: number): void {

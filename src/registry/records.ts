@@ -266,18 +266,36 @@ export const invitation = z.strictObject({
 
 export type Invitation = Frozen<z.output<typeof invitation>>;
 
+/** A further key of a user; see `accounts/keys.ts`. */
+export const namedKey = z.strictObject({
+  /** The id of the request that has created it. */
+  id: z.string(),
+  name: z.string(),
+  keyHash: z.string(),
+  createdAtMs: counter,
+  isReadOnly: z.boolean(),
+  bucket: z.string().nullable(),
+  expiresAtMs: counter.nullable(),
+  s3KeyMask: z.string().optional(),
+});
+
+export type NamedKey = Frozen<z.output<typeof namedKey>>;
+
 /** A user of the object gateway. */
 export const userRecord = z.strictObject({
   account: z.string(),
   name: z.string(),
   /** An `operator` has access to every account in the cluster. A `member` has only the rights in container ACLs. */
   role: z.enum(['owner', 'operator', 'member']),
-  /** The key itself is not stored. */
+  /** The hash of the default key, or `REVOKED_HASH`. The key itself is not stored. */
   keyHash: z.string(),
   /** Time of the last key change, in wall-clock milliseconds. */
   changedAtMs: counter,
   /** Lets a restored user keep the S3 secret key of another cluster; see `objects/auth/access-keys.ts`. */
   s3KeyMask: z.string().optional(),
+  keys: z.array(namedKey).optional(),
+  /** The user's last changes of keys and members, oldest first. */
+  requestIds: z.array(z.string()).optional(),
 });
 
 export type User = Frozen<z.output<typeof userRecord>>;

@@ -334,6 +334,15 @@ export class Registry implements StateMachine {
       .sort((a, b) => (a.account === b.account ? order(a.name, b.name) : order(a.account, b.account)));
   }
 
+  /** Sorted by name. */
+  usersOf(account: string): User[] {
+    return this.state.usersOf(account);
+  }
+
+  hasUsers(account: string): boolean {
+    return this.state.hasUsers(account);
+  }
+
   user(account: string, name: string): User | null {
     return this.state.user({ account, name }) ?? null;
   }

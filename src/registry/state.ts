@@ -64,7 +64,7 @@ export type RegistryChange =
   | { readonly kind: 'schedule'; readonly scheduleId: string }
   | { readonly kind: 'scrub' }
   | { readonly kind: 'damage'; readonly entry: DamageEntry; readonly isDropped: boolean }
-  | { readonly kind: 'users' }
+  | { readonly kind: 'users'; readonly account: string }
   | { readonly kind: 'reset' };
 
 export class State {
@@ -77,7 +77,8 @@ export class State {
   private readonly removed = new Map<string, RemovedNode>();
   private readonly invitations = new Map<string, Invitation>();
   /** Indexed by entry key. */
-  private readonly users = new Map<string, User>();
+  /** By account and name. An account without users has no entry. */
+  private readonly users = new Map<string, Map<string, User>>();
   /** Indexed by `tokenId`. */
   private readonly tokens = new Map<string, Token>();
   private readonly removedMaps = new Map<VolumeId, Removal>();
@@ -120,7 +121,7 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'node') state.nodes.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'removedNode') state.loadRemoved(value);
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
-    for (const { kind, value } of stored) if (kind === 'user') state.users.set(keyOf('user', value), freeze(value));
+    for (const { kind, value } of stored) if (kind === 'user') state.setUser(value, freeze(value));
     for (const { kind, value } of stored) if (kind === 'token') state.tokens.set(value.tokenId, freeze(value));
     for (const { kind, value } of stored)
       if (kind === 'schedule') state.schedulesById.set(value.scheduleId, freeze(value));
@@ -158,7 +159,7 @@ export class State {
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
       ...Array.from(this.removedMaps.values(), (value) => ({ kind: 'removal', value }) as const),
       ...Array.from(this.tokens.values(), (value) => ({ kind: 'token', value }) as const),
-      ...Array.from(this.users.values(), (value) => ({ kind: 'user', value }) as const),
+      ...this.allUsers().map((value) => ({ kind: 'user', value }) as const),
       ...(this.secret === null ? [] : [{ kind: 'tokenSecret', value: { secret: this.secret } } as const]),
     ];
     return encoded(all, [...this.volumes.values()], this.level);
@@ -432,25 +433,40 @@ export class State {
   }
 
   user(user: Pick<User, 'account' | 'name'>): User | undefined {
-    return this.users.get(keyOf('user', user as User));
+    return this.users.get(user.account)?.get(user.name);
   }
 
   allUsers(): User[] {
-    return [...this.users.values()];
+    return [...this.users.values()].flatMap((users) => [...users.values()]);
+  }
+
+  /** Sorted by name. */
+  usersOf(account: string): User[] {
+    return [...(this.users.get(account)?.values() ?? [])].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  hasUsers(account: string): boolean {
+    return this.users.has(account);
+  }
+
+  private setUser({ account, name }: User, value: User | undefined): void {
+    const users = this.users.get(account) ?? new Map<string, User>();
+    this.undo.set(users, name, value);
+    this.undo.set(this.users, account, users.size === 0 ? undefined : users);
   }
 
   putUser(user: User): User {
     const frozen = freeze(user);
-    this.undo.set(this.users, keyOf('user', user), frozen);
+    this.setUser(user, frozen);
     this.write('user', user);
-    this.pendingEvents.push({ kind: 'users' });
+    this.pendingEvents.push({ kind: 'users', account: user.account });
     return frozen;
   }
 
   removeUser(user: User): User {
-    this.undo.set(this.users, keyOf('user', user), undefined);
+    this.setUser(user, undefined);
     this.pendingWrites.set(keyOf('user', user), null);
-    this.pendingEvents.push({ kind: 'users' });
+    this.pendingEvents.push({ kind: 'users', account: user.account });
     return user;
   }
 

@@ -35,7 +35,13 @@ async function start() {
   }, clock);
   const users = new Users(clock);
   const tokens = { demo: await users.add('demo:anna', 'owner'), other: await users.add('other:bob', 'owner'), '/': {} };
-  const control = { hasUsers: true, tokenSecret: await users.tokenSecret(), level: LATEST_LEVEL, readiness: null };
+  const control = {
+    userChanges: { revision: 0, accounts: null },
+    hasUsers: true,
+    tokenSecret: await users.tokenSecret(),
+    level: LATEST_LEVEL,
+    readiness: null,
+  };
   const send = async (method: keyof typeof control | 'user', { account, name }: Record<'account' | 'name', string>) =>
     method === 'user' ? users.user(account, name) : control[method];
   const objects = {

@@ -384,6 +384,10 @@ const TYPES: [Command['type'], number][] = [
   ['addUser', 4],
   ['changeKey', 4],
   ['removeUser', 2],
+  ['changeCredentials', 6],
+  ['resetAccountKeys', 1],
+  ['dropKey', 1],
+  ['adoptKey', 2],
   ['grantAccess', 4],
   ['revokeAccess', 4],
   ['trash', 4],
@@ -638,6 +642,25 @@ export function commandFor(intent: Intent, registry: Registry): Command {
         changedAtMs: intent.size,
       } as const;
       return { type, user, tokenSecret: hashOf(name) };
+    }
+    case 'changeCredentials':
+    case 'resetAccountKeys':
+    case 'dropKey':
+    case 'adoptKey': {
+      const user = registry.users()[0] ?? { account: node, name, keyHash: 'k', changedAtMs: 0 };
+      const { account, changedAtMs } = user;
+      const by = { name: user.name, keyHash: user.keyHash };
+      const fresh = { name, keyHash: `n${intent.size}`, createdAtMs: intent.size };
+      const key = { ...fresh, isReadOnly: flag, bucket: null, expiresAtMs: null };
+      if (type === 'dropKey') return { type, account, ...by };
+      if (type === 'adoptKey') return { type, account, name: by.name, changedAtMs, key: { id: name, ...key } };
+      if (type === 'resetAccountKeys') return { type, account, by: flag ? by : null, ...fresh, name: by.name };
+      const changes = [
+        { kind: 'createKey', ...key },
+        { kind: flag ? 'addMember' : 'rekeyMember', ...fresh },
+        { kind: flag ? 'revokeKey' : 'removeMember', name },
+      ] as const;
+      return { type, account, by, requestId: `${name}${intent.size}`, change: changes[intent.size % 3]! };
     }
     case 'changeKey':
       return { type, account: node, name, keyHash: `k${intent.size}`, changedAtMs: intent.size };

@@ -16,6 +16,18 @@ const dryRun = (z: Zod) => flag(z, 'change nothing');
 export const siteAccount = (z: Zod) =>
   z.object({ name: accountName(z), accountId: hex(z, 16).describe('another tenant of this name has another id') });
 
+const siteKey = (z: Zod) =>
+  z.object({
+    id: hex(z, 16),
+    name: z.string().regex(/^[\w.-]{1,64}$/),
+    keyHash: z.string().regex(/^sha256:[\w-]{43}$/),
+    createdAtMs: wallMs(z),
+    isReadOnly: z.boolean(),
+    bucket: z.string().max(256).nullable(),
+    expiresAtMs: wallMs(z).nullable(),
+    s3SecretKey: hex(z, 40).nullable(),
+  });
+
 const siteUser = (z: Zod) =>
   z.object({
     account: accountName(z),
@@ -24,6 +36,7 @@ const siteUser = (z: Zod) =>
     keyHash: z.string().regex(/^(sha256|scrypt:\d{1,6}:[\w-]{22}):[\w-]{43}$/),
     changedAtMs: wallMs(z),
     s3SecretKey: hex(z, 40).nullable(),
+    keys: z.array(siteKey(z)).max(MAX_SITE_BATCH).exactOptional().describe('the named keys; since 0.6.0'),
   });
 
 const siteToken = (z: Zod) =>

@@ -7,7 +7,7 @@ import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
-import { unconfirmedUserLines } from './accounts/unconfirmed-users.ts';
+import { keyReviewLines, unconfirmedUserLines } from './accounts/unconfirmed-users.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 
@@ -111,6 +111,8 @@ function adoptionReport({
   warnings = [],
   users = [],
   unconfirmedUsers,
+  keys = [],
+  unconfirmedKeys,
   secretRotated,
   s3SecretChanged,
   revokedTokens = [],
@@ -135,6 +137,7 @@ function adoptionReport({
     ...gone.map(({ name, kind, reason }) => [name, kind, '-', `discarded: ${reason}`]),
     ...doubtful.map(({ name, kind, reason }) => [name, kind, '-', `kept, not served: ${reason}`]),
     ...warningRows(warnings),
+    ...keys.map(({ account, name, key, change }) => [`${account}:${name}`, 'user', '-', `key ${key} ${change}`]),
     ...users.map(({ account, name, change }) => [
       `${account}:${name}`,
       'user',
@@ -153,6 +156,7 @@ function adoptionReport({
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
     collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
     ...unconfirmedUserLines(unconfirmedUsers),
+    ...keyReviewLines({ unconfirmedKeys }),
     ...unprunedScheduleLines(unprunedSchedules),
   ].join('\n');
 }

@@ -45,6 +45,7 @@ export class AccessLog {
       requestId,
       client: abbreviate(record.address, MAX_ADDRESS_LENGTH),
       user,
+      key: record.keyName,
       method,
       path: loggablePath(record.url),
       operation,

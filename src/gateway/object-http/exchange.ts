@@ -55,6 +55,8 @@ export interface HttpResponse {
   readonly requestId?: string;
   /** The authenticated user as `ACCOUNT:USER`, for the access log. */
   readonly user?: string | null;
+  /** That user's key, unless it is the default one. */
+  readonly keyName?: string | undefined;
 }
 
 /** A plain text response. Statuses 429 and 503 ask the client to retry after a second. */

@@ -15,6 +15,7 @@ export class RequestRecord implements RequestTrace {
   readonly address: string;
   requestId: string | null = null;
   user: string | null = null;
+  keyName: string | undefined = undefined;
   /** Null until the response starts. */
   status: number | null = null;
   /** The connection ended before the response was complete. */

@@ -106,6 +106,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
       .then((reply) => {
         record.requestId = reply.requestId ?? null;
         record.user = reply.user ?? null;
+        record.keyName = reply.keyName;
         // An upload that the client aborted is not a failure of the server.
         if (!request.errored) recordFailure(log, record, reply.error, 'a request failed');
         if (socket.destroyed) record.hasFailed = false;

@@ -93,6 +93,7 @@ export class S3 implements http.ProtocolHandler {
       response = await withBucketCors(response, received, objectCore, { bucket: target.bucket, identity });
     return {
       user: identity ? `${identity.account}:${identity.user}` : null,
+      keyName: identity?.keyName,
       ...response,
       requestId,
       headers: {

@@ -80,7 +80,7 @@ function stringsOf(field: string, value: unknown): string[] {
 }
 
 /** An empty body counts as an empty object. */
-async function readJson(body: HttpRequest['body']): Promise<Record<string, unknown>> {
+export async function readJson(body: HttpRequest['body']): Promise<Record<string, unknown>> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body ?? []) {

@@ -1,5 +1,6 @@
 /** Returns the capabilities for `/info`, on which Swift's clients and tests rely. */
 
+import { CREDENTIAL_LIMITS } from '../../base/index.ts';
 import {
   BLOCK_BYTES,
   HEADER_LIMITS,
@@ -18,7 +19,7 @@ import { MAX_HEADER_BYTES } from './metadata.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
 
 /** `hasExtensions` covers sharing and the other features of its level. */
-export function infoOf(version: string, hasExtensions: boolean): object {
+export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean): object {
   return {
     swift: {
       version,
@@ -59,6 +60,13 @@ export function infoOf(version: string, hasExtensions: boolean): object {
         max_manifest_depth: MANIFEST_LIMITS.depth,
         min_segment_size: 1,
         allow_async_delete: false,
+      },
+    }),
+    ...(hasKeys && {
+      keys: {
+        max_keys: CREDENTIAL_LIMITS.keys,
+        max_member_keys: CREDENTIAL_LIMITS.memberKeys,
+        max_members: CREDENTIAL_LIMITS.members,
       },
     }),
     tempauth: { account_acls: false },

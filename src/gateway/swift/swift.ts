@@ -11,6 +11,7 @@ import { handleAstakos, isAstakosPath } from './astakos.ts';
 import { handleBulkDelete, handleFolderDelete, isFolderDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
 import { handleCrossOrigin } from './cors.ts';
+import { handleCredentials, isCredentialPath } from './credentials.ts';
 import { withHashmapUploads } from './hashmap-uploads.ts';
 import { infoOf } from './info.ts';
 import { handleObject, isSmallUpload, METHODS } from './objects.ts';
@@ -27,6 +28,7 @@ interface Client {
   readonly core: core.ObjectCore;
   /** Set only after authentication, so that the access log never has a name that a client has merely claimed. */
   user: string | null;
+  keyName: string | undefined;
 }
 
 export class Swift implements http.ProtocolHandler {
@@ -46,6 +48,7 @@ export class Swift implements http.ProtocolHandler {
     // All links together have one share of the connections, and so have all lists of accounts.
     if (path.startsWith(LINK_PREFIX)) return { account: LINK_PREFIX, operation: 'public_link' };
     if (/^\/v1\/?$/.test(path)) return { account: '/v1/', operation: 'other' };
+    if (isCredentialPath(path)) return { account: '/v1/keys', operation: 'other' };
     if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
     // An invalid container or object name must not exempt the request from the account's limit.
     const account = decodePath(split(path.slice('/v1/'.length), '/')[0])?.split('/')[0] ?? null;
@@ -58,7 +61,7 @@ export class Swift implements http.ProtocolHandler {
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
     const id = `tx${randomUUID().replaceAll('-', '')}`;
-    const client: Client = { core: core.coreForRequest(this.core, request.keepAlive), user: null };
+    const client: Client = { core: core.coreForRequest(this.core, request.keepAlive), user: null, keyName: undefined };
     const routed = this.route(request, client);
     const response = await (request.method === 'GET' ? routed.then(http.prefetch) : routed).catch(errorResponse);
     const ids = { 'x-trans-id': id, 'x-openstack-request-id': id };
@@ -67,6 +70,7 @@ export class Swift implements http.ProtocolHandler {
       ...response,
       requestId: id,
       user: client.user,
+      keyName: client.keyName,
       headers: { ...browserHeaders(request.method), ...code, ...response.headers, ...ids },
     };
   }
@@ -75,12 +79,17 @@ export class Swift implements http.ProtocolHandler {
     const [path = '', query = ''] = split(request.url, '?');
     const endpoint = endpointOf(path);
     if (endpoint === 'healthcheck') return text(200, 'OK');
-    if (endpoint === 'info') return http.json(infoOf(this.version, await this.supports('sharing')));
+    if (endpoint === 'info')
+      return http.json(infoOf(this.version, await this.supports('sharing'), await this.supports('namedKeys')));
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
     if (path.startsWith(LINK_PREFIX)) return handleLink(request, client.core, path.slice(LINK_PREFIX.length));
     if (/^\/v1\/?$/.test(path) && isReading(request.method) && request.headers['x-auth-token'] !== undefined)
       return this.listAccounts({ ...request, query: new URLSearchParams(query) }, client);
+    if (isCredentialPath(path)) {
+      const identity = await this.identify(tokenOf(request), client);
+      return handleCredentials({ ...request, query: new URLSearchParams(query) }, path, client.core, identity);
+    }
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
     const prefixed = await this.resourceOf(segments, client);
@@ -121,6 +130,7 @@ export class Swift implements http.ProtocolHandler {
     if (issued === null)
       return unauthorized(account || 'unknown', 'X-Auth-User (ACCOUNT:USER) or X-Auth-Key is wrong.');
     client.user = `${account}:${name}`;
+    client.keyName = issued.keyName;
     const { token, expiresInSeconds } = issued;
     const tokens = { 'x-auth-token': token, 'x-storage-token': token, 'x-auth-token-expires': expiresInSeconds };
     return {
@@ -133,6 +143,7 @@ export class Swift implements http.ProtocolHandler {
   private async identify(token: string | undefined, client: Client): Promise<core.Identity | null> {
     const identity = await this.core.authentication.identify(token);
     client.user = identity && `${identity.account}:${identity.user}`;
+    client.keyName = identity?.keyName;
     core.chargeTo(client.core, identity?.account);
     return identity;
   }

@@ -32,6 +32,7 @@ import type { HttpServer } from '../../gateway/admin/server.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
+import { TenantCredentials } from '../../services/accounts/credentials.ts';
 import { NodeEvents } from '../../services/events/events.ts';
 import type { HealthMonitor } from '../../services/health/monitor.ts';
 import { ControlCounts } from '../../services/metrics/counts.ts';
@@ -69,6 +70,7 @@ export class Components {
   readonly initialLevel: InitialLevel | null;
 
   readonly child: DataChild;
+  private readonly credentials: TenantCredentials;
   readonly objectGateway: ObjectGateway;
   readonly callIndex: IndexCaller;
 
@@ -143,8 +145,11 @@ export class Components {
       started: (channel) => activateDataProcess(this, channel),
     });
     this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
-    this.objectGateway = new ObjectGateway({ ...shared, barrier }, this.createReadiness(), (command) =>
-      propose<typeof command.type>(command),
+    this.objectGateway = new ObjectGateway(
+      { ...shared, barrier },
+      this.createReadiness(),
+      (command) => propose<typeof command.type>(command),
+      () => this.credentials,
     );
     this.liveness = new NodeLiveness({
       ...shared,
@@ -168,6 +173,8 @@ export class Components {
       candidates: () => drainCandidates(config.name, this.registry.nodes(), this.links),
       resign: () => this.drainedLeader.resign(),
     });
+    const status = () => this.raft.status();
+    this.credentials = new TenantCredentials(this.services.cluster, { raft: { status }, files: this.callIndex });
     this.drainedLeader = new DrainedLeader({ ...shared, raft, links, isDrained: () => drainMark.mode !== undefined });
     const { workers, registryBackup, drainMark } = this.services;
     const probes = () => this.prober?.probes();

@@ -18,6 +18,7 @@ import {
   AccountRateLimiter,
   AccountScheduler,
   Authentication,
+  type CredentialService,
   type DamageRecord,
   DigestThreads,
   GatewayGenerations,
@@ -47,11 +48,7 @@ interface GatewayEnvironment {
 
 export async function startGateway(config: Pick<NodeConfig, 'objects' | 'clusterId'>, environment: GatewayEnvironment) {
   const { blockStore, files, send, damage, clock, log, ...listener } = environment;
-  const users = {
-    user: (account: string, name: string) => send('user', { account, name }),
-    hasUsers: (account: string) => send('hasUsers', { account }),
-    tokenSecret: () => send('tokenSecret', {}),
-  };
+  const { users, credentialService } = userCalls(send);
   const pageCache = new PageCache();
   const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
   const scheduler = new AccountScheduler(clock);
@@ -79,7 +76,7 @@ export async function startGateway(config: Pick<NodeConfig, 'objects' | 'cluster
       : new AccountRateLimiter((budget) => send('takeRequests', { budget }), clock);
   // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
   data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
-  const core = { authentication, rateLimiter, scheduler, ask, index, data, virtual, clock };
+  const core = { authentication, credentialService, rateLimiter, scheduler, ask, index, data, virtual, clock };
   const disks = new DiskLayouts({ blockStore, core, files });
   // `/info` only reports the features, and must work without a quorum.
   const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
@@ -96,4 +93,23 @@ export async function startGateway(config: Pick<NodeConfig, 'objects' | 'cluster
   const turns = new FairTurns(clock, scheduler.turns);
   const server = await startObjectServer({ ...objects, ...listener, handler, log, monitor, turns });
   return { server, monitor, accessLog, data, rateLimiter, readiness, disks, releaseGenerations };
+}
+
+function userCalls(send: Caller<GatewayControlMethods>) {
+  const users = {
+    user: (account: string, name: string) => send('user', { account, name }),
+    hasUsers: (account: string) => send('hasUsers', { account }),
+    tokenSecret: () => send('tokenSecret', {}),
+    // During an upgrade, the parent may be a control process of 0.5.0, which lacks the method.
+    changesSince: async (since: number | null) =>
+      supports(await send('level', {}), 'namedKeys')
+        ? send('userChanges', { since })
+        : { revision: -1, accounts: null },
+  };
+  const credentialService: CredentialService = {
+    change: (call) => send('changeCredentials', call),
+    reset: (reset) => send('resetAccountKeys', reset),
+    members: (account) => send('members', { account }),
+  };
+  return { users, credentialService };
 }

@@ -1,21 +1,21 @@
 /** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token or signature. */
 import { createHash } from 'node:crypto';
 import { BoundedMap, type Clock } from '../../base/index.ts';
+import type { User } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
 import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
+import { Freshness, type Stamp, type UserChanges } from './freshness.ts';
 import { KeyChecks } from './key-checks.ts';
-import { DUMMY_HASH, verifyGeneratedKey, verifyKey } from './keys.ts';
+import { DUMMY_HASH, hashGeneratedKey, verifyGeneratedKey, verifyKey } from './keys.ts';
 import { fingerprintKey, readToken, signToken } from './tokens.ts';
+import { findKey, hasExpired, identityFor, type UserKey } from './user-keys.ts';
+
+export { REVOCATION_MS } from './freshness.ts';
 
 const TOKEN_TTL_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
 const REMEMBERED_MS = 60_000;
-const MAX_REMEMBERED = 10_000;
-const KEY_ID_LENGTH = 12;
-/**
- * How long a valid token, or the existence of an account, is cached: a registry query costs more than most requests.
- */
-export const REVOCATION_MS = 1_000;
+const MAX_REMEMBERED = 20_000;
 /**
  * The queue of all checks that are known to fail, so that invented account names cannot each get a queue. No account
  * has this name.
@@ -23,14 +23,7 @@ export const REVOCATION_MS = 1_000;
 const FAILING = '';
 
 /** A user as the registry stores it. */
-export interface UserRecord {
-  readonly account: string;
-  readonly name: string;
-  readonly role: 'owner' | 'operator' | 'member';
-  readonly keyHash: string;
-  readonly changedAtMs: number;
-  readonly s3KeyMask?: string | undefined;
-}
+export type UserRecord = User;
 
 /** A user with the secrets of the cluster. */
 export interface UserSecrets {
@@ -46,51 +39,64 @@ export interface UserDirectory {
   hasUsers(account: string): Promise<boolean>;
   /** Null while the cluster has no user. */
   tokenSecret(): Promise<string | null>;
+  /** Without it, each cached lookup is repeated after `REVOCATION_MS`. */
+  changesSince?(revision: number | null): Promise<UserChanges>;
 }
 
 export interface IssuedToken {
   readonly token: string;
   readonly account: string;
   readonly expiresInSeconds: number;
+  readonly keyName: string | undefined;
+}
+
+interface Session {
+  readonly identity: Identity;
+  /** A token never outlasts its key. */
+  readonly expiresAtMs: number;
 }
 
 export class Authentication {
-  private readonly users: UserDirectory;
+  readonly users: UserDirectory;
   private readonly clock: Clock;
   /** The expiry time of each verified key, by a digest that discloses neither the key nor its hash. */
   private readonly verified = new BoundedMap<string, number>(MAX_REMEMBERED);
-  private readonly identified = new BoundedMap<string, { readonly identity: Identity; readonly untilMs: number }>(
-    MAX_REMEMBERED,
-  );
+  /** By token. */
+  private readonly identified = new BoundedMap<string, Session & Stamp>(MAX_REMEMBERED);
   /** By access key. */
-  private readonly signers = new BoundedMap<string, { readonly signer: Signer; readonly untilMs: number }>(
-    MAX_REMEMBERED,
-  );
-  /** Until when each account is known to have a user. */
-  private readonly openAccounts = new BoundedMap<string, number>(MAX_REMEMBERED);
+  private readonly signers = new BoundedMap<string, { readonly signer: Signer } & Stamp>(MAX_REMEMBERED);
+  /** The accounts that are known to have a user. */
+  private readonly openAccounts = new BoundedMap<string, Stamp>(MAX_REMEMBERED);
+  private readonly freshness: Freshness;
   private readonly checks = new KeyChecks();
 
   constructor(users: UserDirectory, clock: Clock) {
     this.users = users;
     this.clock = clock;
+    this.freshness = new Freshness((revision) => users.changesSince?.(revision), clock);
   }
 
   /** Returns null for both an unknown user and a wrong key, and `busy` if too many checks are queued. */
   async authenticate(account: string, name: string, key: string): Promise<IssuedToken | 'busy' | null> {
     const found = await this.users.user(account, name);
-    const isValid = await this.checkKey(account, name, found?.user.keyHash ?? DUMMY_HASH, key);
+    // Named keys are random, so the time of this comparison of their hashes discloses nothing.
+    const hash = hashGeneratedKey(key);
+    const keyName = found?.user.keys?.find(({ keyHash }) => keyHash === hash)?.name;
+    const stored = found && this.validKey(found.user, keyName);
+    const isValid = await this.checkKey(account, name, stored?.keyHash ?? DUMMY_HASH, key);
     if (isValid === 'busy') return 'busy';
-    if (!isValid || found === null) return null;
+    if (!isValid || !found || !stored) return null;
     const issuedAtMs = this.clock.wallMs();
-    const keySign = fingerprintKey(found.tokenSecret, found.user.keyHash);
-    const token = signToken(found.tokenSecret, {
-      account,
-      user: name,
-      issuedAtMs,
-      expiresAtMs: issuedAtMs + TOKEN_TTL_MS,
-      keySign,
-    });
-    return { token, account, expiresInSeconds: TOKEN_TTL_MS / 1000 };
+    const lifetimeMs = Math.min(TOKEN_TTL_MS, (stored.expiresAtMs ?? Number.POSITIVE_INFINITY) - issuedAtMs);
+    const keySign = fingerprintKey(found.tokenSecret, stored.keyHash);
+    const claims = { account, user: name, issuedAtMs, expiresAtMs: issuedAtMs + lifetimeMs, keySign, keyName };
+    const token = signToken(found.tokenSecret, claims);
+    return { token, account, expiresInSeconds: Math.floor(lifetimeMs / 1000), keyName };
+  }
+
+  private validKey(user: User, keyName: string | undefined): UserKey | null {
+    const key = findKey(user, keyName);
+    return key === undefined || hasExpired(key, this.clock.wallMs()) ? null : key;
   }
 
   private async checkKey(account: string, name: string, keyHash: string, key: string): Promise<boolean | 'busy'> {
@@ -109,17 +115,20 @@ export class Authentication {
   }
 
   /**
-   * Returns null if the token is missing or has expired, or if its user was removed or has a new key. The result may be
+   * Returns null if the token is missing or has expired, or if its key is no longer valid. The result may be
    * stale by up to `REVOCATION_MS`.
    */
   async identify(token: string | undefined): Promise<Identity | null> {
-    const nowMs = this.clock.nowMs();
-    const known = this.identified.get(token ?? '');
-    if (known !== undefined && known.untilMs > nowMs) return known.identity;
-    const identity = await this.identifyAt(token, this.clock.wallMs());
-    if (identity !== null && token !== undefined)
-      this.identified.set(token, { identity, untilMs: nowMs + REVOCATION_MS });
-    return identity;
+    if (token === undefined) return null;
+    const { freshness, clock } = this;
+    const known = this.identified.get(token);
+    if (known !== undefined && !hasExpired(known, clock.wallMs())) {
+      const { account } = known.identity;
+      if (freshness.isFresh(account, known) || (await freshness.renew(account, known))) return known.identity;
+    }
+    const stamp = freshness.stamp();
+    const session = await this.findSession(token, clock.wallMs());
+    return session && this.identified.set(token, { ...session, ...stamp }).identity;
   }
 
   /**
@@ -130,13 +139,19 @@ export class Authentication {
     accessKey: string,
     isSignedWith: (secretKey: string) => boolean,
   ): Promise<Signer | 'unknown' | 'mismatch'> {
-    const nowMs = this.clock.nowMs();
+    const { freshness } = this;
     const known = this.signers.get(accessKey);
-    if (known !== undefined && known.untilMs > nowMs && isSignedWith(known.signer.secretKey)) return known.signer;
+    if (known !== undefined) {
+      const { account, restriction } = known.signer.identity;
+      const isFresh = freshness.isFresh(account, known) || (await freshness.renew(account, known));
+      const isValid = isFresh && !(restriction && hasExpired(restriction, this.clock.wallMs()));
+      if (isValid && isSignedWith(known.signer.secretKey)) return known.signer;
+    }
+    const stamp = freshness.stamp();
     const signer = await this.findSigner(accessKey);
     if (signer === null) return 'unknown';
     if (!isSignedWith(signer.secretKey)) return 'mismatch';
-    this.signers.set(accessKey, { signer, untilMs: nowMs + REVOCATION_MS });
+    this.signers.set(accessKey, { signer, ...stamp });
     return signer;
   }
 
@@ -149,31 +164,38 @@ export class Authentication {
   private async findSigner(accessKey: string): Promise<Signer | null> {
     const parsed = parseAccessKey(accessKey);
     const found = parsed && (await this.users.user(parsed.account, parsed.name));
-    return found?.s3Secret ? { ...s3KeysOf(found.s3Secret, found.user), identity: identityFor(found.user) } : null;
+    const key = found && this.validKey(found.user, parsed?.keyName);
+    if (!found?.s3Secret || !key) return null;
+    return { ...s3KeysOf(found.s3Secret, found.user, key), identity: identityFor(found.user, key) };
   }
 
   /** Whether the account has a user. The removal of its last user is noticed within `REVOCATION_MS`. */
   async isOpen(account: string): Promise<boolean> {
-    const nowMs = this.clock.nowMs();
-    if ((this.openAccounts.get(account) ?? 0) > nowMs) return true;
+    const { freshness } = this;
+    const known = this.openAccounts.get(account);
+    if (known && (freshness.isFresh(account, known) || (await freshness.renew(account, known)))) return true;
+    const stamp = freshness.stamp();
     if (!(await this.users.hasUsers(account))) return false;
-    this.openAccounts.set(account, nowMs + REVOCATION_MS);
+    this.openAccounts.set(account, stamp);
     return true;
   }
 
-  /** Like `identify`, but bypasses the cache and evaluates the expiry at `wallMs`. */
+  /** Like `identify`, but bypasses the cache. The token must be valid at `wallMs`, and its key now. */
   async identifyAt(token: string | undefined, wallMs: number): Promise<Identity | null> {
-    const secret = token === undefined ? null : await this.users.tokenSecret();
-    const claims = token === undefined || secret === null ? null : readToken(secret, token, wallMs);
+    return token === undefined ? null : ((await this.findSession(token, wallMs))?.identity ?? null);
+  }
+
+  private async findSession(token: string, wallMs: number): Promise<Session | null> {
+    const secret = await this.users.tokenSecret();
+    const claims = secret === null ? null : readToken(secret, token, wallMs);
     if (claims === null) return null;
-    const { account, user, keySign, issuedAtMs } = claims;
+    const { account, user, keySign, keyName, issuedAtMs, expiresAtMs } = claims;
     const found = await this.users.user(account, user);
-    if (found === null) return null;
-    const { keyHash, changedAtMs } = found.user;
+    const key = found && this.validKey(found.user, keyName);
+    if (found === null || key === null) return null;
     const hasThatKey =
-      keySign === null ? issuedAtMs >= changedAtMs : keySign === fingerprintKey(found.tokenSecret, keyHash);
-    if (!hasThatKey) return null;
-    return identityFor(found.user);
+      keySign === null ? issuedAtMs >= key.createdAtMs : keySign === fingerprintKey(found.tokenSecret, key.keyHash);
+    return hasThatKey ? { identity: identityFor(found.user, key), expiresAtMs } : null;
   }
 
   /** Returns the current rights of a user who is not the client, or null if the user was removed. */
@@ -181,9 +203,4 @@ export class Authentication {
     const found = await this.users.user(account, user);
     return found && identityFor(found.user);
   }
-}
-
-function identityFor({ account, name, role, keyHash, changedAtMs }: UserRecord): Identity {
-  const keyId = createHash('sha256').update(`${changedAtMs} ${keyHash}`).digest('base64url').slice(0, KEY_ID_LENGTH);
-  return { account, user: name, keyId, isOperator: role === 'operator', isMember: role === 'member' };
 }

@@ -18,10 +18,14 @@ export interface TokenClaims {
    * of the last key change instead, although that comes from another host's clock.
    */
   readonly keySign: string | null;
+  /** Absent for the default key. */
+  readonly keyName?: string | undefined;
 }
 
-export function signToken(secret: string, { account, user, issuedAtMs, expiresAtMs, keySign }: TokenClaims): string {
-  const claims = Buffer.from(JSON.stringify([account, user, issuedAtMs, expiresAtMs, keySign])).toString('base64url');
+export function signToken(secret: string, token: TokenClaims): string {
+  const { account, user, issuedAtMs, expiresAtMs, keySign, keyName } = token;
+  const fields = [account, user, issuedAtMs, expiresAtMs, keySign, ...(keyName === undefined ? [] : [keyName])];
+  const claims = Buffer.from(JSON.stringify(fields)).toString('base64url');
   return `${PREFIX}${claims}.${signature(secret, claims)}`;
 }
 
@@ -37,9 +41,10 @@ export function readToken(secret: string, token: string, nowMs: number): TokenCl
     number,
     number,
     (string | null)?,
+    string?,
   ];
-  const [account, user, issuedAtMs, expiresAtMs, keySign = null] = fields;
-  return nowMs < expiresAtMs ? { account, user, issuedAtMs, expiresAtMs, keySign } : null;
+  const [account, user, issuedAtMs, expiresAtMs, keySign = null, keyName] = fields;
+  return nowMs < expiresAtMs ? { account, user, issuedAtMs, expiresAtMs, keySign, keyName } : null;
 }
 
 /** Returns a value that distinguishes key hashes without disclosing them. */

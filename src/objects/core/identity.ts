@@ -14,6 +14,8 @@ export interface Identity {
   readonly user: string;
   /** Changes with the user's key, and differs between a removed user and a new one with the same name. */
   readonly keyId: string;
+  /** Absent for the default key. */
+  readonly keyName?: string;
   /** An operator of the cluster may use every account. */
   readonly isOperator: boolean;
   /** A member has only the rights that container ACLs grant. */

@@ -9,6 +9,7 @@ import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
+import type { CredentialService } from '../auth/credential-service.ts';
 import type { AccountRateLimiter } from '../auth/rate-limit.ts';
 import { isRestricted, keyAllows } from '../auth/restrictions.ts';
 import type { CallOrigin, IndexCaller, ObjectCalls, StatResult } from '../calls.ts';
@@ -38,6 +39,8 @@ export const MAX_ACCOUNT_NAME_BYTES = 256;
 
 export interface ObjectCore {
   readonly authentication: Authentication;
+  /** Absent in a simulation. */
+  readonly credentialService?: CredentialService | undefined;
   /** Absent without a rate limit. */
   readonly rateLimiter?: AccountRateLimiter | undefined;
   /** Absent in a simulation. `index` must pass through it too. */
@@ -343,8 +346,8 @@ export function enforce(request: Request, action: Action, permission?: Permissio
 
 /**
  * Passes a request body through, and authorizes the request again at its end. A body may take hours to arrive. If the
- * account is removed meanwhile, the request must not change the objects of the next account with that name. Credentials
- * that have merely expired since the start of the request still count.
+ * account is removed meanwhile, the request must not change the objects of the next account with that name. A token or
+ * URL that has merely expired since the start of the request still counts, but an expired key does not.
  */
 export async function* whileAuthorized(context: RequestContext, body: AsyncIterable<Uint8Array> | undefined) {
   yield* body ?? [];

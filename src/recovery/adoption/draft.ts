@@ -54,7 +54,7 @@ export interface AdoptionSteps {
       'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'
     >
   > &
-    Pick<AdoptionView, 'warnings' | 'unconfirmedUsers' | 'revokedGrants'>;
+    Pick<AdoptionView, 'warnings' | 'unconfirmedUsers' | 'unconfirmedKeys' | 'keys' | 'revokedGrants'>;
 }
 
 export interface PlannerOptions {

@@ -27,7 +27,7 @@ import {
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
 import type { States } from '../fates/merge.ts';
-import { ACCESS_MERGES, lacksSettingsOf, SETTING_MERGES } from '../fates/merge-rules.ts';
+import { ACCESS_MERGES, lacksSettingsOf, MERGES_WITHOUT_BASE, SETTING_MERGES } from '../fates/merge-rules.ts';
 import { reportStillUnconfirmed } from '../fates/unconfirmed.ts';
 import { planAdoption } from '../registry-backup/adoption-plan.ts';
 import { updateKnown } from '../registry-backup/update-known.ts';
@@ -94,6 +94,8 @@ export class AdoptionPlanner {
     }
     await trash.restoreRemaining(found);
     for (const states of since.values()) await this.planNewer({ ...states, current: registry });
+    for (const newer of withoutBase)
+      await draft.merge(MERGES_WITHOUT_BASE, { base: registry, newer, current: registry });
     if (withoutBase.some((backup) => lacksSettingsOf(backup, registry)))
       draft.risk(
         'a registry backup has users, protection or a trash retention that this cluster lacks, ' +

@@ -1,7 +1,8 @@
 /** For everything that `table.ts` merges in an adoption: the commands that apply a newer value, and their report. */
 import type { AdoptionView } from '../../api/admin.ts';
-import { assert, DOUBT_LABEL, type Feature, supports } from '../../base/index.ts';
-import type { Command, CommandValues, Registry, VolumeRecord } from '../../registry/index.ts';
+import { assert, DOUBT_LABEL, type Feature, REVOKED_HASH, supports } from '../../base/index.ts';
+import type { Command, CommandValues, Registry, User, VolumeRecord } from '../../registry/index.ts';
+import { keyChanges, revokedKeys } from './keys.ts';
 import { type States, takesNewer } from './merge.ts';
 import type { AdoptionPath } from './table.ts';
 
@@ -14,7 +15,8 @@ type UserChange = CommandOf<keyof typeof USER_CHANGES>;
 
 interface MergeReport {
   readonly outcome: Required<Pick<AdoptionView, 'users' | 'secretRotated' | 's3SecretChanged' | 'revokedTokens'>> &
-    Pick<AdoptionView, 'revokedGrants'>;
+    Pick<AdoptionView, 'revokedGrants'> &
+    Pick<AdoptionView, 'keys'>;
   reportChange(was: string, record: VolumeRecord): void;
 }
 
@@ -33,6 +35,21 @@ export interface MergeRule<Change extends Command> {
 const rule = <Type extends Command['type']>(definition: MergeRule<CommandOf<Type>>) => definition;
 
 const reportVolume = (report: MergeReport, record: VolumeRecord) => report.reportChange(record.name, record);
+
+const keyRule = (commands: typeof keyChanges) =>
+  rule<'dropKey' | 'adoptKey'>({
+    commands,
+    report({ outcome }, { key }, { type, account, name }) {
+      if (key === null) return;
+      outcome.keys ??= [];
+      outcome.keys.push({ account, name, key, change: type === 'dropKey' ? 'revoked' : 'added' });
+    },
+    needs: { feature: 'namedKeys', loss: 'keys were created or revoked after the recovered state, and that is undone' },
+    subject: 'users or keys',
+  });
+
+/** A backup can prove these changes by itself, so they apply even if the base is missing. */
+export const MERGES_WITHOUT_BASE = { keys: keyRule(({ current, newer }) => revokedKeys(current, newer, null)) };
 
 /** These rules run in this order, and before those for access. */
 export const SETTING_MERGES = {
@@ -147,6 +164,8 @@ export const ACCESS_MERGES = {
     subject: 'users or keys',
     lacks: (backup, current) => backup.users().some(({ account, name }) => !current.user(account, name)),
   }),
+
+  'user.keys': keyRule(keyChanges),
 } satisfies Record<Exclude<MergedPath, keyof typeof SETTING_MERGES>, unknown>;
 
 type MergedPath = AdoptionPath<'merge' | 'revoke'>;
@@ -193,6 +212,14 @@ function labelChanges(records: States<VolumeRecord>): CommandOf<'label'>[] {
   return changes.length === 0 ? [] : [{ type: 'label', id: base.id, labels: Object.fromEntries(changes) }];
 }
 
+/** Returns a user's role, and the default key as it was issued. Its revocation is a matter of `user.keys`. */
+function issueOf(user: User | null, before: User | null | undefined) {
+  if (user === null) return null;
+  const { role, keyHash, changedAtMs } = user;
+  const wasRevoked = keyHash === REVOKED_HASH && changedAtMs === before?.changedAtMs;
+  return { role, changedAtMs, keyHash: wasRevoked ? before.keyHash : keyHash };
+}
+
 function userChanges(states: States): UserChange[] {
   const { base, newer, current } = states;
   const users = new Map([...base.users(), ...newer.users()].map((user) => [`${user.account}:${user.name}`, user]));
@@ -201,13 +228,14 @@ function userChanges(states: States): UserChange[] {
     const [before, wanted, now] = [base, newer, current].map(userIn);
     // An interrupted adoption may have removed a user that it was about to add again with another role.
     const wasInterrupted = !now && wanted && before && wanted.role !== before.role;
-    if (!wasInterrupted && !takesNewer(states, userIn)) return [];
+    if (!wasInterrupted && !takesNewer(states, (registry) => issueOf(userIn(registry), before))) return [];
     const removal = { type: 'removeUser', account, name } as const;
     if (!wanted) return [removal];
     if (now?.role === wanted.role)
       return [{ type: 'changeKey', account, name, keyHash: wanted.keyHash, changedAtMs: wanted.changedAtMs }];
     const { tokenSecret } = newer;
     assert(tokenSecret !== null, 'a registry with users has a token secret');
-    return [...(now ? [removal] : []), { type: 'addUser', user: wanted, tokenSecret }];
+    const { keys: _keys, requestIds: _requestIds, ...user } = wanted;
+    return [...(now ? [removal] : []), { type: 'addUser', user, tokenSecret }];
   });
 }

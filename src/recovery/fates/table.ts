@@ -84,6 +84,13 @@ export const FATES = {
   user: ['report', 'merge', 'restore', {
     ...same('account', 'name', 'role', 'keyHash', 'changedAtMs'),
     s3KeyMask: ['keep', 'copy', 'translate'],
+    // A key that a newer state lacks is revoked.
+    keys: ['report', 'merge', 'restore', {
+      ...same('id', 'name', 'keyHash', 'createdAtMs', 'isReadOnly', 'bucket', 'expiresAtMs'),
+      s3KeyMask: ['keep', 'update', 'translate'],
+    }],
+    // An adoption adds the ids of its keys, so that its repetition undoes no revocation.
+    requestIds: ['keep', 'reset', 'omit'],
   }],
   tokenSecret: ['keep', 'merge', 'restore', same('secret')],
   s3Secret: ['keep', 'merge', 'omit', same('secret')],

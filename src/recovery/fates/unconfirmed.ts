@@ -3,11 +3,16 @@
  * backup in the store, so a credential is confirmed only if the store's backups are intact, and each newer one has it.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { DEFAULT_KEY, supports } from '../../base/index.ts';
 import type { Recovery } from '../../gateway/cli/cluster/recover.ts';
 import type { Command, Registry, User } from '../../registry/index.ts';
+import { hasNamedKey, revokedKeys } from './keys.ts';
 import type { RecoveryPath } from './table.ts';
 
-type CredentialReport = Pick<Recovery, 'tokens' | 'revokedGrants' | 'unconfirmedUsers'>;
+type CredentialReport = Pick<
+  Recovery,
+  'tokens' | 'revokedGrants' | 'unconfirmedUsers' | 'unconfirmedKeys' | 'revokedKeys'
+>;
 
 interface ReportRule<Credential> {
   list(registry: Registry): Credential[];
@@ -58,13 +63,24 @@ const REPORTED: Record<RecoveryPath<'report'>, ReportRule<unknown>> = {
     report: (users) =>
       users.length === 0 ? {} : { unconfirmedUsers: users.map(({ account, name }) => ({ account, name })) },
   }),
+
+  'user.keys': reporting({
+    list: (registry) =>
+      registry.users().flatMap(({ account, name, keys = [] }) => keys.map((key) => ({ account, name, key }))),
+    isIn: (registry, { account, name, key }) => hasNamedKey(registry.user(account, name), key.keyHash),
+    report: (keys) =>
+      keys.length === 0 ? {} : { unconfirmedKeys: keys.map(({ key, ...user }) => ({ ...user, key: key.name })) },
+  }),
 };
 
 /**
  * For a recovery. `loadNewer` returns the store's backups that are newer than `state`, or null if the store can confirm
  * nothing. It decodes them, and so runs only if there is a credential.
  */
-export function reviewCredentials(state: Registry, loadNewer: () => readonly Registry[] | null) {
+export function reviewCredentials(
+  state: Registry,
+  loadNewer: () => readonly Registry[] | null,
+): { revocations: Command[]; report: CredentialReport } {
   const newer = Object.values({ ...REVOKED, ...REPORTED }).some((rule) => rule.list(state).length > 0)
     ? loadNewer()
     : null;
@@ -80,7 +96,20 @@ export function reviewCredentials(state: Registry, loadNewer: () => readonly Reg
   for (const rule of Object.values(REVOKED))
     for (const credential of review(rule)) revocations.push(rule.revoke(credential));
   for (const rule of Object.values(REPORTED)) review(rule);
-  return { revocations, report };
+  if (newer === null || !supports(state.level, 'namedKeys')) return { revocations, report };
+  // Intact backups leave no doubt about a key: each one either confirms it or records its revocation.
+  const { unconfirmedKeys: _, ...certain } = report;
+  const drops = new Map(
+    newer.flatMap((backup) => revokedKeys(state, backup, state)).map((drop) => [drop.keyHash, drop]),
+  );
+  const keys = Array.from(drops.values(), ({ account, name, keyHash }) => {
+    const key = state.user(account, name)?.keys?.find((each) => each.keyHash === keyHash);
+    return { account, name, key: key?.name ?? DEFAULT_KEY };
+  });
+  return {
+    revocations: [...revocations, ...drops.values()],
+    report: { ...certain, ...(keys.length > 0 && { revokedKeys: keys }) },
+  };
 }
 
 /** For an adoption: reports the credentials that are still as in a recovered state that the store does not confirm. */

@@ -9,7 +9,7 @@ import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
 import { accountIdentity, userRecord } from '../records.ts';
-import { checkNewUser, hasUsers } from './users.ts';
+import { checkNewUser } from './users.ts';
 
 const identity = { name: z.string(), accountId: z.string() };
 
@@ -45,7 +45,7 @@ export const accountCommands = {
       checkUserName('account', name);
       const present = state.accounts.get(name);
       if (present?.accountId === accountId) return present;
-      if (hasUsers(state, name) || present?.reserved || (present?.accountId ?? null) !== replaces)
+      if (state.hasUsers(name) || present?.reserved || (present?.accountId ?? null) !== replaces)
         throw otherTenant(name);
       return state.putAccount({ name, accountId, reserved: true });
     },

@@ -33,20 +33,20 @@ export const userCommands = {
         const message = `account ${quote(user.account)} was restored from a backup, and has not got its users`;
         throw refusal('exists', message, 'add --reuse to give its data to the new user');
       }
-      if (account !== undefined && !hasUsers(state, user.account)) state.removeAccount(user.account);
+      if (account !== undefined && !state.hasUsers(user.account)) state.removeAccount(user.account);
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
       return state.putUser(user);
     },
     FEATURES.objects,
   ),
 
-  /** Changes a user's key. Tokens issued before `changedAtMs` become invalid. */
+  /** Replaces all keys of a user by one. Tokens issued before `changedAtMs` become invalid. */
   changeKey: command(
     { ...identity, keyHash: z.string(), changedAtMs: counter },
     userRecord,
     (state, { account, name, keyHash, changedAtMs }) => {
       checkKeyHash(keyHash);
-      return state.putUser({ ...userOf(state, { account, name }), keyHash, changedAtMs });
+      return state.putUser(withOnlyKey(userOf(state, { account, name }), keyHash, changedAtMs));
     },
     FEATURES.objects,
   ),
@@ -96,7 +96,10 @@ export const userCommands = {
   ),
 };
 
-export const hasUsers = (state: State, account: string) => state.allUsers().some((user) => user.account === account);
+/** Returns the user with a new default key, and without named keys. */
+export function withOnlyKey({ keys: _, ...user }: User, keyHash: string, changedAtMs: number): User {
+  return { ...user, keyHash, changedAtMs };
+}
 
 export function checkNewUser(user: User, tokenSecret: string): void {
   checkUserName('account', user.account);
@@ -105,7 +108,7 @@ export function checkNewUser(user: User, tokenSecret: string): void {
   checkTokenSecret(tokenSecret);
 }
 
-function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>): User {
+export function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>): User {
   const user = state.user({ account, name });
   if (user !== undefined) return user;
   throw refusal(
@@ -119,7 +122,7 @@ function checkTokenSecret(secret: string): void {
   if (!HEX_256.test(secret)) throw refusal('invalid-argument', 'the secret for tokens is not 64 hexadecimal digits');
 }
 
-function checkKeyHash(hash: string): void {
+export function checkKeyHash(hash: string): void {
   if (!KEY_HASH.test(hash))
     throw refusal('invalid-argument', 'the hash of the key is not 1 to 255 visible ASCII characters');
 }

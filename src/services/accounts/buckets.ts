@@ -48,8 +48,7 @@ export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
   }
 
   const isRegistered = (account: string) =>
-    registry.users().some((user) => user.account === account) ||
-    registry.indexes.byLabel(ACCOUNT_LABEL).count(account) > 0;
+    registry.hasUsers(account) || registry.indexes.byLabel(ACCOUNT_LABEL).count(account) > 0;
 
   return {
     async listBuckets({ account, query }) {

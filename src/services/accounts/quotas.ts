@@ -12,7 +12,7 @@ export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {
     let record: AccountRecord | null = null;
     // A request would create the index.
     if (registry.table() !== null) record = (await files('look', { account, container: null, name: null })).account;
-    if (!record?.containers && !record?.quota && !registry.users().some((user) => user.account === account))
+    if (!record?.containers && !record?.quota && !registry.hasUsers(account))
       throw new ArchipelagoError('not-found', `there is no account '${account}'`, {
         hint: 'list them with `archipelago account ls`',
       });

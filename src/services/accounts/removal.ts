@@ -259,7 +259,7 @@ export class AccountRemoval {
   }
 
   private usersOf(account: string): string[] {
-    return this.cluster.registry.users().flatMap((user) => (user.account === account ? user.name : []));
+    return this.cluster.registry.usersOf(account).map(({ name }) => name);
   }
 
   private get byAccount(): IdLookup<string> {

@@ -18,7 +18,12 @@ const S3_REGION = 'us-east-1';
 /** HTTP forbids control characters in a header value, and strips white space from its ends. */
 const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
 
-export interface UserOptions extends RevocationOptions {
+interface AccessEndOptions extends RevocationOptions {
+  /** Set in a simulation whose gateways do not look up the registry's users. */
+  readonly hasNoKeyCaches?: true;
+}
+
+export interface UserOptions extends AccessEndOptions {
   readonly config: NodeConfig;
   readonly gatewayStarted?: () => Promise<void>;
 }
@@ -74,7 +79,7 @@ export function userHandlers(cluster: ClusterAccess, options: UserOptions, remov
     async changeKey({ account, user: name, body }) {
       const { key, keyHash } = await prepareKey(body.key, registry.level);
       const commit = () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() });
-      return confirmRevocation(cluster, options, await issueKey(key, commit));
+      return endAccess(cluster, options, await issueKey(key, commit));
     },
     async issueS3Keys({ account, user: name }) {
       await cluster.barrier();
@@ -88,11 +93,21 @@ export function userHandlers(cluster: ClusterAccess, options: UserOptions, remov
     async removeUser({ account, user: name }) {
       await beforeUserRemoval(cluster.raft, registry);
       const removed = await cluster.propose({ type: 'removeUser', account, name });
-      return confirmRevocation(cluster, options, userView(removed));
+      return endAccess(cluster, options, userView(removed));
     },
     rotateSecret: () => cluster.propose({ type: 'rotateSecret', tokenSecret: newSecret() }).then(finishRotation),
     rotateS3Secret: () => setS3Secret(cluster, true).then(finishRotation),
   } satisfies Partial<AdminHandlers>;
+}
+
+/**
+ * Resolves once the registry backup has a committed revocation, and no gateway honors the key. A gateway admits
+ * requests from its cache for `REVOCATION_MS`, and does not check an upload again that ends within as long.
+ */
+export async function endAccess<View extends object>(cluster: ClusterAccess, options: AccessEndOptions, view: View) {
+  if (options.hasNoKeyCaches) return confirmRevocation(cluster, options, view);
+  const cachesExpired = pause(cluster.clock, 2 * REVOCATION_MS);
+  return (await Promise.all([confirmRevocation(cluster, options, view), cachesExpired]))[0];
 }
 
 async function setS3Secret(cluster: ClusterAccess, replace: boolean) {
@@ -115,7 +130,7 @@ async function addToRestored(cluster: ClusterAccess, accountId: string, user: Us
 }
 
 /** Validates and hashes a key. Generates one if `supplied` is null. */
-async function prepareKey(supplied: string | null, level: number): Promise<{ key: string; keyHash: string }> {
+export async function prepareKey(supplied: string | null, level: number): Promise<{ key: string; keyHash: string }> {
   if (supplied !== null && UNUSABLE_KEY.test(supplied)) {
     const message = 'the key has a line break, a control character or outer white space, which X-Auth-Key cannot carry';
     const hint = 'use one line of text without white space at its ends';

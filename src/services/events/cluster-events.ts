@@ -4,6 +4,7 @@ import type { LostOwner } from '../../cluster/history-messages.ts';
 import type { RegistryChange, VolumeRecord } from '../../registry/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import type { Describers, Description } from './description.ts';
+import { KEY_EVENTS } from './key-events.ts';
 import type { LostOwners } from './lost-owners.ts';
 import { isVisible } from './volume-events.ts';
 
@@ -226,4 +227,4 @@ const CREDENTIAL_EVENTS = {
   }),
 } satisfies Partial<Describers>;
 
-export const CLUSTER_EVENTS = { ...NODE_EVENTS, ...MAINTENANCE_EVENTS, ...CREDENTIAL_EVENTS };
+export const CLUSTER_EVENTS = { ...NODE_EVENTS, ...MAINTENANCE_EVENTS, ...CREDENTIAL_EVENTS, ...KEY_EVENTS };

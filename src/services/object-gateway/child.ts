@@ -6,12 +6,13 @@ import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from 
 import type { NodeConfig } from '../../daemon/config.ts';
 import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../../daemon/flags.ts';
 import { Supervisor } from '../../daemon/supervisor.ts';
-import type { DamageCommand, RequestBudgets } from '../../objects/index.ts';
+import type { CredentialService, DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import { type Registry, type RegistryChange, refuseDoubtful } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import { isSnapshotOf, snapshotPage, snapshotTotals } from '../accounts/snapshots.ts';
 import type { NodeReadiness } from './node-readiness.ts';
 import type { GatewaySocket } from './socket.ts';
+import { UserChangeLog } from './user-changes.ts';
 
 export interface ObjectChildOptions {
   readonly config: NodeConfig;
@@ -29,6 +30,7 @@ interface GatewayGroup {
   readonly budgets: RequestBudgets | null;
   readonly readiness: Pick<NodeReadiness, 'problem'>;
   readonly changeDamage: (command: DamageCommand) => Promise<unknown>;
+  readonly credentials: () => CredentialService;
   /** Called after a process has exited and released the socket. */
   readonly exited: (child: ObjectChild) => void;
 }
@@ -39,6 +41,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   private readonly group: GatewayGroup | null;
   /** Unlike `channel`, it is set together with the first notice, so that the process misses no change. */
   private notified: Channel<GatewayControlMethods, GatewayMethods> | null = null;
+  private userChanges: UserChangeLog | null = null;
   private starting: Promise<void> | null = null;
   /** The last process that has begun to listen. */
   private listening: Channel<GatewayControlMethods, GatewayMethods> | null = null;
@@ -119,6 +122,14 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       const { tokenSecret, s3Secret } = registry;
       return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret };
     },
+    userChanges: async ({ since }) => {
+      const registry = await this.current();
+      this.userChanges ??= new UserChangeLog(registry);
+      return this.userChanges.since(since);
+    },
+    changeCredentials: (call) => this.group!.credentials().change(call),
+    resetAccountKeys: (reset) => this.group!.credentials().reset(reset),
+    members: ({ account }) => this.group!.credentials().members(account),
     readiness: () => this.group!.readiness.problem(),
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     changeDamage: (command) => this.group!.changeDamage(command),
@@ -127,7 +138,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       if (feature !== undefined && !supports(registry.level, feature)) await barrier();
       return registry.level;
     },
-    hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
+    hasUsers: async ({ account }) => (await this.current()).hasUsers(account),
     tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account, after }) => snapshotPage(await this.current(), account, after),
     snapshotTotals: async ({ account }) => snapshotTotals(await this.current(), account),

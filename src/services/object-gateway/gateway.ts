@@ -5,7 +5,7 @@ import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster
 import { gatewayUrl } from '../../daemon/announced.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { sumTraffic, type TrafficOrder, type TrafficReport } from '../../gateway/object-http/traffic.ts';
-import { type DamageCommand, RequestBudgets } from '../../objects/index.ts';
+import { type CredentialService, type DamageCommand, RequestBudgets } from '../../objects/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
 import { GatewayTotals } from '../metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './child.ts';
@@ -29,6 +29,7 @@ export class ObjectGateway {
     options: ObjectChildOptions,
     readiness: NodeReadiness,
     changeDamage: (command: DamageCommand) => Promise<unknown>,
+    credentials: () => CredentialService,
   ) {
     this.options = options;
     this.readiness = readiness;
@@ -41,7 +42,7 @@ export class ObjectGateway {
     const exited = (child: ObjectChild) => (socket.isOpen ? this.totals.retire(child) : this.totals.reset());
     this.children = Array.from(
       { length: processes },
-      () => new ObjectChild(options, { socket, budgets, exited, readiness, changeDamage }),
+      () => new ObjectChild(options, { socket, budgets, exited, readiness, changeDamage, credentials }),
     );
   }
 

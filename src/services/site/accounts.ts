@@ -6,13 +6,14 @@ import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { s3KeyMaskFor } from '../../objects/index.ts';
-import { commandBatches } from '../../registry/index.ts';
+import { commandBatches, type User } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { AccountRemoval } from '../accounts/removal.ts';
 import { ensureS3Secret, newSecret } from '../accounts/users.ts';
 
 type AccountRequest = Input<'restoreAccounts'>['body']['accounts'][number];
+type SiteUser = Input<'restoreUsers'>['body']['secrets']['users'][number];
 type AccountResult = Output<'restoreAccounts'>[number];
 
 export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayStarted }: AccountOptions) {
@@ -54,15 +55,15 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
     },
     async restoreUsers({ body: { name, accountId, secrets, isLast, dryRun } }) {
       await cluster.barrier();
+      if (secrets.users.some(({ keys }) => keys))
+        requireFeature(registry.level, 'namedKeys', 'the restore of named keys');
       const results = secrets.users.map((user): RestoredSetting => {
         const state = registry.user(name, user.name) ? 'present' : dryRun ? 'planned' : 'restored';
         return { kind: 'user', name: `${name}:${user.name}`, state, problem: null };
       });
       if (dryRun) return results;
       const s3Secret = await ensureS3Secret(cluster);
-      const users = secrets.users.map(({ s3SecretKey, ...user }) =>
-        s3SecretKey === null ? user : { ...user, s3KeyMask: s3KeyMaskFor(s3Secret, user, s3SecretKey) },
-      );
+      const users = secrets.users.map((user) => withS3Masks(user, s3Secret));
       const tokenSecret = secrets.tokenSecret ?? newSecret();
       // Even without users, the command checks that the name has not passed to another tenant.
       const batches = users.length === 0 ? [[]] : commandBatches(users);
@@ -74,4 +75,16 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       return results;
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+/** Returns the record with which each key of a user keeps its S3 secret key in this cluster. */
+function withS3Masks({ s3SecretKey, keys, ...user }: SiteUser, s3Secret: string): User {
+  const named = keys?.map(({ s3SecretKey, ...key }) =>
+    s3SecretKey === null ? key : { ...key, s3KeyMask: s3KeyMaskFor(s3Secret, user, s3SecretKey, key) },
+  );
+  return {
+    ...user,
+    ...(s3SecretKey !== null && { s3KeyMask: s3KeyMaskFor(s3Secret, user, s3SecretKey) }),
+    ...(named && { keys: named }),
+  };
 }

@@ -11,7 +11,7 @@ import {
   withTimeout,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type IndexCaller, s3KeysOf, storedAccounts } from '../../objects/index.ts';
+import { findKey, type IndexCaller, s3KeysOf, storedAccounts, type UserKey } from '../../objects/index.ts';
 import { type Registry, type Schedule, scheduleDefinition, type VolumeRecord } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
@@ -121,8 +121,13 @@ function definitionOf(schedule: Schedule): SiteState['schedules'][number] {
 function secretsOf(registry: Registry): SiteState['secrets'] {
   const { s3Secret, tokenSecret } = registry;
   const users = registry.users().map((user) => {
-    const { s3KeyMask: _, ...fields } = user;
-    return { ...fields, s3SecretKey: s3Secret && s3KeysOf(s3Secret, user).secretKey };
+    const { s3KeyMask: _mask, requestIds: _requestIds, keys, ...fields } = user;
+    const secretOf = (key: UserKey | undefined) => (key && s3Secret ? s3KeysOf(s3Secret, user, key).secretKey : null);
+    const named = keys?.map((key) => {
+      const { s3KeyMask: _, ...stored } = key;
+      return { ...stored, s3SecretKey: secretOf(key) };
+    });
+    return { ...fields, s3SecretKey: secretOf(findKey(user)), ...(named && { keys: named }) };
   });
   return { users, tokens: registry.tokens(), tokenSecret };
 }

@@ -75,6 +75,7 @@ export interface World {
 /** The components that a test may replace, to share them between worlds or to inject faults. */
 export interface WorldParts {
   readonly authentication: Authentication;
+  readonly credentialService: ObjectCore['credentialService'];
   readonly reader: VirtualContainers;
   readonly table: SortedTable;
   readonly blockStore: NodeStore;
@@ -120,6 +121,7 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     ...(parts.damage && { damage: parts.damage }),
   });
   const core = {
+    credentialService: parts.credentialService,
     authentication: parts.authentication ?? authentication,
     index: objects,
     data,

@@ -40,6 +40,8 @@ const validValues = (version: Version): Overrides => ({
   ...under('node', { name: 'lost', controlAddresses: [`/dns4/lost/tcp/${version}`] }),
   ...under('user', { account: 'demo', name: 'alice', role: 'owner' }),
   ...under('user', { keyHash: `sha256:${String(version).repeat(43)}`, s3KeyMask: String(version).repeat(40) }),
+  ...under('user.keys', { id: String(version).repeat(16), s3KeyMask: String(version).repeat(40) }),
+  'user.keys.keyHash': `sha256:${String(version + 2).repeat(43)}`,
   ...under('account', { name: 'demo', accountId: String(version).repeat(16) }),
   ...under('damage', { generation: 1, index: 1 }),
   ...under('schedule', {

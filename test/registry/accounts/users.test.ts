@@ -25,7 +25,7 @@ it('adds users and keeps the token secret from the first one', () => {
     'demo:anna',
   ]);
   expect(harness.registry.tokenSecret).toBe(hashOf('first'));
-  expect(harness.events.at(-1)).toEqual({ kind: 'users' });
+  expect(harness.events.at(-1)).toMatchObject({ kind: 'users' });
   const again = harness.reload();
   expect(again.users()).toEqual(harness.registry.users());
   expect(again.tokenSecret).toBe(hashOf('first'));

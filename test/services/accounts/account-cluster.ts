@@ -16,7 +16,9 @@ import type { IndexCaller } from '../../../src/objects/index.ts';
 import { decodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
+import { TenantCredentials } from '../../../src/services/accounts/credentials.ts';
 import { DiskLayouts } from '../../../src/services/disk-objects/disk-layouts.ts';
+import { UserChangeLog } from '../../../src/services/object-gateway/user-changes.ts';
 import { type Request, type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld } from '../../gateway/swift/world.ts';
 import { Interceptor, settle, TestClock } from '../../objects/support.ts';
@@ -70,13 +72,15 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   /** Registry commands by type, and requests to the object index by name. */
   const calls = new Interceptor();
   const { registry, raft, openGeneration, snapshot } = await newRegistry(level, calls);
+  const changes = new UserChangeLog(registry);
   const authentication = new Authentication(
     {
       user: async (account, name) => {
         const user = registry.user(account, name);
         return user && { user, tokenSecret: registry.tokenSecret!, s3Secret: registry.s3Secret };
       },
-      hasUsers: async (account) => registry.users().some((user) => user.account === account),
+      hasUsers: async (account) => registry.hasUsers(account),
+      changesSince: (revision) => calls.run('userChanges', () => changes.since(revision)),
       tokenSecret: async () => registry.tokenSecret,
     },
     clock,
@@ -85,6 +89,12 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   const { swift, objects, table, blockStore, core } = newWorld(clock, {
     authentication,
     names,
+    level: () => registry.level,
+    credentialService: {
+      change: (call) => credentials.change(call),
+      reset: (reset) => credentials.reset(reset),
+      members: (account) => credentials.members(account),
+    },
     supports: async () => registry.level >= 4,
   });
   const pages = (await blockStore.takeOver(0xffff as VolumeId, 1 as Epoch, true)).store;
@@ -110,7 +120,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     members: () => ['n1'],
     methods: () => ({
       stats: () => [],
-      saveBackup: () => true,
+      saveBackup: () => calls.run('saveBackup', () => true),
       storedBlocks: () => [],
       async remove({ id }) {
         await propose(raft, { type: 'remove', id, epoch: registry.byId(id)!.epoch });
@@ -118,9 +128,11 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
       },
     }),
   });
+  const leader = { status: () => ({ leader: 'n1' }) as never };
+  const credentials: TenantCredentials = new TenantCredentials(access, { raft: leader, files });
   const handlers = adminHandlers(access, {
     config: { objects: null, nbd: { socket: '/run/nbd.sock' } },
-    raft: { status: () => ({ leader: 'n1' }) },
+    raft: leader,
     files,
     layOut: layouts.layOut.bind(layouts),
   } as unknown as AdminOptions);
@@ -171,6 +183,8 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
     clock,
     calls,
     swift,
+    core,
+    credentials,
     table,
     objects,
     blockStore,

@@ -39,7 +39,7 @@ const statusOf = async (request: Request, credentials?: RequestHeaders) =>
   (await cluster.request(request, credentials)).status;
 
 async function removeAnna(): Promise<void> {
-  await cluster.admin.request('removeUser', { account: 'demo', user: 'anna' });
+  await cluster.finish(cluster.admin.request('removeUser', { account: 'demo', user: 'anna' }));
   cluster.clock.advance(REVOCATION_MS);
 }
 
@@ -87,7 +87,7 @@ describe('an account whose last user is removed', () => {
       await statusOf({ method: 'GET', path: REPORT }, root),
     ];
     await cluster.addUser('demo:carl');
-    await cluster.admin.request('removeUser', { account: 'demo', user: 'carl' });
+    await cluster.finish(cluster.admin.request('removeUser', { account: 'demo', user: 'carl' }));
     expect(await statuses()).toEqual([200, 200, 200, 201, 200, 201, 201, 200]);
     await removeAnna();
     expect(await statuses()).toEqual([401, 401, 401, 401, 401, 403, 403, 200]);

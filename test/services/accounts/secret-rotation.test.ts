@@ -36,7 +36,9 @@ it('issues S3 keys to the users of an upgraded cluster, and none before the upgr
   const cluster = await newAccountCluster(3);
   await cluster.addUser('demo:anna');
   await cluster.addUser('demo:bob');
-  expect(await cluster.admin.request('changeKey', { ...ANNA, body: { key: null } })).not.toHaveProperty('s3');
+  expect(await cluster.finish(cluster.admin.request('changeKey', { ...ANNA, body: { key: null } }))).not.toHaveProperty(
+    's3',
+  );
   const needsUpgrade = { hint: expect.stringContaining('cluster upgrade --finish') };
   await expect(cluster.admin.request('issueS3Keys', ANNA)).rejects.toMatchObject(needsUpgrade);
   await expect(cluster.admin.request('rotateS3Secret')).rejects.toMatchObject(needsUpgrade);
@@ -63,7 +65,7 @@ it('replaces S3 keys with the key of their user or with the S3 secret, and with 
   expect(first).toMatchObject({ accessKey: 'demo~anna', secretKey: expect.stringMatching(/^[0-9a-f]{40}$/) });
   expect(await userOf(cluster, first)).toBe('anna');
 
-  const second = (await admin.request('changeKey', { ...ANNA, body: { key: null } })).s3!;
+  const second = (await cluster.finish(admin.request('changeKey', { ...ANNA, body: { key: null } }))).s3!;
   expect([await userOf(cluster, second), await userOf(cluster, first)]).toEqual(['anna', 'mismatch']);
 
   expect(await cluster.finish(admin.request('rotateS3Secret'))).toEqual({ rotated: true });

@@ -253,6 +253,6 @@ export class Node {
       localBases: this.cluster.localBasesOf(this.name),
       layOut: (request) => gateway.disks.layOut(request),
     };
-    return this.services.createAdmin(options as AdminOptions);
+    return this.services.createAdmin({ ...(options as AdminOptions), hasNoKeyCaches: true });
   }
 }

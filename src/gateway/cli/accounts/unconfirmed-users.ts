@@ -1,4 +1,4 @@
-/** The warning of `node recover`, `cluster restore` and `gc adopt` about users that may have been removed. */
+/** The warning of `node recover`, `cluster restore` and `gc adopt` about users and keys that may have been removed. */
 
 export interface UnconfirmedUser {
   readonly account: string;
@@ -12,5 +12,28 @@ export function unconfirmedUserLines(users: readonly UnconfirmedUser[] = []): st
     'No intact registry backup in the store confirms these users. A removed user or a replaced key may be valid again.',
     'Repeat any such removal or key change:',
     ...users.map(({ account, name }) => `  ${account}:${name}`),
+  ];
+}
+
+interface UserKeyName extends UnconfirmedUser {
+  readonly key: string;
+}
+
+/** Each list is absent if it is empty. */
+export interface KeyReview {
+  /** Valid, but possibly revoked in the lost history. */
+  readonly unconfirmedKeys?: readonly UserKeyName[] | undefined;
+  readonly revokedKeys?: readonly UserKeyName[] | undefined;
+}
+
+export function keyReviewLines({ unconfirmedKeys, revokedKeys }: KeyReview): string[] {
+  const section = (title: string, keys: readonly UserKeyName[] = []) =>
+    keys.length === 0 ? [] : ['', title, ...keys.map(({ account, name, key }) => `  ${account}:${name}, key ${key}`)];
+  return [
+    ...section('These keys stay revoked, as a newer registry backup records:', revokedKeys),
+    ...section(
+      'No intact registry backup confirms these keys. Ask their users to repeat any revocation:',
+      unconfirmedKeys,
+    ),
   ];
 }

@@ -4,12 +4,17 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import { table } from '../../../terminal/output.ts';
 import { type RevokedGrant, revokedGrantLines } from '../accounts/access.ts';
 import { type RecoveredTokens, recoveredTokenLines } from '../accounts/token.ts';
-import { type UnconfirmedUser, unconfirmedUserLines } from '../accounts/unconfirmed-users.ts';
+import {
+  type KeyReview,
+  keyReviewLines,
+  type UnconfirmedUser,
+  unconfirmedUserLines,
+} from '../accounts/unconfirmed-users.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { unusedBackupLines, upgradeLines } from './restore.ts';
 import { startCommand } from './start-command.ts';
 
-export interface Recovery {
+export interface Recovery extends KeyReview {
   readonly node: string;
   /** Index of the last entry in this node's Raft log. */
   readonly index: number;
@@ -96,6 +101,7 @@ function nextSteps(found: Recovery, configFile: string): string {
     ...recoveredTokenLines(found.tokens),
     ...revokedGrantLines(found.revokedGrants),
     ...unconfirmedUserLines(found.unconfirmedUsers),
+    ...keyReviewLines(found),
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

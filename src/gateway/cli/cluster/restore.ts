@@ -6,13 +6,18 @@ import { visible } from '../../../terminal/text.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { type RevokedGrant, revokedGrantLines } from '../accounts/access.ts';
 import { type RecoveredTokens, recoveredTokenLines } from '../accounts/token.ts';
-import { type UnconfirmedUser, unconfirmedUserLines } from '../accounts/unconfirmed-users.ts';
+import {
+  type KeyReview,
+  keyReviewLines,
+  type UnconfirmedUser,
+  unconfirmedUserLines,
+} from '../accounts/unconfirmed-users.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { userOption } from './host-setup.ts';
 import type { Recovery } from './recover.ts';
 import { startCommand } from './start-command.ts';
 
-export interface Restoration {
+export interface Restoration extends KeyReview {
   readonly node: string;
   /** The cluster's new incarnation. */
   readonly incarnation: number;
@@ -74,6 +79,8 @@ function report(
     tokens,
     revokedGrants,
     unconfirmedUsers,
+    unconfirmedKeys,
+    revokedKeys,
     upgrade,
   }: Restoration,
   configFile: string,
@@ -95,6 +102,7 @@ function report(
     ...recoveredTokenLines(tokens),
     ...revokedGrantLines(revokedGrants),
     ...unconfirmedUserLines(unconfirmedUsers),
+    ...keyReviewLines({ unconfirmedKeys, revokedKeys }),
     ...upgradeLines(upgrade),
     '',
     'Next steps:',

@@ -29,7 +29,7 @@ const EMPTY_SHA256 = hash('sha256', '');
 /** The region is free. Its length is limited because it is part of a cache key. */
 const CREDENTIAL = /^([^/]*)\/(\d{8}\/[^/]{0,64}\/s3\/aws4_request)$/;
 const TIMESTAMP = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
-const MAX_SIGNING_KEYS = 10_000;
+const MAX_SIGNING_KEYS = 20_000;
 
 type MalformedCode = 'AuthorizationHeaderMalformed' | 'AuthorizationQueryParametersError' | 'InvalidArgument';
 

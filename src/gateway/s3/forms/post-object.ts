@@ -70,6 +70,7 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   return {
     ...successResponse(request, fields, { ...uploadHeaders(committed, body.checksum()), ...expiration }),
     user: identity && `${identity.account}:${identity.user}`,
+    keyName: identity?.keyName,
   };
 }
 

@@ -1,0 +1,87 @@
+/** The JSON routes with which a tenant manages keys and members. They concern the user and account of the token. */
+import { ArchipelagoError, abbreviate, type ErrorCode } from '../../base/index.ts';
+import * as core from '../../objects/index.ts';
+import { withCode } from '../object-http/error-codes.ts';
+import { decodeName, firstHeader, type HttpResponse, json, text } from '../object-http/exchange.ts';
+import { readJson } from './astakos.ts';
+import type { SwiftRequest } from './parsing.ts';
+import { notAllowed } from './responses.ts';
+
+const MAX_LIFETIME_SECONDS = 3650 * 86_400;
+const IDEMPOTENCY_KEY = /^[!-~]{16,128}$/;
+const BUCKET_NAME = /^[^/\p{Cc}\p{Cs}]+$/u;
+/** The messages of these errors concern only the caller's account. */
+const REFUSALS: readonly ErrorCode[] = ['invalid-argument', 'forbidden', 'not-found', 'exists', 'conflict'];
+
+interface Call {
+  readonly request: SwiftRequest;
+  readonly core: core.ObjectCore;
+  readonly by: core.Identity;
+  readonly name: string;
+}
+
+const ROUTES: Readonly<Record<string, Readonly<Record<string, (call: Call) => Promise<object>>>>> = {
+  whoami: { GET: (call) => core.describeCaller(call.core, call.by, call.request.query.has('s3')) },
+  keys: { GET: (call) => core.listKeys(call.core, call.by) },
+  'keys/NAME': { PUT: (call) => change(call, 'createKey'), DELETE: (call) => change(call, 'revokeKey') },
+  members: { GET: (call) => core.listMembers(call.core, call.by) },
+  'members/NAME': { PUT: (call) => change(call, 'addMember'), DELETE: (call) => change(call, 'removeMember') },
+  'members/NAME/key': { POST: (call) => change(call, 'rekeyMember') },
+};
+
+export const isCredentialPath = (path: string): boolean => /^\/v1\/(whoami|keys|members)(\/|$)/.test(path);
+
+export async function handleCredentials(
+  request: SwiftRequest,
+  path: string,
+  objectCore: core.ObjectCore,
+  by: core.Identity | null,
+): Promise<HttpResponse> {
+  if (by === null) throw new core.ObjectError('unauthenticated');
+  const parts = path.split('/').slice(2);
+  const methods = ROUTES[parts.map((part, place) => (place === 1 ? 'NAME' : part)).join('/')];
+  if (methods === undefined) return text(404, 'Unknown path.');
+  const handle = methods[request.method];
+  if (handle === undefined) return notAllowed(Object.keys(methods));
+  try {
+    const response = json(await handle({ request, core: objectCore, by, name: decodeName(parts[1] ?? '') ?? '' }));
+    const headers = { ...response.headers, 'cache-control': 'no-store' };
+    return { ...response, status: request.method === 'PUT' ? 201 : 200, headers };
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError && REFUSALS.includes(error.code))) throw error;
+    const { code, httpStatus, message, hint } = error;
+    return withCode(code, text(httpStatus, hint === null ? message : `${message}; ${hint}`));
+  }
+}
+
+/** An ignored field could be a misspelled restriction, so every unknown one is refused. */
+async function change(call: Call, kind: core.CredentialChange['kind']): Promise<object> {
+  const { request, by, name } = call;
+  const idempotencyKey = firstHeader(request.headers, 'idempotency-key') ?? null;
+  if (idempotencyKey !== null && !IDEMPOTENCY_KEY.test(idempotencyKey))
+    throw invalid('Idempotency-Key must be 16 to 128 random, visible ASCII characters');
+  const body = await readJson(request.body);
+  if (typeof body !== 'object' || Array.isArray(body)) throw invalid('the body must be a JSON object');
+  const known = kind === 'createKey' ? ['readOnly', 'bucket', 'expiresInSeconds'] : [];
+  const [unknown] = [...request.query.keys(), ...Object.keys(body).filter((field) => !known.includes(field))];
+  if (unknown !== undefined) throw invalid(`'${abbreviate(unknown, 64)}' is not a field of this request's JSON body`);
+  const change = kind === 'createKey' ? { kind, name, ...parseRestriction(body) } : { kind, name };
+  return core.changeCredentials(call.core, { by, idempotencyKey, change });
+}
+
+function parseRestriction({ readOnly = false, bucket = null, expiresInSeconds = null }: Record<string, unknown>) {
+  if (typeof readOnly !== 'boolean') throw invalid("'readOnly' must be true or false");
+  if (bucket !== null && !isBucketName(bucket))
+    throw invalid(`the bucket must be a name of 1 to ${core.MAX_CONTAINER_BYTES} bytes, without a slash`);
+  if (expiresInSeconds !== null && !isLifetime(expiresInSeconds))
+    throw invalid('the lifetime of a key must be a whole number of seconds, from 1 second to 3650 days');
+  return { isReadOnly: readOnly, bucket, lifetimeMs: expiresInSeconds === null ? null : expiresInSeconds * 1000 };
+}
+
+const isBucketName = (value: unknown): value is string =>
+  typeof value === 'string' && BUCKET_NAME.test(value) && Buffer.byteLength(value) <= core.MAX_CONTAINER_BYTES;
+
+const isLifetime = (value: unknown): value is number =>
+  typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= MAX_LIFETIME_SECONDS;
+
+const invalid = (message: string) => new ArchipelagoError('invalid-argument', message);

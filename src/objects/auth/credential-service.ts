@@ -1,0 +1,38 @@
+/** The calls with which a gateway reads and changes keys and members. The control process serves them. */
+import type { IssuedKey, MemberDescription, Revocation } from '../../base/index.ts';
+import type { Identity } from '../core/identity.ts';
+
+export type CredentialChange =
+  | {
+      readonly kind: 'createKey';
+      readonly name: string;
+      readonly isReadOnly: boolean;
+      readonly bucket: string | null;
+      readonly lifetimeMs: number | null;
+    }
+  | { readonly kind: 'revokeKey' | 'addMember' | 'rekeyMember' | 'removeMember'; readonly name: string };
+
+export interface CredentialCall {
+  readonly by: Identity;
+  /** Chosen by the client. A call that repeats it has no effect, and the same result. */
+  readonly idempotencyKey: string | null;
+  readonly change: CredentialChange;
+}
+
+export type CredentialResult = IssuedKey | Revocation | 'rate-limited';
+
+export interface KeyReset {
+  readonly account: string;
+  /** The account admin who gets the new key. */
+  readonly name: string;
+  /** Null for the operator. */
+  readonly by: Identity | null;
+  /** A client that supplies the new key still has it if the response is lost. */
+  readonly key: string | null;
+}
+
+export interface CredentialService {
+  change(call: CredentialCall): Promise<CredentialResult>;
+  reset(reset: KeyReset): Promise<IssuedKey>;
+  members(account: string): Promise<MemberDescription[]>;
+}
