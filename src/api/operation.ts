@@ -56,3 +56,6 @@ export type ClientInput<O, Q = Part<O, 'query'>, B = Part<O, 'body'>> = Params<O
 export type HandlerInput<O> = Params<O> &
   (O extends { query: infer S extends Schema } ? { query: Infer<S> } : unknown) &
   (O extends { body: infer S extends Schema } ? { body: Infer<S> } : unknown);
+
+/** The hint of a request that does not match its schema. The CLI replaces it. */
+export const SCHEMA_HINT = 'see /v1/openapi.json';

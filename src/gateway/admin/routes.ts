@@ -1,7 +1,7 @@
 /** The operations of the contract with their schemas instantiated, for validation and for the OpenAPI document. */
 import { z } from 'zod';
 import { OPERATIONS, type OperationId } from '../../api/admin.ts';
-import type { Operation } from '../../api/operation.ts';
+import { type Operation, SCHEMA_HINT } from '../../api/operation.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
 export type Route = ReturnType<typeof createRoute<OperationId>>;
@@ -34,5 +34,5 @@ function parse(schema: z.ZodType, value: unknown, part: string): unknown {
     const where = path.length === 0 ? part : `'${path.map(String).join('.')}' in ${part}`;
     return `${where}: ${message}`;
   });
-  throw new ArchipelagoError('invalid-argument', problems.join('; '), { hint: 'see /v1/openapi.json' });
+  throw new ArchipelagoError('invalid-argument', problems.join('; '), { hint: SCHEMA_HINT });
 }

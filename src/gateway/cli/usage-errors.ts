@@ -1,10 +1,10 @@
 /** The errors for command lines that cannot be parsed, with a suggestion where the intent is clear. */
 import type { Command, CommanderError } from 'commander';
+import { SCHEMA_HINT } from '../../api/operation.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { pathOf, subcommandOf } from './leaf.ts';
 
 const MAX_SUGGESTIONS = 3;
-const SCHEMA_HINT = 'see /v1/openapi.json';
 
 /** The words of other tools, in the singular, and the commands that they stand for here. */
 const SYNONYMS: readonly (readonly [words: string, ...commands: string[]])[] = [

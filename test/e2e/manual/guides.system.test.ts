@@ -128,7 +128,19 @@ requireTools(['aws', 'swift', 'rclone', 'curl', 'qemu-img', 'qemu-io'])('the gui
 longOnly(requireTools(['rclone']))('the guide to sync and sharing', () => {
   daemonTest('brings a folder to another account', async () => {
     const reader = startReader(await startCluster({ nodes: 1 }));
-    await follow(reader, 'docs/guides/sync-and-sharing.md');
+    await follow(reader, 'docs/guides/sync-and-sharing.md', {
+      replace: {
+        'https://objects.example.org': '$(dirname $(dirname $ST_AUTH))',
+        YOUR_KEY: '$ST_KEY',
+        PARTNER_KEY: '$(eval "$partner"; echo $ST_KEY)',
+      },
+      before: {
+        'rclone bisync': () =>
+          reader.type(
+            'diff -r notes restored; test -s received/plan.txt; rclone check received lab:team/drafts/partner',
+          ),
+      },
+    });
     await reader.type('diff -r notes from-lab');
   });
 });

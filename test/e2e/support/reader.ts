@@ -57,7 +57,8 @@ export function startReader(cluster: Cluster): Reader {
       const { done: hasExited } = await prompts.next();
       const printed = readFileSync(output, 'utf8');
       if (hasExited) throw new Error(`these commands failed:\n${commands}\n${printed}`);
-      return printed;
+      // Whether a command reports a wait depends on the load of the host.
+      return printed.replaceAll(/^Waiting for http.*\n/gm, '');
     },
   };
 }

@@ -40,6 +40,11 @@ it('lists usage, accounts without users, and unknown counts', async () => {
   ]);
 });
 
+it('explains an invalid name without the terms of the API', async () => {
+  const { stderr } = await run('account', 'create', 'anna@example.org');
+  expect(stderr).toMatch(/^error: invalid 'account': .*\nhint: see `archipelago account create --help`\n$/);
+});
+
 it('shows, sets and removes a quota', async () => {
   const set = vi.spyOn(node.admin, 'setQuota');
   expect((await run('account', 'quota', 'demo')).stdout).toMatch(/bytes +4K +16K +25%\ndemo +objects +3 +none +-\n/);
