@@ -152,6 +152,27 @@ it('lets neither lifecycle rules nor expiry delete before the confirmation', asy
   expect((await fresh.look('anna/box')).container!.objects).toBe(0);
 });
 
+it('returns the trash with its retention, which deletes nothing before the confirmation', async () => {
+  const { site, fresh } = await twoSites();
+  await site.call('changeRetention', { ...BOX, retentionMs: 86_400_000, isConfirmed: false });
+  for (const name of ['deleted', 'moved']) await site.put(`anna/box/${name}`);
+  const metadata = { upload: '', headers: {}, contentType: 'text/html', deleteAt: null, conditions: {} };
+  await site.call('changeObject', { ...keyOf('anna/box/deleted'), ...metadata });
+  await share(site, 'anna/box/deleted', 'read=bert');
+  await site.delete('anna/box/deleted');
+  const { upload, modifiedAtMs } = (await site.look('anna/box/moved')).object!;
+  await site.put('anna/box/new', undefined, { moved: { ...keyOf('anna/box/moved'), upload, modifiedAtMs } });
+  fresh.cluster.clock.wallOffsetMs += 9 * 86_400_000;
+  await fresh.restore(await site.backUp());
+  await fresh.cluster.run(120_000);
+  const list = async () => (await fresh.call('restorableVersions', { ...BOX, prefix: '', cursor: '' })).rows;
+  expect(await list()).toMatchObject([{ name: 'deleted' }]);
+  for (const field of ['sharedPath', 'writtenAtMs']) expect(JSON.stringify(await fresh.dump())).toContain(field);
+  expect(await resumeDeletion(fresh.call, { dryRun: false })).toEqual(['/anna/box']);
+  await fresh.cluster.run(120_000);
+  expect(await list()).toEqual([]);
+});
+
 it('sends no secret to a plain target', async () => {
   const { site, fresh } = await sharedSites(false);
   const backup = await site.backUp();

@@ -62,6 +62,22 @@ it('keeps the claim and the policy of a rebuilt container, until that is removed
   expect(await keysOf(index)).toEqual(['bbox']);
 });
 
+it('keeps the trash of a rebuilt container, and lets the user replace a lost retention', async () => {
+  const index = await withPolicy('object');
+  const setRetention = () =>
+    index.node.owner.handle('changeRetention', { ...BUCKET, retentionMs: 1e9, isConfirmed: false });
+  const read = () => index.node.owner.handle('configuration', { ...BUCKET, kind: 'lifecycleTrash' });
+  await setRetention();
+  const before = await read();
+  await tamper(index, [], [containerKey('demo', 'böx')]);
+  await repair(index);
+  expect(await read()).toEqual(before);
+  await index.node.owner.handle('remove', { ...BUCKET, name: 'object', upload: '', conditions: {} });
+  await tamper(index, [], [configurationKey('lifecycleTrash', BUCKET)]);
+  await repair(index);
+  expect(await setRetention()).toEqual({ refused: 'needs-confirmation' });
+});
+
 it('frees the name of an empty container that is lost', async () => {
   const index = await withPolicy();
   await tamper(index, [], [containerKey('demo', 'böx')]);

@@ -1,0 +1,76 @@
+/** The trash commands, against a gateway in this process. */
+import { renameSync } from 'node:fs';
+import { expect, it, vi } from 'vitest';
+import { startGateway } from '../../../object-client/support.ts';
+import { cliInProcess } from '../in-process.ts';
+
+/** In a command, `@` stands for the bucket. */
+async function start(objects: Record<string, string>) {
+  const gateway = await startGateway();
+  await gateway.store(objects);
+  const run = (line: string) => {
+    for (const [name, value] of Object.entries(gateway.sessionOf().environment)) vi.stubEnv(name, value);
+    return cliInProcess(['objects', ...line.replaceAll('@', 'object:/demo/box').split(' ')]);
+  };
+  const output = async (line: string) => {
+    const { status, stdout, stderr } = await run(line);
+    return status === 0 ? stdout.trim() : `failed: ${stderr}`;
+  };
+  expect(await output('trash @ 30d')).toBe('object:/demo/box keeps deleted and overwritten objects for 30d.');
+  return { ...gateway, run, output };
+}
+
+it('restores a name or a folder, and never a prefix', async () => {
+  const { output, run, names } = await start({ 'a/x': '1', 'a/y/z': '2', ab: '3', c: '4' });
+  await output('rm @ -r');
+  expect((await run('ls @/a --deleted --json')).json).toMatchObject([{ name: 'a/x', bytes: 1 }, { name: 'a/y/z' }]);
+  for (const path of ['@', '@/a']) expect(await output(`restore ${path}`)).toMatch(/^failed.*--recursive/s);
+  expect(await output('restore @/typo -r')).toMatch(/^failed.*is not in the trash/);
+  expect(await output('restore @/a -r')).toBe('Restored 2 objects.');
+  expect(await output('restore @/a -r')).toBe('Nothing to restore.');
+  expect(await output('restore @/a -r --at 2020-01-01')).toContain('beyond the retention');
+  expect(await output('restore @/c')).toBe('Restored 1 object.');
+  expect(await names()).toEqual(['a/x', 'a/y/z', 'c']);
+});
+
+it('deletes only after confirmation, and shows the quota', async () => {
+  const { output, index } = await start({ a: '1', b: '22', c: '333' });
+  await index.changeAccount({ account: 'demo', headers: {}, quota: { bytes: 1024 } });
+  await output('rm @/a @/b');
+  for (const line of ['trash @ 1d', 'empty-trash @']) expect(await output(line)).toMatch(/^failed.*--yes/s);
+  expect(await output('usage')).toContain('uses 6 bytes of its quota of 1K. The trash takes 3 bytes.');
+  expect(await output('trash @ 2d --yes')).toContain('for 2d.');
+  expect(await output('empty-trash @/b --yes')).toBe('Deleted 1 version, and freed 2 bytes.');
+  expect(await output('trash @ off')).toMatch(/is off.*Versioning is on.*take 1 byte/s);
+});
+
+it('lists no object that mv or sync has renamed', async () => {
+  const { output, write, sync, path, names } = await start({ a: '1', 'd/x': '2' });
+  write({ 'local/old/file': 'text' });
+  await sync('local', 'object:/demo/box/s');
+  renameSync(path('local/old'), path('local/new'));
+  await sync('local', 'object:/demo/box/s', { deletes: true });
+  for (const line of ['mv @/a @/b', 'mv @/d @/e']) await output(line);
+  expect([await names(), await output('ls @ --deleted')]).toEqual([['b', 'e/x', 's/new/file'], 'No deleted objects.']);
+});
+
+it('restores a large object only together with its segments', async () => {
+  const { output, request } = await start({ 'z/1': 'one', 'z/2': 'two' });
+  await request('PUT', 'box/static?multipart-manifest=put', JSON.stringify([{ path: 'box/z/1' }, { path: 'box/z/2' }]));
+  await request('PUT', 'box/dynamic', '', { 'x-object-manifest': 'box/z/' });
+  await output('rm @ -r');
+  for (const name of ['static', 'dynamic'])
+    expect(await output(`restore @/${name}`)).toMatch(/^failed.*its segment object:\/demo\/box\/z\//);
+  expect(await output('restore @ -r')).toBe('Restored 4 objects.');
+  for (const name of ['static', 'dynamic']) expect(String((await request('GET', `box/${name}`)).body)).toBe('onetwo');
+});
+
+it('reports a gateway that ignores the parameters', async () => {
+  const { output, intercept } = await start({ a: '1' });
+  intercept((request, handle) => {
+    Object.assign(request, { url: request.url.replace(/\?(trash|usage)/, '?unknown') });
+    return handle();
+  });
+  for (const line of ['trash @ 1d', 'ls @ --deleted', 'restore @/a', 'empty-trash @ --yes', 'usage'])
+    expect(await output(line)).toMatch(/^failed.*the gateway has no trash/);
+});
