@@ -29,6 +29,16 @@ const keyView = (z: Zod) =>
     s3: s3KeysView(z).exactOptional().describe('absent below feature level 4'),
   });
 
+const keyDescription = (z: Zod) =>
+  z.object({
+    name: z.string().describe('`default` is the key that was issued with the user'),
+    createdAt: timestamp(z),
+    readOnly: z.boolean(),
+    bucket: z.string().nullable().describe('the only bucket that the key can use'),
+    expiresAt: timestamp(z).nullable(),
+    expired: z.boolean(),
+  });
+
 const indexCount = (z: Zod) => z.number().nullable().describe('null while the object index is unavailable');
 
 const quotaLimit = (z: Zod) => z.int().min(0).nullable();
@@ -88,6 +98,14 @@ export const accountOperations = {
     role: 'reader',
     response: (z) => z.array(userView(z)),
   },
+  getUser: {
+    route: 'GET /v1/users/:account/:user',
+    summary: 'Show a user with its keys, without their secrets',
+    role: 'reader',
+    params: userParams,
+    response: (z) => userView(z).extend({ keys: z.array(keyDescription(z)) }),
+    olderNodeHint: UPGRADE_HINT,
+  },
   addUser: {
     route: 'POST /v1/users',
     summary: 'Add a user; the first user of an account creates the account',
@@ -106,7 +124,7 @@ export const accountOperations = {
   },
   changeKey: {
     route: 'POST /v1/users/:account/:user/key',
-    summary: "Replace a user's key, which invalidates the previous key, its tokens and its S3 secret key",
+    summary: 'Replace all keys of a user by one, which invalidates their tokens and S3 secret keys',
     role: 'admin',
     params: userParams,
     body: (z) => z.strictObject({ key: userKey(z) }),

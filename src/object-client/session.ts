@@ -1,6 +1,6 @@
 /** An authenticated session with an object gateway (TempAuth), and the errors that its responses stand for. */
 import { readFile } from 'node:fs/promises';
-import { ArchipelagoError, abbreviate, type Clock, type ErrorCode } from '../base/index.ts';
+import { ArchipelagoError, abbreviate, type Clock, DEFAULT_KEY, type ErrorCode } from '../base/index.ts';
 import { type Credentials, credentialsOf, endpointOf, httpUrl } from './credentials.ts';
 import { HttpClient, type HttpOptions, type Request, type Response } from './http.ts';
 import type { Environment } from './stored-login.ts';
@@ -35,6 +35,7 @@ interface Grant {
   readonly token: string;
   /** The URL that precedes `/v1`. */
   readonly root: URL;
+  readonly keyName: string;
 }
 
 /** A quota or a size limit has refused one request. */
@@ -61,6 +62,7 @@ export class ClientSession {
   readonly account: string;
   /** As ACCOUNT:USER. */
   readonly user: string;
+  readonly keyName: string;
   readonly authUrl: URL;
   readonly info: GatewayInfo;
   /** The number of blocks in the largest hashmap that the server accepts. */
@@ -74,6 +76,7 @@ export class ClientSession {
     this.maxHashes = info.pithos.max_hashes;
     this.authUrl = credentials.authUrl;
     this.user = credentials.user;
+    this.keyName = grant.keyName;
     this.http = http;
     this.credentials = credentials;
     this.account = credentials.user.split(':')[0]!;
@@ -88,6 +91,13 @@ export class ClientSession {
     // Concurrent requests share one authentication.
     if (this.grant === used) this.grant = authenticate(this.http, this.credentials);
     return this.sendWith(await this.grant, request);
+  }
+
+  /** Sends a request to `/v1/ROUTE`. It never authenticates again, because the request may have ended the key. */
+  async sendToRoute(route: string, request: Omit<Request, 'origin' | 'path'>): Promise<Response> {
+    const { token, root } = await this.grant;
+    const headers = { ...request.headers, 'x-auth-token': token };
+    return this.http.send({ ...request, origin: root, path: `${root.pathname}v1/${route}`, headers });
   }
 
   /** Yields the pages of a JSON listing. Only an empty page ends it, because a filter may shorten any page. */
@@ -145,7 +155,8 @@ async function authenticate(
   if (response.status >= 500 || [401, 403, 429].includes(response.status)) throw responseError(subject, response);
   const token = headerOf(response, 'x-auth-token');
   const root = httpUrl(/^(.*\/)v1\/[^/]+$/.exec(headerOf(response, 'x-storage-url') ?? '')?.[1] ?? '');
-  if (response.status === 200 && token !== null && root !== null) return { token, root };
+  if (response.status === 200 && token !== null && root !== null)
+    return { token, root, keyName: headerOf(response, 'x-auth-key-name') ?? DEFAULT_KEY };
   const location = headerOf(response, 'location');
   throw new ArchipelagoError('invalid-argument', `${subject} issued no token (HTTP ${response.status})`, {
     hint: location

@@ -91,6 +91,16 @@ const siteRestore = (z: Zod) =>
     volumes: z.array(restoredItem(z).extend({ snapshotAt: timestamp(z).describe('the point in time of the data') })),
     objects: objectRestore(z).nullable(),
     settings: z.array(restoredSetting(z)),
+    keys: z
+      .array(
+        z.object({
+          user: z.string(),
+          unconfirmed: z.array(z.string()).describe('restored, but possibly revoked after the last backup'),
+          revoked: z.array(z.string()).describe('left out, because a later backup lacks them'),
+        }),
+      )
+      .exactOptional()
+      .describe('the keys of the restored users; since 0.6.0'),
     failures: z.array(z.string()).describe('what could not be restored, besides the entries above'),
     omitted: z.array(z.string()).describe('what the restore leaves out, and why'),
     warnings: z.array(z.string()),

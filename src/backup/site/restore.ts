@@ -24,10 +24,14 @@ import {
   type SiteVolume,
   withoutAccount,
 } from './contents.ts';
+import { fullNameOf, keyNamesOf, type SiteUser, withoutRevokedKeys } from './keys.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
 import { chooseSource, type RestoreSource } from './source.ts';
+
+/** A user with all its named keys takes up to 40 KB of a request, which must not exceed 1 MiB. */
+const BATCH_WITH_KEYS = 20;
 
 type Tenant = Output<'restoreAccounts'>[number];
 
@@ -64,7 +68,7 @@ class SiteRestorer {
   private readonly withAccess: boolean;
   /** The selected accounts that no other tenant has. */
   private readonly tenants = new Map<string, Tenant>();
-  private readonly result: Pick<SiteRestore, 'volumes' | 'objects' | 'settings' | 'failures'> = {
+  private readonly result: Pick<SiteRestore, 'volumes' | 'objects' | 'settings' | 'failures' | 'keys'> = {
     volumes: [],
     objects: null,
     settings: [],
@@ -280,12 +284,22 @@ class SiteRestorer {
     const { client, signal } = this.context;
     const { accounts = [], secrets } = this.contents.site?.catalog ?? {};
     if (!secrets) return;
-    const usersOf = Map.groupBy(secrets.users, ({ account }) => account);
+    const backedUp = new Map(secrets.users.map((user) => [fullNameOf(user), user]));
+    const vetted = await withoutRevokedKeys(secrets.users, this.source, this.request.withAccess === true, this.context);
+    const hasKeys = vetted.some(({ account, keys }) => keys && this.tenants.has(account));
+    // A node of version 0.5.0 would drop them silently.
+    if (hasKeys)
+      requireFeature(
+        (await client.request('clusterStatus', {}, { signal })).level,
+        'namedKeys',
+        'the restore of named keys',
+      );
+    const usersOf = Map.groupBy(vetted, ({ account }) => account);
     for (const { name, accountId } of accounts) {
       const tenant = this.tenants.get(name);
       if (tenant === undefined || this.contents.accounts.get(name) !== accountId) continue;
       const isWanted = tenant.isReused ? this.request.withAccess : tenant.isReserved || this.request.withAccess;
-      const batches = [...batchesOf(usersOf.get(name) ?? [], MAX_SITE_BATCH)];
+      const batches = [...batchesOf(usersOf.get(name) ?? [], hasKeys ? BATCH_WITH_KEYS : MAX_SITE_BATCH)];
       for (const users of batches) {
         const body = {
           name,
@@ -294,7 +308,9 @@ class SiteRestorer {
           isLast: users === batches.at(-1),
           dryRun: this.dryRun || !isWanted,
         };
-        for (const user of await client.request('restoreUsers', { body }, { signal })) {
+        for (const [place, user] of (await client.request('restoreUsers', { body }, { signal })).entries()) {
+          if (isWanted && user.state !== 'present')
+            this.reportKeys(backedUp.get(fullNameOf(users[place]!))!, users[place]!);
           const problem = 'the account is in use without this user; --with-access restores it';
           this.result.settings.push(
             isWanted || user.state === 'present' ? user : { ...user, state: 'skipped', problem },
@@ -302,6 +318,13 @@ class SiteRestorer {
         }
       }
     }
+  }
+
+  private reportKeys(backedUp: SiteUser, restored: SiteUser): void {
+    const unconfirmed = keyNamesOf(restored);
+    const revoked = keyNamesOf(backedUp).filter((name) => !unconfirmed.includes(name));
+    this.result.keys ??= [];
+    this.result.keys.push({ user: fullNameOf(restored), unconfirmed, revoked });
   }
 
   private async restoreTokens(): Promise<void> {

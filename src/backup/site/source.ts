@@ -23,6 +23,8 @@ export interface RestoreSource extends Cutoff {
   /** Oldest first: the last run of the whole site, and the last later run of each schedule with labels. */
   readonly runs: readonly CatalogedRun[];
   readonly acceptsLoss: boolean;
+  /** The last catalog of each run of the whole site that lies after the chosen point in time. */
+  readonly laterCatalogIds?: readonly string[];
 }
 
 export async function chooseSource(
@@ -59,7 +61,11 @@ export async function chooseSource(
     for (const { id } of listing.unreadable) await refuseUnknown(id, site, context);
   // A short run with labels can lie within a run of the whole site.
   runs.sort((a, b) => timeline.compare(a.catalogs.at(-1)!, b.catalogs.at(-1)!));
-  return { clusterId, headers, requested, timeline, runs, acceptsLoss, warnings };
+  const laterCatalogIds = runsOf(listing.headers.filter((header) => header.clusterId === clusterId))
+    .flatMap(({ view, catalogs }) => (view.isWholeSite ? catalogs.slice(-1) : []))
+    .filter((catalog) => site !== undefined && timeline.compare(catalog, site.catalogs.at(-1)!) > 0)
+    .map(({ id }) => id);
+  return { clusterId, headers, requested, timeline, runs, laterCatalogIds, acceptsLoss, warnings };
 }
 
 function limitInTime(headers: readonly Header[], { at, run: id }: SiteRestoreRequest) {

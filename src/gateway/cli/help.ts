@@ -6,7 +6,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
   archipelago: {
     'Get started:': ['up', 'down', 'dashboard', 'completion'],
     'Store and protect volumes:': ['volume', 'backup', 'schedule', 'trash'],
-    'Store and share objects:': ['account', 'objects', 'sync', 'share', 'login', 'logout'],
+    'Store and share objects:': ['account', 'objects', 'sync', 'share', 'key', 'member', 'login', 'logout'],
     'Monitor:': ['status', 'health', 'doctor', 'top', 'events', 'job'],
     'Maintain the cluster:': ['cluster', 'node', 'gc', 'scrub'],
     'Control access:': ['token', 'whoami', 'access'],

@@ -25,6 +25,7 @@ import { addGanetiCommands } from './integrations/ganeti.ts';
 import { addKubernetesCommands } from './integrations/kubernetes.ts';
 import { addJobCommands } from './jobs.ts';
 import { addGroup, type CliSession, jsonOption, nodeOptions, wantsJson } from './leaf.ts';
+import { addKeyCommands } from './objects/keys.ts';
 import { addLoginCommands } from './objects/login.ts';
 import { addObjectCommands } from './objects/objects.ts';
 import { hasTenantCredentials } from './objects/session.ts';
@@ -133,6 +134,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addTokenCommands(program, session);
   addAccessCommands(program, session);
   addLoginCommands(program, session);
+  addKeyCommands(program, session);
   addObjectCommands(program, session);
   addSyncCommand(program, session);
   addShareCommands(program, session);

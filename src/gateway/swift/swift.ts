@@ -135,7 +135,11 @@ export class Swift implements http.ProtocolHandler {
     const tokens = { 'x-auth-token': token, 'x-storage-token': token, 'x-auth-token-expires': expiresInSeconds };
     return {
       status: 200,
-      headers: { 'x-storage-url': `${origin}/v1/${ACCOUNT_PREFIX}${account}`, ...tokens },
+      headers: {
+        'x-storage-url': `${origin}/v1/${ACCOUNT_PREFIX}${account}`,
+        ...tokens,
+        ...(issued.keyName && { 'x-auth-key-name': issued.keyName }),
+      },
       body: '',
     };
   }

@@ -42,10 +42,11 @@ export const keyCommands = {
     authorized,
     (state, request) => {
       const users = state.usersOf(request.account);
+      const byKey = actorOf(users, request.by).keyName;
       const plan = planCredentialChange(users, request);
       for (const user of plan?.changed ?? []) state.putUser(user);
       if (plan?.removed) state.removeUser(plan.removed);
-      return { byKey: actorOf(users, request.by).keyName };
+      return { byKey };
     },
     FEATURES.namedKeys,
   ),

@@ -7,7 +7,15 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import { gatewayUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS, s3KeysOf } from '../../objects/index.ts';
+import {
+  describeKeys,
+  findKey,
+  hashGeneratedKey,
+  hashKey,
+  newKey,
+  REVOCATION_MS,
+  s3KeysOf,
+} from '../../objects/index.ts';
 import { beforeUserRemoval } from '../../recovery/adoption/lost-users.ts';
 import type { User } from '../../registry/index.ts';
 import type { AccountRemoval } from './removal.ts';
@@ -81,13 +89,12 @@ export function userHandlers(cluster: ClusterAccess, options: UserOptions, remov
       const commit = () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() });
       return endAccess(cluster, options, await issueKey(key, commit));
     },
+    async getUser({ account, user: name }) {
+      const user = await findUser(cluster, account, name);
+      return { ...userView(user), keys: describeKeys(user, now()) };
+    },
     async issueS3Keys({ account, user: name }) {
-      await cluster.barrier();
-      const user = registry.user(account, name);
-      if (user === null) {
-        const hint = 'list them with `archipelago account ls`';
-        throw new ArchipelagoError('not-found', `there is no user '${name}' in account '${account}'`, { hint });
-      }
+      const user = requireDefaultKey(await findUser(cluster, account, name));
       return { ...userView(user), s3: s3View(await ensureS3Secret(cluster), user) };
     },
     async removeUser({ account, user: name }) {
@@ -108,6 +115,21 @@ export async function endAccess<View extends object>(cluster: ClusterAccess, opt
   if (options.hasNoKeyCaches) return confirmRevocation(cluster, options, view);
   const cachesExpired = pause(cluster.clock, 2 * REVOCATION_MS);
   return (await Promise.all([confirmRevocation(cluster, options, view), cachesExpired]))[0];
+}
+
+async function findUser(cluster: ClusterAccess, account: string, name: string): Promise<User> {
+  await cluster.barrier();
+  const user = cluster.registry.user(account, name);
+  if (user !== null) return user;
+  const hint = 'list them with `archipelago account ls`';
+  throw new ArchipelagoError('not-found', `there is no user '${name}' in account '${account}'`, { hint });
+}
+
+function requireDefaultKey(user: User): User {
+  if (findKey(user) !== undefined) return user;
+  throw new ArchipelagoError('conflict', `the default key of ${user.account}:${user.name} has been revoked`, {
+    hint: 'the user gets S3 keys with `archipelago key create`; `archipelago account key` replaces all keys',
+  });
 }
 
 async function setS3Secret(cluster: ClusterAccess, replace: boolean) {

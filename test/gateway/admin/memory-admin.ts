@@ -299,6 +299,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
       authUrl: null,
     }),
     listUsers: async () => [anna],
+    getUser: async () => ({ ...anna, keys: [] }),
     changeKey: async ({ account, user, body: { key } }) => ({
       ...anna,
       account,

@@ -45,6 +45,7 @@ const EXPECTED = {
     'GET /v1/usage/totals',
     'GET /v1/usage/trash',
     'GET /v1/users',
+    'GET /v1/users/:account/:user',
     'GET /v1/volume-count',
     'GET /v1/volumes',
     'GET /v1/volumes/:name',

@@ -2,13 +2,13 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import type { AccountView, KeyView, S3KeysView, UserView } from '../../../api/admin.ts';
+import type { AccountView, UserView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
-import { quoted } from '../../../terminal/text.ts';
 import { displayTime } from '../../../terminal/times.ts';
+import { keySheet, keyTable, NO_GATEWAY, s3Rows, s3Settings } from '../key-sheets.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { progressOf } from '../progress.ts';
 import { removeEach } from '../removals.ts';
@@ -16,8 +16,6 @@ import { addQuotaCommand, describeQuota } from './quota.ts';
 
 const FIRST_USER = 'admin';
 const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
-
-const NO_GATEWAY = "none: objects.listen is not set in this node's node.toml";
 
 const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
 const keyOption = () =>
@@ -75,19 +73,21 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   addQuotaCommand(account, session);
   addLeaf<{ user?: string; keyFile?: string }>(account, session, {
     usage: 'key <user>',
-    summary: "Rotate a user's key and print the new one",
+    summary: 'Replace all keys of a user by a new one, and print it',
     details:
       `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
-      'The old key, its tokens, its S3 secret key and its presigned URLs become invalid.',
+      'The old key and all named keys become invalid, with their tokens, S3 secret keys and presigned URLs.',
     options: [userOption(), keyOption()],
     examples: ['account key demo:anna', 'account key demo --user anna'],
     async run({ args, options, api }) {
       const user = findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER);
       const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
       warn(view.warnings);
-      return { json: view, text: keySheet(view) };
+      const notice = `Replaced the key of ${fullName(view)}. All earlier keys of this user no longer work.`;
+      return { json: view, text: `${notice}\n\n${keySheet(view)}` };
     },
   });
+  addInfoCommand(account, session);
   addS3Command(account, session);
   addRemoveCommand(account, session);
 }
@@ -121,6 +121,22 @@ function addRemoveCommand(account: Command, session: CliSession): void {
         if (!call.asJson) warn(view.warnings);
         return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
       });
+    },
+  });
+}
+
+function addInfoCommand(account: Command, session: CliSession): void {
+  addLeaf<{ user?: string }>(account, session, {
+    usage: 'info <user>',
+    summary: "List a user's keys, without their secrets",
+    details: `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}.`,
+    options: [userOption()],
+    examples: ['account info demo:anna'],
+    async run({ args, options, api }) {
+      const view = await api('getUser', findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER));
+      const name = fullName(view);
+      const none = `User ${name} has no key. Issue one with \`archipelago account key ${name}\`.`;
+      return { json: view, text: view.keys.length === 0 ? none : `Keys of ${name}:\n${keyTable(view.keys)}` };
     },
   });
 }
@@ -233,36 +249,6 @@ function keyFrom(file: string | undefined): string | null {
   const key = bytes.toString('utf8').trim();
   if (key !== '') return key;
   throw new ArchipelagoError('invalid-argument', `there is no key in ${source}`);
-}
-
-function keySheet({ account, user, key, authUrl, s3 }: KeyView): string {
-  const credentials = sheet([
-    ['user', `${account}:${user}`],
-    ['key', key],
-    ['auth URL', authUrl ?? NO_GATEWAY],
-    ...(s3 === undefined ? [] : s3Rows(s3)),
-  ]);
-  if (authUrl === null) return credentials;
-  const swiftSettings = exportLine({ ST_AUTH: authUrl, ST_USER: `${account}:${user}`, ST_KEY: key });
-  return `${credentials}\n\n${[swiftSettings, ...(s3 === undefined ? [] : s3Settings(s3))].join('\n')}`;
-}
-
-const s3Rows = ({ accessKey, secretKey }: S3KeysView): [string, string][] => [
-  ['S3 access key', accessKey],
-  ['S3 secret key', secretKey],
-];
-
-/** Returns nothing without an endpoint, because a client would then send its requests to AWS. */
-function s3Settings({ endpoint, region, accessKey, secretKey }: S3KeysView): string[] {
-  if (endpoint === null) return [];
-  const keys = { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
-  // boto3 reads only the second name of the region, and the JavaScript SDK only the first.
-  return [exportLine({ ...keys, AWS_ENDPOINT_URL: endpoint, AWS_REGION: region, AWS_DEFAULT_REGION: region })];
-}
-
-function exportLine(variables: Readonly<Record<string, string>>): string {
-  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}`);
-  return `export ${assignments.join(' ')}`;
 }
 
 /** A user with the usage of the whole account, or an account without users. */

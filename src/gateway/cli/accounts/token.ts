@@ -3,9 +3,12 @@ import { type Command, Option } from 'commander';
 import type { TokenView } from '../../../api/admin.ts';
 import { ROLES, type Role } from '../../../api/roles.ts';
 import { isNoLimit } from '../../../api/text/quantities.ts';
+import { hasReason } from '../../../base/index.ts';
 import { sheet, table } from '../../../terminal/output.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { describeTenant } from '../objects/keys.ts';
+import { hasTenantCredentials } from '../objects/session.ts';
 import { parseDuration } from '../options/durations.ts';
 import { removeEach } from '../removals.ts';
 
@@ -75,12 +78,23 @@ export function addTokenCommands(program: Command, session: CliSession): void {
         return { json: view, text: `Revoked token '${view.name}'.` };
       }),
   });
-  addLeaf(program, session, {
+  addWhoAmICommand(program, session);
+}
+
+function addWhoAmICommand(program: Command, session: CliSession): void {
+  addLeaf<{ objects?: true }>(program, session, {
     usage: 'whoami',
     summary: 'Show the name and the role with which a node accepts your requests',
+    details: 'Without a node to connect to, it shows your user and key at the object gateway.',
+    options: [new Option('--objects', 'ask the object gateway, even if there is a node')],
     examples: ['whoami', 'whoami --json'],
-    async run({ api }) {
-      const view = await api('whoAmI');
+    async run({ api, options, clock }) {
+      if (options.objects) return describeTenant(clock);
+      const view = await api('whoAmI').catch((error) => {
+        if (hasReason(error, 'no-node') && hasTenantCredentials()) return null;
+        throw error;
+      });
+      if (view === null) return describeTenant(clock);
       const text = sheet([
         ['name', view.name],
         ['role', view.role],

@@ -21,11 +21,27 @@ export function siteRestoreReport(restore: SiteRestore, account: string | undefi
     itemTable(restore),
     handles.length === 0 ? '' : table(['VOLUME', 'CLAIM', 'OLD HANDLE', 'NEW HANDLE'], handles),
     handles.length === 0 ? '' : 'To give Kubernetes the new handles, see: archipelago kubernetes replacements --help',
+    keyReport(restore),
     lines(notes(restore)),
     lines(conclusion(restore, account)),
   ]
     .filter((section) => section !== '')
     .join('\n\n');
+}
+
+function keyReport({ keys }: SiteRestore): string {
+  if (keys === undefined) return '';
+  const rows = keys.map(({ user, unconfirmed, revoked }) => [
+    user,
+    unconfirmed.join(', ') || '-',
+    revoked.join(', ') || '-',
+  ]);
+  const isLockedOut = keys.some(({ unconfirmed }) => unconfirmed.length === 0);
+  return [
+    table(['USER', 'UNCONFIRMED KEYS', 'STILL REVOKED'], rows),
+    'Users must repeat each revocation that followed the last backup.',
+    ...(isLockedOut ? ['A user without a key gets one with: archipelago account key USER'] : []),
+  ].join('\n');
 }
 
 function itemTable({ settings, volumes }: SiteRestore): string {

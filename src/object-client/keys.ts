@@ -1,0 +1,90 @@
+/** A user's keys, and the members of an account. */
+import { randomUUID } from 'node:crypto';
+import {
+  ArchipelagoError,
+  type CallerDescription,
+  type IssuedKey,
+  type KeyDescription,
+  type MemberDescription,
+  type Revocation,
+} from '../base/index.ts';
+import type { Request, Response } from './http.ts';
+import { type ClientSession, expectStatus, headerOf, jsonOf } from './session.ts';
+
+interface KeyOptions {
+  readonly readOnly: boolean;
+  readonly bucket: string | null;
+  readonly expiresInSeconds: number | null;
+}
+
+const NAME = /^[A-Za-z0-9][\w.-]{0,63}$/;
+const UNCONFIRMED = 'the key no longer works at this gateway, but the confirmation for all nodes was lost';
+
+export const describeCaller = (session: ClientSession) =>
+  call<CallerDescription>(session, 'cannot describe the key', 'GET', 'whoami');
+
+export const listKeys = (session: ClientSession) =>
+  call<KeyDescription[]>(session, 'cannot list the keys', 'GET', 'keys');
+
+export const createKey = (session: ClientSession, name: string, options: KeyOptions) =>
+  call<IssuedKey>(session, 'cannot create the key', 'PUT', `keys/${checked(name)}`, options);
+
+export async function revokeKey(session: ClientSession, name: string): Promise<Revocation> {
+  const response = await send(session, 'DELETE', `keys/${checked(name)}`);
+  // A key that has revoked itself cannot repeat the request.
+  const isRejected = response.status === 401 || headerOf(response, 'x-error-code') === 'forbidden';
+  if (name === session.keyName && response.isRetry && isRejected) return { name, warnings: [UNCONFIRMED] };
+  return resultOf('cannot revoke the key', response);
+}
+
+export const listMembers = (session: ClientSession) =>
+  call<MemberDescription[]>(session, 'cannot list the members', 'GET', 'members');
+
+export const addMember = (session: ClientSession, name: string) =>
+  call<IssuedKey>(session, 'cannot add the member', 'PUT', `members/${checked(name)}`);
+
+export const rekeyMember = (session: ClientSession, name: string) =>
+  call<IssuedKey>(session, "cannot replace the member's keys", 'POST', `members/${checked(name)}/key`);
+
+export const removeMember = (session: ClientSession, name: string) =>
+  call<Revocation>(session, 'cannot remove the member', 'DELETE', `members/${checked(name)}`);
+
+function checked(name: string): string {
+  if (NAME.test(name)) return name;
+  throw new ArchipelagoError('invalid-argument', `'${name}' is not a valid name`, {
+    hint: 'use 1 to 64 of A-Z a-z 0-9 . _ - and start with a letter or digit',
+  });
+}
+
+async function call<Result>(
+  session: ClientSession,
+  subject: string,
+  method: Request['method'],
+  route: string,
+  body?: object,
+): Promise<Result> {
+  return resultOf(subject, await send(session, method, route, body));
+}
+
+function send(session: ClientSession, method: Request['method'], route: string, body?: object): Promise<Response> {
+  if (session.info.keys === undefined)
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `the gateway at ${session.authUrl.origin} cannot manage keys or members`,
+      {
+        hint: 'ask the operator to upgrade all nodes to 0.6.0, and to run `archipelago cluster upgrade --finish`',
+      },
+    );
+  const headers = { 'idempotency-key': randomUUID(), ...(body && { 'content-type': 'application/json' }) };
+  return session.sendToRoute(route, { method, headers, ...(body && { body: Buffer.from(JSON.stringify(body)) }) });
+}
+
+function resultOf<Result>(subject: string, response: Response): Result {
+  try {
+    return jsonOf(subject, expectStatus(subject, response, 200, 201)) as Result;
+  } catch (error) {
+    throw headerOf(response, 'x-error-code') === 'exists'
+      ? new ArchipelagoError('exists', (error as Error).message)
+      : error;
+  }
+}
