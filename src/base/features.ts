@@ -146,6 +146,8 @@ export const FEATURES = {
   clusterDevices: 6,
   /** The registry refuses a command that would store an invalid record, instead of stopping the node. */
   commandRollback: 6,
+  /** An account admin's move carries shares and public links. */
+  shareMoves: 6,
   /** Every node reports its object traffic by account and bucket. */
   objectLoad: 6,
   /** Safety marks, such as the label of a doubtful volume, do not count towards the 64 labels of a volume. */

@@ -59,8 +59,8 @@ interface CopySource {
 
 export class Container {
   readonly name: string;
-  private readonly session: ClientSession;
-  private readonly account: string;
+  readonly session: ClientSession;
+  readonly account: string;
   private readonly largeHashmaps = new SerialQueue();
 
   constructor(session: ClientSession, account: string, name: string) {
@@ -134,10 +134,10 @@ export class Container {
     await this.expect(name, { method: 'PUT', body, headers: { ...headers, etag: hash('md5', body) } }, 201);
   }
 
-  /** Does nothing if an object has the name. */
+  /** Does nothing if the folder has this marker. Without the slash, S3 clients would take it for a file. */
   async putFolderMarker(name: string): Promise<void> {
     const headers = { 'content-type': FOLDER_TYPE, 'if-none-match': '*' };
-    await this.expect(name, { method: 'PUT', headers }, 201, 412);
+    await this.expect(`${name}/`, { method: 'PUT', headers }, 201, 412);
   }
 
   /** Copies an object on the server. Conditions among the headers apply to the source. */
@@ -156,6 +156,11 @@ export class Container {
         hint: 'the move has probably succeeded; check with `archipelago objects ls`',
       });
     expectStatus(subject, response, 201);
+  }
+
+  postMove(phase: 'check' | 'begin' | 'finish', fields: object): Promise<Response> {
+    const [headers, body] = [{ 'content-type': 'application/json' }, Buffer.from(JSON.stringify(fields))];
+    return this.send('', { method: 'POST', query: { move: phase }, headers, body });
   }
 
   /** A missing object is no error, because the request may be a retry. */

@@ -225,6 +225,9 @@ const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]
 const HINTS = new Map([
   ['over-quota', 'free space (see `archipelago objects usage`), or ask the operator for a larger quota'],
   ['no-container', '`archipelago objects ls object:/ACCOUNT` lists the buckets'],
+  ['move-exposes', 'choose another destination, or pass --expose'],
+  ['move-occupied', 'move it to a new folder, or first give the destination the same share and revoke the link'],
+  ['move-conflict', 'move it to a new folder, or first revoke the share or link of one side'],
   ['needs-upgrade', 'ask the operator to finish the upgrade'],
   ['unavailable', 'try again later, or notify the operator'],
   ['timeout', 'the request may still take effect; try again later, or notify the operator'],

@@ -56,6 +56,7 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
   restorableVersions: 'listing',
   purgeableVersions: 'listing',
   removeAll: 'batch',
+  moveShares: 'batch',
   undelete: 'batch',
   purgeVersions: 'batch',
   appendPieces: 'batch',

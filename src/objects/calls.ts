@@ -27,6 +27,7 @@ import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion 
 import { REPEATABLE_PENDING_CALLS } from './pending/calls.ts';
 import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
+import type { AccessKeeping, MoveRefusal } from './sharing/moves.ts';
 import { REPEATABLE_TRASH_CALLS, type TrashCalls } from './trash/calls.ts';
 
 /** The reason why the owner changed nothing. */
@@ -46,6 +47,7 @@ export type Refusal =
   /** The account or the container would exceed its quota. */
   | 'over-quota'
   | LimitRefusal
+  | MoveRefusal
   /** No open upload has asked for the block, and the user must not charge the account for it. */
   | 'unrequested-block'
   /** A retention or a legal hold protects the version. */
@@ -123,7 +125,7 @@ export interface Commit extends ObjectKey {
   /** Sent from feature level 4. It replaces `conditions`, and the metadata of the request. */
   readonly inPlace?: InPlaceCopy;
   /** Sent from feature level 4. The source of a move, which the same step removes. It must be unchanged. */
-  readonly moved?: ObjectKey & Pick<ObjectRecord, 'upload' | 'modifiedAtMs'>;
+  readonly moved?: ObjectKey & Pick<ObjectRecord, 'upload' | 'modifiedAtMs'> & { readonly access?: AccessKeeping };
   /** Sent from feature level 4. See `ObjectRecord.writer`. */
   readonly writer?: string;
   /** Sent from feature level 4. Only a share lets `writer` write here, and it must still do so. */

@@ -153,6 +153,7 @@ export * from './operations/links.ts';
 export * from './operations/listing-pages.ts';
 export { getLockConfiguration, putLockConfiguration } from './operations/locks.ts';
 export { updateObject } from './operations/metadata-changes.ts';
+export { findExposures, moveShares } from './operations/moves.ts';
 export { completeUpload } from './operations/multipart/complete.ts';
 export { copyPart } from './operations/multipart/part-copies.ts';
 export {

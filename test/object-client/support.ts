@@ -68,6 +68,8 @@ export async function startGateway(parts: Partial<WorldParts> = {}) {
     send(swift, { method, path: `demo/${resource}`, headers, ...(body !== undefined && { body }) }, credentials);
   return {
     index,
+    users,
+    swift,
     handler,
     requests,
     warnings,

@@ -144,7 +144,7 @@ describe('--delete', () => {
     write({ 'in/kept': '1', 'in/hollow/': '', 'outside/victim': '1' });
     symlinkSync('../outside', path('in/link'));
     expect(await sync('in', BOX, DELETE)).toMatchObject({ files: 1, deleted: 3, skipped: 1 });
-    expect(await names()).toEqual(['hollow', 'kept', 'link', 'link/x']);
+    expect(await names()).toEqual(['hollow/', 'kept', 'link', 'link/x']);
     expect(warnings).toEqual([expect.stringContaining('in/link')]);
 
     await store({ 'down/kept': '1' });

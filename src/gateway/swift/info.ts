@@ -16,6 +16,7 @@ import { POLICY } from './containers.ts';
 import { BLOCK_HASH } from './hashmaps.ts';
 import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
+import { MAX_CHECKED } from './moves.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
 
 /** `hasExtensions` covers sharing and the other features of its level. */
@@ -69,6 +70,7 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
         max_members: CREDENTIAL_LIMITS.members,
       },
     }),
+    moves: { max_checked_names: MAX_CHECKED, carries_shares: hasKeys },
     tempauth: { account_acls: false },
   };
 }

@@ -107,10 +107,15 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
   if (path === null || !account) return text(412, `The header ${header} must have the form CONTAINER/OBJECT.`);
   const other = { account, ...path };
   const [from, to] = method === 'PUT' ? [other, context.resource] : [context.resource, other];
+  const allowsExposure = isTrue(firstHeader(headers, 'x-allow-exposure'));
+  const keepsAccess = isTrue(firstHeader(headers, 'x-keep-access')) ? { allowsExposure } : undefined;
+  if (keepsAccess && (!isMove || from.account !== to.account))
+    return text(400, 'X-Keep-Access needs a move within one account.');
+  const keepsPolicy = firstHeader(headers, 'x-keep-policy') === 'true';
   const asManifest = query.get('multipart-manifest') === 'get';
   const { source, ...committed } = await core.copyObject(
     context,
-    { from, to, asManifest, isMove, version, keepsPolicy: firstHeader(headers, 'x-keep-policy') === 'true' },
+    { from, to, asManifest, isMove, version, keepsPolicy, keepsAccess },
     ({ bytes }, wallMs) => {
       // `If-None-Match: *` applies to the target, and all other conditions to the source.
       const { noneMatch, ...others } = conditionsOf(headers);

@@ -14,6 +14,7 @@ import { handleCrossOrigin } from './cors.ts';
 import { handleCredentials, isCredentialPath } from './credentials.ts';
 import { withHashmapUploads } from './hashmap-uploads.ts';
 import { infoOf } from './info.ts';
+import { handleMove, isMoveCheck, isMoveRequest } from './moves.ts';
 import { handleObject, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isCopy, isReading, type SwiftRequest } from './parsing.ts';
 import { handleLink, LINK_PREFIX } from './public-links.ts';
@@ -186,8 +187,7 @@ export class Swift implements http.ProtocolHandler {
       identity,
       {
         action: actionOf(method, resource),
-        permission:
-          resource.name !== null && (method === 'DELETE' || method === 'MOVE') ? 's3:DeleteObject' : undefined,
+        permission: permissionOf(request, resource),
         conditionValues: conditionValuesOf(request, request.query),
         resource,
         mayDefer: resource.name !== null && isSmallUpload(request),
@@ -218,6 +218,11 @@ function actionOf(method: string, { name }: core.Resource): core.RequestContext[
   return method === 'COPY' ? 'read' : 'write';
 }
 
+function permissionOf(request: SwiftRequest, resource: core.Resource): core.RequestContext['permission'] {
+  if (resource.name === null) return isMoveCheck(request, resource) ? 's3:PutObject' : undefined;
+  return request.method === 'DELETE' || request.method === 'MOVE' ? 's3:DeleteObject' : undefined;
+}
+
 function isBulkDelete(method: string, query: URLSearchParams): boolean {
   return (method === 'POST' || method === 'DELETE') && query.has('bulk-delete');
 }
@@ -227,6 +232,8 @@ function dispatch(request: SwiftRequest, context: core.RequestContext): Promise<
   if (isBulkDelete(request.method, request.query)) return handleBulkDelete(request, context);
   if (container !== null && isFolderDelete(request))
     return handleFolderDelete(request, { ...context, resource: { account, container, name } });
+  if (container !== null && isMoveRequest(request, context.resource))
+    return handleMove(request, { ...context, resource: { account, container, name } });
   if (container === null) return handleAccount(request, context);
   if (name === null) return handleContainer(request, { ...context, resource: { account, container, name } });
   return handleVersions(request, { ...context, resource: { account, container, name } }, handleObject);

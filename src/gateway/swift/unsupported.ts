@@ -37,6 +37,8 @@ export function refuseUnsupported(request: SwiftRequest, resource: Resource, wal
 function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource, wallMs: number): Unsupported | null {
   if (query.size === 0) return null;
   if (query.has('extract-archive')) return ['?extract-archive', 'unpacking archives'];
+  if (query.has('move') && method === 'POST' && (query.size > 1 || name !== null))
+    return ['?move', 'moves with other parameters, or at the path of an object'];
   // kamaki deletes a container with `until` set to the present. Only an empty one can be deleted, so nothing is lost.
   if (query.has('until') && !(method === 'DELETE' && name === null && isNear(query.get('until'), wallMs)))
     return ['?until', VERSIONS];

@@ -6,6 +6,7 @@ import type { ObjectLocation } from '../location.ts';
 import { withoutSegments } from '../segments.ts';
 import type { ClientSession } from '../session.ts';
 import { missingError } from './list.ts';
+import { type MoveOptions, ShareMove } from './share-move.ts';
 
 const PARALLEL_REQUESTS = 16;
 
@@ -31,12 +32,22 @@ export async function copyObjects(
   session: ClientSession,
   from: ObjectLocation,
   to: ObjectLocation,
-  options: ChangeOptions & { readonly isMove?: boolean },
+  options: ChangeOptions & MoveOptions & { readonly isMove?: boolean },
 ): Promise<number> {
   const { versionId, isMove = false } = options;
   const source = new Container(session, from.account, from.container);
   const target = new Container(session, to.account, to.container);
-  const selection = await select(source, from, options, isMove);
+  const shares =
+    isMove && from.account === to.account
+      ? new ShareMove({ container: source, name: from.name }, { container: target, name: to.name }, options)
+      : null;
+  const found = await select(source, from, options, isMove).catch(async (error) => {
+    // An interrupted move may have left only its shares.
+    if (error instanceof ArchipelagoError && error.code === 'not-found' && (await shares?.finish())) return null;
+    throw error;
+  });
+  if (found === null) return 0;
+  const selection = isMove && source.describe() === target.describe() ? withoutArrived(found, from, to) : found;
   if (selection.own === 'deleted')
     throw new ArchipelagoError(
       'not-found',
@@ -54,13 +65,35 @@ export async function copyObjects(
   if (isMove) await refuseSegments(source, from.name, selection);
   if (await target.isCreatable()) await target.create();
   const markers = new Set(selection.below.filter((each) => each.isFolderMarker).map((each) => each.name));
-  return forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
+  const renames = [...targets].filter(([, newName]) => newName !== '');
+  await shares?.begin(renames, from.isFolder || found.own === 'folder' || found.below.length > 0);
+  const count = await forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
     const newName = targets.get(name)!;
     // A container needs no folder marker.
     if (newName === '') return isMove ? source.delete(name) : undefined;
-    if (markers.has(name) && (await target.probe(newName)) === 'object') throw notFolderError(target, newName);
-    await target.copy({ container: source, name, versionId, isMove }, newName);
-  });
+    for (const each of markers.has(name) ? new Set([newName, newName.replace(/(.)\/$/s, '$1')]) : [])
+      if ((await target.probe(each)) === 'object' && each !== targets.get(name.slice(0, -1)))
+        throw notFolderError(target, each);
+    await target.copy({ container: source, name, versionId, isMove }, newName, shares?.headers);
+  }).catch((error) => Promise.reject(shares?.hasBegun ? unfinishedError(error) : error));
+  if (shares?.hasBegun) await shares.finish();
+  return count;
+}
+
+/** A repeated move into a subfolder must not move the same objects one level further. */
+function withoutArrived(selection: Selection, from: ObjectLocation, to: ObjectLocation): Selection {
+  if (to.name === from.name || !to.name.startsWith(prefixOf(from))) return selection;
+  const hasArrived = ({ name, isFolderMarker }: RemoteObject) =>
+    name.startsWith(prefixOf(to)) || (name === to.name && isFolderMarker);
+  const arrived = new Set(selection.below.filter(hasArrived).map(({ name }) => name));
+  const below = selection.below.filter(({ name }) => !arrived.has(name));
+  return { ...selection, below, names: selection.names.filter((name) => !arrived.has(name)) };
+}
+
+function unfinishedError(error: unknown): unknown {
+  if (!(error instanceof ArchipelagoError)) return error;
+  const hint = [error.hint, 'repeat the command to finish the move; any shares and links of the folder move last'];
+  return new ArchipelagoError(error.code, error.message, { cause: error, hint: hint.filter(Boolean).join('; ') });
 }
 
 /** Returns the number of deleted objects or versions. */
@@ -93,7 +126,8 @@ async function select(
     if (own === 'forbidden' && !isFolder) return single;
     throw missingError(container.describe(isFolder ? prefixOf(location) : name));
   }
-  if (!isRecursive && !takesFolder && (name === '' || below.length > 0))
+  const hasContent = below.some((each) => !each.isFolderMarker || each.name !== prefixOf(location));
+  if (!isRecursive && !takesFolder && (name === '' || hasContent))
     throw new ArchipelagoError('invalid-argument', `${subject} is a ${name === '' ? 'container' : 'folder'}`, {
       hint: 'pass --recursive for all objects in it',
     });

@@ -27,6 +27,8 @@ export interface SyncOptions {
   readonly signal: AbortSignal;
   /** Called before a run that would delete every file of the destination. */
   confirmEmptying?(deletions: number): Promise<boolean>;
+  /** Called before renames that would expose what a share hides. Without it, they are left out. */
+  confirmExposure?(description: string): Promise<boolean>;
   onProgress(doneBytes: number, totalBytes: number): void;
   onWarning(message: string): void;
 }

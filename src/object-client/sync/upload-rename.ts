@@ -1,6 +1,7 @@
 /** Gives a renamed file its object by a copy or a move on the server. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, Headers, RemoteObject } from '../container.ts';
+import { findExposures } from '../exposure.ts';
 import { ignoreUnlessFatal, isFatal } from '../failures.ts';
 import { merkleHash } from '../hashmap.ts';
 import { QuotaError } from '../session.ts';
@@ -52,7 +53,11 @@ export async function preserveOrigin(
   const isRetained = versionId !== 'null' || (await container.getVersioning().catch(ignoreRefusal)) === 'on';
   if (typeof versionId === 'string' && isRetained) return { ...origin, object, versionId };
   // Next to the object, the folder's share would apply to the copy. The object's own share covers the names below it.
-  const name = temporaryName(hasOwnShare(object) ? `${origin.name}/` : origin.name);
+  const sibling = temporaryName(origin.name);
+  // A restricted key does not see the share.
+  const isHidden =
+    hasOwnShare(object) || (await findExposures(container, container, [[origin.name, sibling]])).length > 0;
+  const name = isHidden ? temporaryName(`${origin.name}/`) : sibling;
   await place(container, { ...origin, object }, name, methods, { 'x-keep-policy': 'true' }).catch(
     (error: ArchipelagoError) => {
       ignoreRefusal(error);

@@ -12,6 +12,7 @@ import { exchangedNames, findOrigins, transferInOrder } from './renames.ts';
 import { localError, type SyncRun } from './run.ts';
 import { FileUpload, findReplaced } from './upload-file.ts';
 import { originOf, preserveOrigin, type RemoteOrigin, reuseOrigin } from './upload-rename.ts';
+import { findWithheld, type Withheld } from './withheld.ts';
 
 const SKIPPED: readonly (LocalEntry['kind'] | undefined)[] = ['special', 'excluded', 'unreadable'];
 
@@ -36,7 +37,7 @@ export async function upload(run: SyncRun, source: string, container: Container,
   }
   const name = to.isFolder ? prefix + basename(source) : to.name;
   const existing = await findReplaced(container, name);
-  if (existing?.isFolderMarker)
+  if (existing === null ? !isNew && (await container.probe(`${name}/`)) === 'folder' : existing.isFolderMarker)
     throw new ArchipelagoError('conflict', `${container.describe(name)} is a folder`, {
       hint: 'end the destination with a slash to put the file into a folder',
     });
@@ -74,13 +75,9 @@ class FolderUpload {
     const files = [...this.entries]
       .filter(([, { kind }]) => kind === 'file')
       .map(([name, { path, bytes }]) => ({ path, name, bytes, existing: objects.get(name) ?? null, verifies }));
-    const changed = await run.compare(files, (file, advance) => new FileUpload(run, container, file, advance));
-    const extraneous = [...objects.values()].filter((object) => !this.isKept(object));
-    const rewritten = changed.filter(({ isRepair }) => !isRepair);
-    const replaced = rewritten.flatMap(({ name }) => objects.get(name) ?? []);
-    const candidates = [...extraneous, ...replaced].map((object) => originOf(container, object));
-    const origins = await findOrigins(run, rewritten, candidates);
-    const keepsFiles = origins.size > 0 || files.some(({ existing }) => existing !== null);
+    const differing = await run.compare(files, (file, advance) => new FileUpload(run, container, file, advance));
+    const { changed, extraneous, replaced, origins, withheld } = await this.plan(differing);
+    const keepsFiles = withheld !== null || origins.size > 0 || files.some(({ existing }) => existing !== null);
     const reused = Array.from(origins.values(), ({ object }) => object);
     const deletions = run.mayDelete ? await this.planDeletions(extraneous, replaced, reused, keepsFiles) : [];
     const exchanged = exchangedNames(origins);
@@ -93,8 +90,33 @@ class FolderUpload {
     });
     const { mayDelete } = run;
     if (mayDelete) await this.delete(deletions);
-    await this.markEmptyFolders();
+    await this.markFolders(withheld);
+    if (withheld !== null) run.fail(withheld.error);
     if (!mayDelete) run.checkTransfers();
+  }
+
+  private async plan(changed: readonly FileUpload[]) {
+    const { run, container, objects } = this;
+    const extraneous = [...objects.values()].filter((object) => !this.isKept(object));
+    const rewritten = changed.filter(({ isRepair }) => !isRepair);
+    const replaced = rewritten.flatMap(({ name }) => objects.get(name) ?? []);
+    const candidates = [...extraneous, ...replaced].map((object) => originOf(container, object));
+    const origins = await findOrigins(run, rewritten, candidates);
+    const withheld = await findWithheld(run, container, {
+      renames: Array.from(origins, ([file, origin]) => [origin.name, file.name] as const),
+      uploads: rewritten.map(({ name }) => name),
+      extraneous: extraneous.flatMap(({ name, isFolderMarker }) => (isFolderMarker ? [] : name)),
+      remote: objects.keys(),
+      local: this.entries.keys(),
+    });
+    const isDue = ({ name }: { readonly name: string }) => !withheld?.has(name);
+    return {
+      changed: changed.filter(isDue),
+      extraneous: extraneous.filter(isDue),
+      replaced: replaced.filter(isDue),
+      origins: new Map([...origins].filter(([file, origin]) => isDue(file) && isDue(origin))),
+      withheld,
+    };
   }
 
   private isKept({ name, isFolderMarker }: RemoteObject): boolean {
@@ -147,8 +169,15 @@ class FolderUpload {
     const method = origin && (await reuseOrigin(run, container, file, origin, this.methodsFor(origin, isLastUse)));
     if (method === null) await file.send();
     file.finish();
+    await this.unmark(`${file.name}/`);
     if (origin?.isTemporary && method !== 'move') await container.delete(origin.name);
     else if (origin !== null && method === 'move' && this.movable.has(origin.object)) this.recordDeletion(origin.name);
+  }
+
+  /** A file replaces an empty folder even without `--delete`, because a download could not create both. */
+  private async unmark(marker: string): Promise<void> {
+    const { deletes, isDryRun } = this.run.options;
+    if (!deletes && !isDryRun && this.objects.get(marker)?.isFolderMarker) await this.container.delete(marker);
   }
 
   /** A move needs no quota. A name that the source still has is moved only for that, because it vanishes briefly. */
@@ -178,17 +207,28 @@ class FolderUpload {
   }
 
   /** Marks the folders that no other object's name would imply. */
-  private markEmptyFolders(): Promise<void> {
+  private async markFolders(withheld: Withheld | null): Promise<void> {
     const { run, container, prefix, objects } = this;
     const entries = [...this.entries.values()];
     const implying = entries.filter(({ kind }) => kind === 'file' || kind === 'folder' || kind === 'excluded');
     const parents = new Set(implying.map(({ name }) => dirname(name)));
     const unmarked = entries
-      .filter(({ kind, name }) => kind === 'folder' && !parents.has(name))
+      .filter(({ kind, name }) => kind === 'folder' && !parents.has(name) && !withheld?.has(prefix + name))
       .filter(({ name }) => !objects.has(prefix + name) && !objects.has(`${prefix}${name}/`));
-    return run.forEach(unmarked, async ({ name }) => {
+    await run.forEach(unmarked, async ({ name }) => {
       if (!run.options.isDryRun) await container.putFolderMarker(prefix + name);
       run.record('mkdir', container.describe(prefix + name));
+    });
+    if (run.options.isDryRun) return;
+    // Version 0.5.0 wrote markers without the slash. Pithos clients need those of folders with content.
+    const outdated = entries
+      .filter(({ kind, name }) => kind === 'folder' && (run.options.deletes || !parents.has(name)))
+      .filter(({ name }) => objects.get(prefix + name)?.isFolderMarker && !objects.has(`${prefix}${name}/`));
+    await run.forEach(outdated, async (folder) => {
+      const { name, etag } = objects.get(prefix + folder.name)!;
+      const conditions = { 'if-match': `"${etag}"`, 'if-none-match': '*' };
+      // The old marker still serves a user who may not replace it.
+      await container.copy({ container, name, isMove: true }, `${name}/`, conditions).catch(ignoreUnlessFatal);
     });
   }
 }

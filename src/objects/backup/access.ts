@@ -4,7 +4,7 @@ import { mergeAttributes } from '../core/attributes.ts';
 import type { Headers } from '../core/records.ts';
 import { userOfWriter } from '../core/writers.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
-import { audienceOf, GROUP_HEADER, type Grant, NO_GRANT } from '../sharing/grants.ts';
+import { admitsUsers, audienceOf, GROUP_HEADER, type Grant } from '../sharing/grants.ts';
 import type { VersionRow } from './rows.ts';
 
 export interface AccessOptions {
@@ -60,7 +60,7 @@ export class AccessFilter {
   /** A group belongs to the account itself, and `headers` filters its members. */
   grants(grants: readonly Grant[]): Grant[] {
     return grants.filter(({ audience }) => {
-      if (audience === NO_GRANT.audience) return this.withAccess;
+      if (!admitsUsers({ audience })) return this.withAccess;
       return this.admits(audience.startsWith('@') ? '*' : audience);
     });
   }

@@ -1,6 +1,6 @@
 /** The shares and links that a backup has for one bucket, compared with those that the bucket has now. */
 import type { IndexCaller } from '../calls.ts';
-import { accessOf, EVERY_USER, NO_GRANT } from '../sharing/grants.ts';
+import { accessOf, admitsUsers, EVERY_USER, NO_GRANT } from '../sharing/grants.ts';
 import { nearestShare, pathsAbove, type SharedPath } from '../sharing/paths.ts';
 import { type ContainerName, sharedPathOf, tallyKey } from '../sharing/records.ts';
 import type { AccessFilter } from './access.ts';
@@ -48,7 +48,7 @@ export class RestoredShares {
     const outer = nearestShare(name, (path) => this.present.get(path));
     if (inner === null || outer === null || !pathsAbove(inner.name).slice(1).includes(outer.name)) return null;
     const gainsAccess = (audience: string) =>
-      audience !== NO_GRANT.audience && accessOf(inner.grants, [audience, EVERY_USER]) === null;
+      admitsUsers({ audience }) && accessOf(inner.grants, [audience, EVERY_USER]) === null;
     if (!outer.grants.some(({ audience }) => gainsAccess(audience))) return null;
     return (
       `the share of '${outer.name}' would open it to users whom that of '${inner.name}' excluded; ` +

@@ -20,8 +20,9 @@ import { endUpload, uploadKeys } from './multipart/upload-steps.ts';
 import type { ObjectService } from './object-service.ts';
 import { readVersion, versionKeys } from './old-versions.ts';
 import { completePending } from './pending/pending-steps.ts';
-import { objectKeys, readObject, replaceObject } from './replace-object.ts';
+import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
+import { hasContent, keepAccess, sharingKeysOf } from './sharing/object-moves.ts';
 import { changeSharing, isWritableByShare } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import { mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
@@ -148,7 +149,8 @@ export class ObjectCommits {
     const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
     const completed = completes && { ...key, ...completes };
     if (completed) allKeys.push(...uploadKeys(completed));
-    return this.service.onObject<Refused | Committed>(key, attempt, allKeys, (step, state) => {
+    let isOccupied = false;
+    const decide = (step: Step, state: ObjectState): Refused | Committed => {
       const { before, object } = state;
       // A retry without an id: only this request can have stored its upload.
       const done = before?.upload === upload ? before : tombstoneOf(retryProof(step, key, upload, attempt));
@@ -185,9 +187,17 @@ export class ObjectCommits {
       if (after.attributes?.isPublic) claimBucket(step, key);
       if (moved)
         replaceObject(this.service, step, readObject(step, moved, this.service.clock), null, moved.account === account);
+      const move = moved?.access && { ...moved.access, from: moved, to: key, object: stored, isOccupied };
+      const refused = move && keepAccess(step, this.service.clock, move);
+      if (refused) return refused;
       const lifecycle = lifecycleSubject(state.container, name, stored);
       const result = lifecycle === undefined ? committed(stored) : { ...committed(stored), lifecycle };
       return (sharing && changeSharing(step, this.service.clock, key, after, sharing)) ?? result;
+    };
+    if (moved?.access === undefined) return this.service.onObject(key, attempt, allKeys, decide);
+    return hasContent(this.service.options.table, key).then((found) => {
+      isOccupied = found;
+      return this.service.onObject(key, attempt, [...allKeys, ...sharingKeysOf(moved), ...sharingKeysOf(key)], decide);
     });
   }
 }

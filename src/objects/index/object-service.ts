@@ -201,6 +201,7 @@ export class ObjectService implements ObjectCalls {
   sharedPaths = (request: Request<'sharedPaths'>) => this.shares.queries.paths(request);
   sharedContainers = (request: Request<'sharedContainers'>) => this.shares.queries.containers(request);
   sharers = (request: Request<'sharers'>) => this.shares.queries.sharers(request);
+  moveShares = (request: Request<'moveShares'>) => this.shares.move(request);
   revokeGrantee = (request: Request<'revokeGrantee'>) => this.shares.revokeGrantee(request);
   revokeShares = (request: Request<'revokeShares'>) => this.shares.revokeShares(request);
 

@@ -12,13 +12,14 @@ import { holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
 import type { StoredObject } from '../data/stored-object.ts';
-import { mayAddReaders } from '../policy/policy.ts';
+import { readingChange } from '../policy/policy.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
 import { isVirtual, openOther, requireObjectFeature } from './context.ts';
 import { allowsEffect, enforceEffect } from './effects.ts';
 import { StaticReach } from './large/reach.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
 import { putStaticManifest, requestedEntriesOf } from './large/static.ts';
+import { accessKeeping } from './moves.ts';
 import {
   checkTarget,
   commitWritten,
@@ -56,6 +57,8 @@ interface CopyEnds {
   readonly isMove?: boolean;
   /** Refuses the copy if a bucket policy could show the target to a client from which it hides the source. */
   readonly keepsPolicy?: boolean;
+  /** For a move within the account: carries the object's share and link, and keeps a hidden object hidden. */
+  readonly keepsAccess?: { readonly allowsExposure: boolean } | undefined;
   /** Gives the copy a new checksum. It is called for each attempt. Such a copy is whole, and is no move. */
   readonly createChecksum?: (() => Checksummer) | undefined;
 }
@@ -69,7 +72,7 @@ type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion' | 'fromUpload'
  */
 export async function copyObject(
   context: ObjectContext,
-  { from, to, version, asManifest, isMove, keepsPolicy, createChecksum }: CopyEnds,
+  { from, to, version, asManifest, isMove, keepsPolicy, keepsAccess, createChecksum }: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   if (context.trace) context.trace.copy = { from: { ...from, version }, to };
@@ -93,9 +96,10 @@ export async function copyObject(
     };
     const { record } = source;
     const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
+    const access = keepsAccess && { access: await accessKeeping(opened, target, keepsAccess.allowsExposure) };
     const copied = createChecksum
       ? await copyWithChecksum(target, source, options, { checksummer: createChecksum(), isInPlace })
-      : await copy(target, from, source, isRemoved ? withRemoval(options, from, record) : options);
+      : await copy(target, from, source, isRemoved ? withRemoval(options, { ...from, ...access }, record) : options);
     if (copied !== null) return { ...unlessRefused(copied), source };
   }
   throw new AccountOverload('the source was replaced during each attempt to copy it', 'try again');
@@ -126,8 +130,8 @@ function withAllowedExpiry(target: ObjectContext, options: CopyOptions): CopyOpt
 
 function checkSamePolicy({ resource: from, found: { policy } }: ObjectContext, to: ObjectKey): void {
   const isElsewhere = from.account !== to.account || from.container !== to.container;
-  if (isElsewhere || (policy !== undefined && mayAddReaders(policy, to.container, from.name, to.name)))
-    throw new ObjectError('other-policy');
+  const { addsAllow, losesDeny } = readingChange({ ...from, policy }, { ...to, policy });
+  if (isElsewhere || addsAllow || losesDeny) throw new ObjectError('other-policy');
 }
 
 async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {

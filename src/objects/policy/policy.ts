@@ -61,12 +61,21 @@ export function readersOf({ statements }: Policy, container: string, name: strin
     .flatMap(({ principals }) => [...principals]);
 }
 
-/** Whether an Allow of reading covers only the name `to`, or a Deny only the name `from`. */
-export function mayAddReaders({ statements }: Policy, container: string, from: string, to: string): boolean {
-  return statements.filter(concernsReading).some(({ effect, resources }) => {
-    const covers = (name: string) => resources.some((each) => each(`${container}/${name}`));
-    return effect === 'Allow' ? covers(to) && !covers(from) : covers(from) && !covers(to);
-  });
+interface GuardedName {
+  readonly policy: Policy | undefined;
+  readonly container: string;
+  readonly name: string;
+}
+
+/** Whether an Allow of reading covers only `to`, and whether a Deny covers only `from`. Both are in one account. */
+export function readingChange(from: GuardedName, to: GuardedName) {
+  const covers = ({ resources }: Statement, { container, name }: GuardedName) =>
+    resources.some((each) => each(`${container}/${name}`));
+  const coversOnly = (effect: Statement['effect'], one: GuardedName, other: GuardedName) =>
+    (one.policy?.statements ?? [])
+      .filter((each) => each.effect === effect && concernsReading(each) && covers(each, one))
+      .some((each) => one.container !== other.container || !covers(each, other));
+  return { addsAllow: coversOnly('Allow', to, from), losesDeny: coversOnly('Deny', from, to) };
 }
 
 function concernsReading({ permissions }: Statement): boolean {

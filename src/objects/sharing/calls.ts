@@ -4,6 +4,7 @@ import type { Conditions } from '../core/conditions.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import type { Reader, RequestedGrant } from './grants.ts';
+import type { FolderMove, FolderProgress, FolderRefusal } from './moves.ts';
 import type { SharedPath } from './paths.ts';
 
 /** The most rows in one response of `sharedPaths`. */
@@ -70,6 +71,8 @@ export interface ShareCalls {
     readonly reader: Reader;
     readonly marker: string;
   }): Promise<{ readonly sharers: readonly Sharer[]; readonly next: string | null }>;
+  /** From feature level 6. */
+  moveShares(request: FolderMove): Promise<FolderProgress | FolderRefusal>;
   changeSharing(request: ObjectKey & SharingChange & { readonly conditions: Conditions }): Promise<Refused | null>;
   /**
    * Removes a user, or with null an account and all its users, from the shares and groups of one container or account.
@@ -88,6 +91,7 @@ export const REPEATABLE_SHARE_CALLS = [
   'sharedPaths',
   'sharedContainers',
   'sharers',
+  'moveShares',
   'revokeGrantee',
   'revokeShares',
 ] as const satisfies (keyof ShareCalls)[];

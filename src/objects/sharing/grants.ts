@@ -6,6 +6,8 @@ import type { Headers } from '../core/records.ts';
 export const SHARING_LIMITS = {
   /** Shared or published paths in one container. */
   paths: 2000,
+  /** During the move of a folder, each of its shares can have two paths. */
+  pathsInFlight: 4000,
   /** The parts of a path between its slashes. */
   depth: 32,
   /** Entries of one share, and the length of their text. */
@@ -44,6 +46,9 @@ export interface Grant extends RequestedGrant {
 }
 
 export const NO_GRANT: Grant = { access: 'read', text: NO_USER, audience: NO_USER };
+
+/** The entries that a move sets are shown as `.none`, and have a longer audience. See `exposure.ts`. */
+export const admitsUsers = ({ audience }: Pick<Grant, 'audience'>): boolean => !audience.startsWith(NO_USER);
 
 /** Parses `read=A,B;write=C`. An empty result removes the share. */
 export function parseGrants(value: string): RequestedGrant[] {
@@ -126,7 +131,7 @@ export function accessOf(grants: readonly Grant[], audiences: readonly string[])
 export function aclEntriesOf(grants: readonly Grant[], ownerHeaders: Headers): string[] {
   return grants.flatMap(({ audience }) => {
     if (audience.startsWith('@')) return membersOf(ownerHeaders[GROUP_HEADER + audience.slice(1)] ?? '');
-    return audience === NO_USER ? [] : audience === EVERY_USER ? '*:*' : audience;
+    return !admitsUsers({ audience }) ? [] : audience === EVERY_USER ? '*:*' : audience;
   });
 }
 

@@ -2,7 +2,7 @@
 import type { TableEntry } from '../../mapper/index.ts';
 import { audienceKey, linkKey, type ObjectKey, shareKey } from '../core/keys.ts';
 import { recordCodec } from '../record-codec.ts';
-import { NO_GRANT } from './grants.ts';
+import { admitsUsers } from './grants.ts';
 import type { SharedPath } from './paths.ts';
 
 /** These audiences let an owner find the containers with any shared path, and those with a public link. */
@@ -86,6 +86,6 @@ export function linkEntry(token: string, key: ObjectKey): TableEntry {
 /** Returns the audiences whose entries count this path. */
 export function countedAudiences(path: SharedPath | null): Set<string> {
   if (path === null) return new Set();
-  const named = path.grants.flatMap(({ audience }) => (audience === NO_GRANT.audience ? [] : audience));
+  const named = path.grants.filter(admitsUsers).map(({ audience }) => audience);
   return new Set([ANY_PATH, ...(path.link === '' ? [] : [ANY_LINK]), ...named]);
 }

@@ -16,6 +16,7 @@ import { CREDENTIALS, connected } from './session.ts';
 import { listDeleted } from './trash.ts';
 
 interface ChangeFlags {
+  expose?: true;
   recursive?: true;
   versionId?: string;
 }
@@ -85,13 +86,20 @@ function addChangeCommands(objects: Command, session: CliSession): void {
   addLeaf<ChangeFlags>(objects, session, {
     usage: 'mv <from> <to>',
     summary: 'Move or rename an object or a folder on the server',
-    details: `${DESTINATION} Each object moves atomically. Old versions stay under the old name. ${CREDENTIALS}`,
-    options: [recursiveOption().hideHelp()],
+    details:
+      `${DESTINATION} Each object moves atomically. Old versions stay under the old name. ` +
+      "Within the account, an account admin's move carries shares and links, and hidden objects stay hidden. " +
+      `Repeat an interrupted move to finish it. ${CREDENTIALS}`,
+    options: [
+      recursiveOption().hideHelp(),
+      new Option('--expose', 'let hidden objects gain the readers of the destination'),
+    ],
     local: true,
     examples: ['objects mv object:/demo/photos/new object:/demo/photos/2026'],
     async run(call) {
-      const moved = await copy(call, true);
-      return { json: { moved }, text: `Moved ${plural(moved, 'object')}.` };
+      const notices: string[] = [];
+      const moved = await copy(call, true, (notice) => notices.push(notice));
+      return { json: { moved }, text: [`Moved ${plural(moved, 'object')}.`, ...notices].join('\n') };
     },
   });
   addLeaf<ChangeFlags>(objects, session, {
@@ -146,7 +154,11 @@ function addVersioningCommand(objects: Command, session: CliSession): void {
   });
 }
 
-async function copy(call: CommandContext<ChangeFlags>, isMove: boolean): Promise<number> {
+async function copy(
+  call: CommandContext<ChangeFlags>,
+  isMove: boolean,
+  onNotice?: (notice: string) => void,
+): Promise<number> {
   const local = call.args.find((path) => !path.startsWith('object:'));
   if (local !== undefined)
     throw new ArchipelagoError('invalid-argument', `'${local}' is not an object path`, {
@@ -155,7 +167,12 @@ async function copy(call: CommandContext<ChangeFlags>, isMove: boolean): Promise
   const [from, to] = [parseLocation(call.args[0]!), parseLocation(call.args[1]!)];
   const { copyObjects } = await import('../../../object-client/objects/change.ts');
   return change(isMove ? 'Moving' : 'Copying', call, (gateway, options) =>
-    copyObjects(gateway, from, to, { ...options, isMove }),
+    copyObjects(gateway, from, to, {
+      ...options,
+      isMove,
+      exposes: call.options.expose === true,
+      ...(onNotice && { onNotice }),
+    }),
   );
 }
 

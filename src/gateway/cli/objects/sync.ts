@@ -15,6 +15,7 @@ interface SyncFlags {
   delete?: true;
   maxDelete?: number;
   yes?: true;
+  expose?: true;
   exclude?: string[];
   dryRun?: true;
   verify?: true;
@@ -36,6 +37,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
       new Option('--delete', 'finally delete what the source folder does not have, unless anything has failed'),
       new Option('--max-delete <count>', 'fail without a change if more files would be deleted').argParser(parseCount),
       new Option('--yes', 'do not ask on a terminal before --delete empties the destination'),
+      new Option('--expose', 'also upload the renames that open hidden files to more readers'),
       repeatable('--exclude <glob>', 'neither copy nor delete the matching files and folders'),
       new Option('--dry-run', 'list the changes without making them'),
       new Option('--verify', 'repair damaged objects of unchanged files in a folder, as for a single file'),
@@ -55,6 +57,14 @@ export function addSyncCommand(program: Command, session: CliSession): void {
       const { sync } = await import('../../../object-client/sync/sync.ts');
       const startProgress = () => progressOf('Synchronizing', clock, progressForm(options, asJson));
       let progress = startProgress();
+      const isInteractive = !options.yes && process.stderr.isTTY && process.stdin.isTTY;
+      const ask = async (question: string, signal: AbortSignal) => {
+        const { confirm } = await import('../../../terminal/confirm.ts');
+        progress.stop();
+        const isConfirmed = await confirm(question, signal);
+        progress = startProgress();
+        return isConfirmed;
+      };
       const result = await interruptible('the transfer', (signal) =>
         sync(args[0]!, args[1]!, {
           environment: process.env,
@@ -68,14 +78,15 @@ export function addSyncCommand(program: Command, session: CliSession): void {
           excludes: options.exclude ?? [],
           maxDeletions: options.maxDelete,
           async confirmEmptying(deletions) {
-            if (options.yes || !process.stderr.isTTY || !process.stdin.isTTY) return true;
-            const { confirm } = await import('../../../terminal/confirm.ts');
-            progress.stop();
             const [from, to] = args.map(visible);
             const question = `${from} has none of the files in ${to}. Delete ${plural(deletions, 'file')}?`;
-            const isConfirmed = await confirm(question, signal);
-            progress = startProgress();
-            return isConfirmed;
+            return !isInteractive || ask(question, signal);
+          },
+          async confirmExposure(description) {
+            const text = description.split('\n').map(visible).join('\n');
+            if (options.expose && !asJson) printDiagnostic(`warning: ${text}`, 'warn');
+            if (options.expose || options.dryRun || !isInteractive) return options.expose === true;
+            return ask(`warning: ${text}\nUpload these renames?`, signal);
           },
           onProgress: (doneBytes, totalBytes) => progress.update(doneBytes, totalBytes),
           onWarning(message) {

@@ -102,7 +102,7 @@ export function restoreShare({ steps, clock }: ObjectService, { bucket, path }: 
   return steps.run(null, [...objectKeys(key), shareKey(key), tallyKey(key), linkKey(path.link)], (step) => {
     expectBucket(step, bucket);
     const before = sharedPathOf(step.get(shareKey(key)));
-    if (before === null && (tallyOf(step.get(tallyKey(key)))?.count ?? 0) >= SHARING_LIMITS.paths) return null;
+    if (before === null && (tallyOf(step.get(tallyKey(key)))?.count ?? 0) >= SHARING_LIMITS.pathsInFlight) return null;
     const mayLink = step.get(linkKey(path.link)) === null && readObject(step, key, clock).object !== null;
     const link = before?.link || (mayLink ? path.link : '');
     step.grow();

@@ -21,6 +21,7 @@ import { changeAccount } from '../container-changes.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
 import { firstEntry } from '../scans.ts';
 import type { Step, Steps } from '../step.ts';
+import { moveShares } from './folder-moves.ts';
 import { ShareQueries } from './share-queries.ts';
 import { changeSharing, removeAudience, removeLink, removePath } from './share-steps.ts';
 
@@ -62,6 +63,11 @@ export class ShareIndex {
     const paths = (await this.queries.pathsOf(place)).filter(({ link }) => hasExpired(link));
     if (paths.length > 0)
       await this.inSteps(place, tally, paths, (step, key) => removeLink(step, this.clock, key, hasExpired));
+  }
+
+  move(request: Request<'moveShares'>) {
+    const { table, clock, steps, queries } = this;
+    return moveShares({ table, clock, steps, queries }, request);
   }
 
   /** Runs the step `remove` once the container has no shares, so that a new container with its name inherits none. */

@@ -7,6 +7,7 @@ import type { Headers, ObjectRecord } from '../../core/records.ts';
 import type { SharingChange } from '../../sharing/calls.ts';
 import {
   accessOf,
+  admitsUsers,
   allMembersOf,
   audiencesOf,
   type Grant,
@@ -64,7 +65,7 @@ export function changeSharing(
 
 function isCovered({ access, audience }: Grant, grants: readonly Grant[]): boolean {
   const covered = accessOf(grants, [audience, '*']);
-  return audience === NO_GRANT.audience || covered === 'write' || covered === access;
+  return !admitsUsers({ audience }) || covered === 'write' || covered === access;
 }
 
 /** Ends the link of a deleted object, and the share that was made for it. A folder outlives its marker. */

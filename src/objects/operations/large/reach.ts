@@ -69,7 +69,7 @@ async function sharesBelow({ core, resource: { account, container, name }, found
   if (!found.sharing?.share) return [];
   const rows = await inPages(
     { core, resource: { account } },
-    { ...PLAIN_LISTING, prefix: name, limit: SHARING_LIMITS.paths },
+    { ...PLAIN_LISTING, prefix: name, limit: SHARING_LIMITS.pathsInFlight },
     (query) => core.index.sharedPaths({ account, container, query, reader: null, linksOnly: false }),
     PATHS_AT_ONCE,
   );

@@ -1,0 +1,97 @@
+/** Finds the renames that would open an object to readers from whom a share hides it. */
+import { ArchipelagoError, plural } from '../base/index.ts';
+import type { Container } from './container.ts';
+import { expectStatus, headerOf, jsonOf, unexpectedResponse } from './session.ts';
+
+/** Within the limits of the gateway, also after one more pair of the longest names. */
+const RENAMES_A_REQUEST = 500;
+const BYTES_A_REQUEST = 48_000;
+const MAX_NAMED = 20;
+
+export type Rename = readonly [from: string, to: string];
+
+export interface Exposure {
+  readonly rename: Rename;
+  /** A carried share protects from the destination's shares and links, but not from its bucket's ACL or policy. */
+  readonly cause: 'share' | 'bucket';
+}
+
+interface ShareRow {
+  readonly name: string;
+  readonly x_object_sharing?: string;
+  readonly x_object_allowed_to?: string;
+  readonly x_object_public?: string;
+}
+
+/** Both containers must be in one account. */
+export async function findExposures(source: Container, target: Container, renames: readonly Rename[]) {
+  const { info } = source.session;
+  const exposures: Exposure[] = [];
+  if (renames.length === 0 || info.sharing === undefined) return exposures;
+  if (info.moves === undefined) return estimateExposures(source, target, renames);
+  for (const names of inRequests(renames)) {
+    const response = await source.postMove('check', { bucket: target.name, names });
+    const isDenied = response.status === 403;
+    // A user who cannot write to the bucket renames nothing.
+    if (isDenied && headerOf(response, 'x-error-code') !== null) return exposures;
+    // A load balancer may pass the request to a gateway of version 0.5.0.
+    if (isDenied || response.status === 204) return estimateExposures(source, target, renames);
+    const subject = source.describe();
+    const causes = (jsonOf(subject, expectStatus(subject, response, 200)) as { exposures?: unknown } | null)?.exposures;
+    if (!Array.isArray(causes) || causes.length !== names.length) throw unexpectedResponse(subject);
+    for (const [index, cause] of causes.entries())
+      if (cause !== null) exposures.push({ rename: names[index]!, cause: cause === 'share' ? cause : 'bucket' });
+  }
+  return exposures;
+}
+
+function* inRequests(renames: readonly Rename[]): Generator<Rename[]> {
+  const batch: Rename[] = [];
+  let bytes = 0;
+  for (const rename of renames) {
+    bytes += Buffer.byteLength(JSON.stringify(rename));
+    if (batch.push(rename) < RENAMES_A_REQUEST && bytes < BYTES_A_REQUEST) continue;
+    yield batch.splice(0);
+    bytes = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** For a gateway of version 0.5.0: each rename from one share to another, or to another bucket, counts. */
+async function estimateExposures(source: Container, target: Container, renames: readonly Rename[]) {
+  const rows = await listSharedPaths(source, '');
+  const byName = new Map(rows?.map((row) => [row.name, row]));
+  const shareOf = (name: string) =>
+    [...Array.from(name.matchAll(/\//g), ({ index }) => [index, index + 1]).flat(), name.length]
+      .map((length) => byName.get(name.slice(0, length)))
+      .findLast((row) => row?.x_object_sharing ?? row?.x_object_allowed_to);
+  const mayExpose = ([from, to]: Rename) => {
+    const share = shareOf(from);
+    if (share === undefined) return rows === null;
+    return source.name !== target.name || (shareOf(to) ?? share) !== share || byName.get(to)?.x_object_public;
+  };
+  return renames.filter(mayExpose).map((rename): Exposure => ({ rename, cause: 'share' }));
+}
+
+/** Returns null if the user may not list them. A recipient sees only the shares that name that user. */
+export async function listSharedPaths(container: Container, prefix: string): Promise<ShareRow[] | null> {
+  const { session, account, name } = container;
+  const rows: ShareRow[] = [];
+  try {
+    for await (const page of session.list<ShareRow>(container.describe(), [account, name], { shared: '', prefix }))
+      rows.push(...page.rows);
+    return rows;
+  } catch (error) {
+    if (error instanceof ArchipelagoError && error.code === 'forbidden') return null;
+    throw error;
+  }
+}
+
+export function describeExposures(source: Container, target: Container, exposures: readonly Exposure[]): string {
+  const named = exposures.slice(0, MAX_NAMED);
+  return [
+    `renaming would open ${plural(exposures.length, 'hidden object')} to more readers:`,
+    ...named.map(({ rename: [from, to] }) => `${source.describe(from)} -> ${target.describe(to)}`),
+    ...(exposures.length > named.length ? [`and ${exposures.length - named.length} more`] : []),
+  ].join('\n');
+}

@@ -1,0 +1,99 @@
+/** The requests with which `objects mv` carries shares and links within an account. The gateway decides. */
+import { ArchipelagoError, plural } from '../../base/index.ts';
+import type { Container, Headers } from '../container.ts';
+import { describeExposures, type Exposure, findExposures, listSharedPaths, type Rename } from '../exposure.ts';
+import { expectStatus, headerOf, jsonOf, unexpectedResponse } from '../session.ts';
+
+/** A request makes no progress while another client changes the shares of the bucket. */
+const MAX_REQUESTS = 200;
+
+export interface MoveOptions {
+  /** The user has confirmed that hidden objects may gain readers. */
+  readonly exposes?: boolean;
+  onNotice?(message: string): void;
+}
+
+interface Path {
+  readonly container: Container;
+  readonly name: string;
+}
+
+export class ShareMove {
+  /** For the move of each object. */
+  readonly headers: Headers;
+  /** Whether `finish` has to follow. */
+  hasBegun = false;
+  private readonly from: Path;
+  private readonly to: Path;
+  private readonly options: MoveOptions;
+  private readonly isSupported: boolean;
+
+  constructor(from: Path, to: Path, options: MoveOptions) {
+    this.from = from;
+    this.to = to;
+    this.options = options;
+    this.isSupported = from.container.session.info.moves?.carries_shares === true;
+    const exposure = options.exposes && { 'x-allow-exposure': 'true' };
+    this.headers = this.isSupported ? { 'x-keep-access': 'true', ...exposure } : {};
+  }
+
+  /** Refuses before the first object moves what the gateway would refuse later. */
+  async begin(renames: readonly Rename[], isFolder: boolean): Promise<void> {
+    const { from, to, options, isSupported } = this;
+    const exposures = options.exposes ? [] : await findExposures(from.container, to.container, renames);
+    this.refuse(
+      exposures.filter(({ cause }) => cause === 'bucket'),
+      'the ACL or the policy of the destination differs, which no share can prevent',
+    );
+    this.hasBegun = isFolder && (await this.perform('begin')) !== null;
+    if (isFolder ? !this.hasBegun : !isSupported) return this.beginWithoutShares(exposures);
+    if (exposures.length === 0) return;
+    const hidden = plural(exposures.length, 'object stays', 'objects stay');
+    options.onNotice?.(`${hidden} hidden from the other readers of the destination; see \`archipelago share ls\`.`);
+  }
+
+  /** Returns whether any share or link was left to move. */
+  async finish(): Promise<boolean> {
+    const paths = await this.perform('finish');
+    if (paths) this.options.onNotice?.('The shares and links have moved along.');
+    return Boolean(paths);
+  }
+
+  private async beginWithoutShares(exposures: readonly Exposure[]): Promise<void> {
+    const { container, name } = this.from;
+    const reason = this.isSupported
+      ? 'only an account admin with an unrestricted key moves shares and links'
+      : 'the cluster moves shares and links only after its operator has finished the upgrade';
+    this.refuse(exposures, reason);
+    const paths = container.session.info.sharing === undefined ? [] : await listSharedPaths(container, name);
+    if (paths?.some((path) => name === '' || `${path.name}/`.startsWith(`${name}/`)) !== false)
+      this.options.onNotice?.(`No share or link has moved along: ${reason}.`);
+  }
+
+  private refuse(exposures: readonly Exposure[], reason: string): void {
+    if (exposures.length === 0) return;
+    throw new ArchipelagoError('conflict', describeExposures(this.from.container, this.to.container, exposures), {
+      hint: `nothing was moved: ${reason}; pass --expose to move anyway`,
+    });
+  }
+
+  /** Returns the number of changed paths, or null if this user or this cluster cannot move shares. */
+  private async perform(phase: 'begin' | 'finish'): Promise<number | null> {
+    const { from, to } = this;
+    if (!this.isSupported) return null;
+    const body = { bucket: to.container.name, from: from.name, to: to.name, expose: this.options.exposes };
+    for (let [requests, total] = [0, 0]; requests < MAX_REQUESTS; requests++) {
+      const response = await from.container.postMove(phase, body);
+      if ([403, 404, 405].includes(response.status) && !this.hasBegun) return null;
+      const path = headerOf(response, 'x-move-path');
+      const subject = from.container.describe(path === null ? from.name : decodeURI(path));
+      const { done, paths } = (jsonOf(subject, expectStatus(subject, response, 200)) ?? {}) as Record<string, unknown>;
+      if (typeof done !== 'boolean' || typeof paths !== 'number') throw unexpectedResponse(subject);
+      total += paths;
+      if (done) return total;
+    }
+    throw new ArchipelagoError('conflict', `${from.container.describe()}: other clients keep changing its shares`, {
+      hint: 'run the command again',
+    });
+  }
+}

@@ -1,0 +1,118 @@
+/** Moves within an account that carry shares and links, and expose nothing that a share hides. See ADR 57. */
+import { MAX_NAME_BYTES } from '../core/records.ts';
+import { readingChange } from '../policy/policy.ts';
+import { forPrefix } from '../policy/prefixes.ts';
+import { PATHS_AT_ONCE } from '../sharing/calls.ts';
+import { isExposedByBucket, isExposedByShare, type MoveEnd } from '../sharing/exposure.ts';
+import type { AccessKeeping, Folder, FolderMove, SharingRights } from '../sharing/moves.ts';
+import { nearestShare, type SharedPath } from '../sharing/paths.ts';
+import type { ContainerContext } from './containers.ts';
+import { enforce, inspectOther, isAllowed, isOwner, type RequestContext, requireObjectFeature } from './context.ts';
+import { allowsEffect, granting } from './effects.ts';
+import type { ObjectContext } from './objects.ts';
+import { takeTurn } from './pacing.ts';
+import { enforcePossibleWrite } from './possible-rights.ts';
+import { ObjectError } from './types.ts';
+
+const CHECKS_A_TURN = 25;
+
+/** `share` stands for a share or a link of the destination, and `bucket` for an ACL or a policy. */
+type Exposure = 'share' | 'bucket' | null;
+
+function rightsAt(target: RequestContext): SharingRights {
+  const allows = (acl: Parameters<typeof granting>[1]) => allowsEffect(granting(target, acl), 'grant-access');
+  return { named: allows(undefined), everyUser: allows('authenticated-read'), links: allows('public-read') };
+}
+
+const policyChange = (source: ObjectContext, target: ObjectContext) =>
+  readingChange(
+    { ...source.resource, policy: source.found.policy },
+    { ...target.resource, policy: target.found.policy },
+  );
+
+export async function accessKeeping(
+  source: ObjectContext,
+  target: ObjectContext,
+  allowsExposure: boolean,
+): Promise<AccessKeeping> {
+  await requireObjectFeature(source.core, 'shareMoves');
+  return { ...policyChange(source, target), rights: isOwner(target) ? rightsAt(target) : null, allowsExposure };
+}
+
+/** Performs a part of one phase. The context is that of the source's container. */
+export async function moveShares(
+  context: ContainerContext,
+  from: string,
+  to: Folder,
+  options: Pick<FolderMove, 'phase' | 'allowsExposure'>,
+) {
+  const { account, container } = context.resource;
+  enforce(context, 'administer');
+  const target = await inspectOther(context, { account, container: to.container, name: null });
+  enforce(target, 'administer');
+  await requireObjectFeature(context.core, 'shareMoves');
+  if (context.found.container === null || target.found.container === null) throw new ObjectError('no-container');
+  checkLengths([from, to.name]);
+  const rights = rightsAt(forPrefix(target, to.name && `${to.name}/`));
+  return context.core.index.moveShares({ account, from: { container, name: from }, to, rights, ...options });
+}
+
+/**
+ * Returns what would expose each object after a move that carries nothing. The result is null unless the client may
+ * read the old name and write the new one, so it discloses nothing about other paths.
+ */
+export async function findExposures(
+  context: ContainerContext,
+  container: string,
+  renames: readonly (readonly [from: string, to: string])[],
+): Promise<Exposure[]> {
+  await enforcePossibleWrite(context, ['s3:PutObject', 's3:DeleteObject']);
+  checkLengths(renames.flat());
+  if (!context.found.container?.hasShares) return renames.map(() => null);
+  const isLocal = container === context.resource.container;
+  const sources = await openNames(context);
+  const targets = isLocal ? sources : await openNames(await inspectOther(context, { ...context.resource, container }));
+  const headersOf = ({ found }: RequestContext) => found.container?.headers ?? {};
+  const exposureOf = (from: string, to: string): Exposure => {
+    const [source, target] = [sources(from), targets(to)];
+    if (!isAllowed(source, 'read') || !isAllowed(target, 'write')) return null;
+    if (isExposedByBucket(source.end, [headersOf(source), headersOf(target)], policyChange(source, target)))
+      return 'bucket';
+    return isExposedByShare(source.end, target.end) ? 'share' : null;
+  };
+  const exposures: Exposure[] = [];
+  for (const [from, to] of renames)
+    if (exposures.push(exposureOf(from, to)) % CHECKS_A_TURN === 0) await takeTurn(context);
+  return exposures;
+}
+
+function checkLengths(names: readonly string[]): void {
+  if (names.some((name) => Buffer.byteLength(name) > MAX_NAME_BYTES)) throw new ObjectError('object-name');
+}
+
+/** Reads all shares of the container, and returns the context of any name in it without another lookup. */
+async function openNames(context: ContainerContext) {
+  const { account, container } = context.resource;
+  const paths = new Map<string, SharedPath>();
+  const query = { prefix: '', marker: '', limit: PATHS_AT_ONCE, delimiter: '', endMarker: '', reverse: false };
+  for (let hasMore = context.found.container?.hasShares === true; hasMore; ) {
+    const rows = await context.core.index.sharedPaths({ account, container, reader: null, linksOnly: false, query });
+    for (const row of rows.filter((each) => 'name' in each)) {
+      paths.set(row.name, row);
+      query.marker = row.name;
+    }
+    hasMore = rows.length === PATHS_AT_ONCE;
+  }
+  const find = (path: string) => paths.get(path);
+  return (name: string): ObjectContext & { readonly end: MoveEnd } => {
+    const resource = { account, container, name };
+    const sharing = { share: nearestShare(name, find), link: '', namesReader: false };
+    return {
+      ...context,
+      permission: undefined,
+      resource,
+      found: { ...context.found, sharing },
+      end: { ...resource, find },
+    };
+  };
+}

@@ -1,0 +1,130 @@
+/** Decides whether a new name would open an object to readers from whom a share hides it. See ADR 57. */
+import { hash } from 'node:crypto';
+import { aclOf } from '../auth/acl.ts';
+import type { Headers } from '../core/records.ts';
+import { accessOf, admitsUsers, EVERY_USER, type Grant, NO_GRANT } from './grants.ts';
+import { isFolderLink } from './links.ts';
+import { linkedFoldersOf, nearestShare, pathsAbove, type SharedPath } from './paths.ts';
+
+const RESERVED = `${NO_GRANT.audience}:moving:`;
+const OPEN: Grant = { access: 'read', text: EVERY_USER, audience: EVERY_USER };
+/** Stays at the old path of a moved share. Unlike a user's own `.none`, it yields to a share that moves there. */
+export const VACATED: Grant = { ...NO_GRANT, audience: `${NO_GRANT.audience}:moved` };
+
+/** One end of a move. */
+export interface MoveEnd {
+  readonly account: string;
+  readonly container: string;
+  readonly name: string;
+  readonly find: (path: string) => SharedPath | null | undefined;
+}
+
+/** How the bucket policies differ between the two names. */
+export interface PolicyChange {
+  readonly addsAllow: boolean;
+  readonly losesDeny: boolean;
+}
+
+/** Holds the new path of a share, and admits no user, until the objects have arrived. */
+export function reservationFor(container: string, path: string): Grant {
+  return { ...NO_GRANT, audience: RESERVED + hash('sha256', `${container}\0${path}`).slice(0, 32) };
+}
+
+export const isReservation = ({ audience }: Grant): boolean => audience.startsWith(RESERVED);
+
+export const hasGrant = (path: SharedPath | null | undefined, { audience }: Grant): boolean =>
+  path?.grants.some((grant) => grant.audience === audience) ?? false;
+
+/** Returns the entries that a user has set. */
+export const ownGrants = (path: SharedPath | null | undefined): Grant[] =>
+  (path?.grants ?? []).filter((grant) => !isReservation(grant) && grant.audience !== VACATED.audience);
+
+/** A group counts by its name, because its members can change. */
+const accessIn = (grants: readonly Grant[], audience: string) =>
+  accessOf(grants, [audience, audience.split(':')[0]!, EVERY_USER]);
+
+const addsReaders = (grants: readonly Grant[], to: readonly Grant[]): boolean =>
+  grants.some((grant) => admitsUsers(grant) && accessIn(to, grant.audience) === null);
+
+const addsAccess = (grants: readonly Grant[], to: readonly Grant[]): boolean =>
+  addsReaders(grants, to) ||
+  grants.some((grant) => admitsUsers(grant) && grant.access === 'write' && accessIn(to, grant.audience) !== 'write');
+
+export const isSameShare = (a: readonly Grant[], b: readonly Grant[]): boolean =>
+  a.length > 0 && b.length > 0 && !addsAccess(a, b) && !addsAccess(b, a);
+
+const grantsAt = ({ name, find }: MoveEnd) => nearestShare(name, find)?.grants ?? [];
+
+/** Expired links count too. */
+function linksAt({ name, find }: MoveEnd): string[] {
+  const own = find(name)?.link ?? '';
+  return [...linkedFoldersOf(name, find).map(({ link }) => link), ...(own === '' || isFolderLink(own) ? [] : [own])];
+}
+
+/** A share hides if it excludes a reader or a link of a folder above it, or admits no user of another account. */
+function isHidden(end: MoveEnd): boolean {
+  const share = nearestShare(end.name, end.find);
+  if (share === null) return false;
+  if (share.grants.every((grant) => !admitsUsers(grant) || grant.audience.split(':')[0] === end.account)) return true;
+  const above = pathsAbove(share.name).slice(1);
+  const links = linksAt(end);
+  return above
+    .flatMap((name) => end.find(name) ?? [])
+    .some(({ grants, link }) => addsReaders(grants, share.grants) || (isFolderLink(link) && !links.includes(link)));
+}
+
+/** Returns the entries that must stay at a path whose share leaves, for its old versions and late uploads. */
+export function remainderOf(end: MoveEnd, grants: readonly Grant[]): Grant[] {
+  const without = { ...end, find: (path: string) => (path === end.name ? null : end.find(path)) };
+  const opens = addsAccess(grantsAt(without), grants) || linksAt(without).length > 0;
+  return grants.length > 0 && opens ? [VACATED] : [];
+}
+
+/** Returns the path of `other` for which `path` is reserved, if the two names correspond below them. */
+export function originOf(end: MoveEnd, path: string, other: MoveEnd): string | null {
+  const [rest, reserved] = [end.name.slice(path.length), end.find(path)];
+  if (!reserved?.grants.some(isReservation) || !other.name.endsWith(rest)) return null;
+  const origin = other.name.slice(0, other.name.length - rest.length);
+  return hasGrant(reserved, reservationFor(other.container, origin)) ? origin : null;
+}
+
+/** Returns the end as it will be when the shares of `other` have arrived. `unknown` stands for those of other moves. */
+function settled(end: MoveEnd, other: MoveEnd, unknown: Grant): MoveEnd {
+  const find = (name: string) => {
+    const path = end.find(name);
+    if (!path?.grants.some(isReservation)) return path;
+    const origin = originOf(end, name, other);
+    if (origin === null) return { ...path, grants: [unknown] };
+    const arriving = other.find(origin);
+    return arriving ? withArrival(path, arriving) : path;
+  };
+  return { ...end, find };
+}
+
+export function withArrival(present: SharedPath, { grants, link, isFolder }: SharedPath): SharedPath {
+  const kept = present.grants.filter((grant) => !isReservation(grant));
+  if (grants.length === 0) return { ...present, grants: kept, link: link || present.link };
+  return { ...present, grants, link: link || present.link, isFolder };
+}
+
+/** Whether a share or a link at `to` would expose the object. A nearer share can prevent that. */
+export function isExposedByShare(from: MoveEnd, to: MoveEnd): boolean {
+  const [source, target] = [settled(from, to, NO_GRANT), settled(to, from, OPEN)];
+  if (!isHidden(source)) return false;
+  const links = linksAt(source);
+  return addsReaders(grantsAt(target), grantsAt(source)) || linksAt(target).some((link) => !links.includes(link));
+}
+
+/** Whether an ACL or a policy would expose the object. No share can prevent that. */
+export function isExposedByBucket(from: MoveEnd, [before, after]: readonly [Headers, Headers], policy: PolicyChange) {
+  const grants = grantsAt(from);
+  // The shares and links move along, and the Deny that limits them does not.
+  if (policy.losesDeny && (grants.some(admitsUsers) || linksAt(from).length > 0)) return true;
+  if (!isHidden(from)) return false;
+  const known = aclOf(before, 'read');
+  const isNew = (entry: string) =>
+    entry !== '' && !known.includes(entry) && (entry.startsWith('.') || accessIn(grants, entry) === null);
+  const listing = after['x-container-canned-acl'] ?? 'private';
+  const opensListing = listing !== 'private' && listing !== before['x-container-canned-acl'];
+  return policy.addsAllow || opensListing || aclOf(after, 'read').some(isNew);
+}
