@@ -29,7 +29,7 @@ import { openLog } from '../../daemon/log.ts';
 import { NbdAlias } from '../../daemon/nbd-alias.ts';
 import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
-import { openStore, type StoreRole } from '../../daemon/open-store.ts';
+import type { StoreRole } from '../../daemon/open-store.ts';
 import { openPeerPids } from '../../daemon/peer-pids.ts';
 import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
@@ -46,7 +46,8 @@ import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter, locateBlocks } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
-import { endLeftoverIndex, launchIndex } from './index-launcher.ts';
+import { launchIndex } from './index-launcher.ts';
+import { flushToExit, openAsSuccessor } from './lifecycle.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
 
 /** How long passing clients to the front may take after the control process has exited. */
@@ -99,7 +100,7 @@ const handlers: Handlers<DataMethods> = {
   probe,
   figures: statistics,
   stopClients,
-  flushToExit,
+  flushToExit: () => flushToExit(data()),
   close,
 };
 const channel = new Channel<DataMethods, ControlMethods>(control, handlers, CONTROL_PROCESS, systemClock);
@@ -122,19 +123,7 @@ process.on('SIGHUP', () => undefined);
 
 async function leave({ kept, nodeStore: { pin } }: DataProcess): Promise<void> {
   await Promise.all([kept.leave(), pin?.check()]);
-  if (pin?.problem != null) await flushToExit();
-}
-
-/**
- * The exit may complete a lazy unmount or precede a reboot, after which only flushed writes count (ADR 9). The writes
- * that wait for a displaced store must complete before the flush, so every path to their clients is closed first.
- */
-async function flushToExit(): Promise<void> {
-  const { servers, index, net, nodeStore, volumes } = data();
-  for (const server of servers) void server.close({ signal: AbortSignal.abort() });
-  await Promise.all([index.stop(), net.stop()]);
-  nodeStore.pin?.release();
-  await volumes.flushAll();
+  if (pin?.problem != null) await flushToExit(data());
 }
 
 function storeRole(takeovers: Turns): StoreRole {
@@ -155,9 +144,8 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const takeovers = new Turns();
   const home = await pinNodeDirectory(config);
   const [store, identity] = await Promise.all([
-    openStore(config, storeExists, log, storeRole(takeovers)),
+    openAsSuccessor(config, storeExists, log, storeRole(takeovers)),
     loadOrCreateIdentity(config.identityFile),
-    endLeftoverIndex({ config, clock: systemClock, log }),
   ]);
   config.storeIdentity = store.pin?.identity;
   const net = await NetHost.start({
