@@ -1,5 +1,5 @@
 /** The orders of requests on which backups rely after a power failure, and beside another process. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryFiles } from '../../chaos/fixtures/memory-target.ts';
 import { ChunkIndex } from '../../src/backup/chunks/chunk-index.ts';
 import { writeChunk } from '../../src/backup/chunks/chunks.ts';
@@ -10,7 +10,9 @@ import { References } from '../../src/backup/prune/references.ts';
 import { removeBackups } from '../../src/backup/prune/remove.ts';
 import { listNames, randomId, sha256 } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
+import { HiddenVolume } from '../../src/backup/volumes/hidden-volume.ts';
 import { EMPTY, nextTurn } from '../../src/base/index.ts';
+import { NbdClient } from '../../src/nbd/client.ts';
 import { backUp, contextOf } from './support.ts';
 
 type Files = MemoryFiles['files'];
@@ -156,4 +158,17 @@ it('a prune does not keep only the copy whose announced deletion ends meanwhile'
   };
   await removeBackups([], contextOf(racing));
   expect(await listNames(target, SHARD)).toEqual([other]);
+});
+
+it('a restore flushes a hidden volume after its last write, before the volume can be published', async () => {
+  const { context } = await start();
+  const trace: string[] = [];
+  const step = (name: string) => () => nextTurn().then(() => trace.push(name));
+  const disk = { sizeBytes: IMAGE.length, write: step('write'), flush: step('flush') };
+  const connect = vi.spyOn(NbdClient, 'connect').mockResolvedValue(disk as never);
+  onTestFinished(() => connect.mockRestore());
+  const volume = new HiddenVolume({ uri: '' } as never, null, context as never);
+  const header = { size: IMAGE.length, chunkSize: IMAGE.length };
+  await volume.fill({ header, table: new Map([[0, HASH]]) } as never, false);
+  expect(trace).toEqual(['write', 'flush']);
 });

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { writeAtomically } from '../../src/base/index.ts';
+import { traceFiles } from '../support/file-trace.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -40,4 +41,10 @@ it('leaves no temporary file after a failure', () => {
   mkdirSync(join(directory, 'taken'));
   expect(() => writeAtomically(join(directory, 'taken'), 'text')).toThrow('EISDIR');
   expect(readdirSync(directory)).toEqual(['taken']);
+});
+
+it('syncs a file before its rename, and its directory afterwards', async () => {
+  const { root, trace } = await traceFiles();
+  writeAtomically(`${root}/file`, 'content');
+  expect(trace).toEqual(['sync data', 'rename file', 'sync .']);
 });

@@ -1,7 +1,8 @@
 /** Tests of running members on real directories. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Prng } from '../../src/base/index.ts';
 import type { StateMachine } from '../../src/raft/index.ts';
+import { Watermark } from '../../src/raft/storage/watermark.ts';
 import { decodeFrame } from '../../src/raft/wire.ts';
 import { Cluster } from './support/cluster.ts';
 import { Registers } from './support/register.ts';
@@ -233,6 +234,28 @@ describe('a running group', () => {
     const next = await cluster.leader(others);
     expect(await cluster.append(next, 'other', 'x')).toBe('x');
     expect(framesAfterwards).toBe(0);
+  });
+
+  it('commits no entry that the followers could not write', async () => {
+    cluster = await Cluster.start(THREE);
+    const leader = await cluster.leader();
+    await cluster.append(leader, 'k', '1');
+    await cluster.pass(3_000);
+    const fatal = vi.spyOn(cluster.failures, 'push').mockReturnValue(0);
+    for (const id of THREE) if (id !== leader) cluster.brokenDisks.add(id);
+    void Promise.allSettled([cluster.node(leader).propose(Registers.command({ key: 'k', append: '2' }))]);
+    await cluster.pass(500);
+    expect(fatal).toHaveBeenCalledTimes(2);
+    expect(cluster.machine(leader).values.get('k')).toBe('1');
+  });
+
+  it('syncs its watermark periodically', async () => {
+    cluster = await Cluster.start(['a']);
+    await cluster.append(await cluster.leader(), 'k', '1');
+    const sync = vi.spyOn(Watermark.prototype, 'sync');
+    onTestFinished(() => sync.mockRestore());
+    await cluster.pass(3_000);
+    expect(sync).toHaveBeenCalled();
   });
 
   it('survives lost, duplicated and reordered frames', async () => {

@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { listBackups } from '../../../src/backup/history/list.ts';
 import * as objects from '../../../src/backup/objects/restore.ts';
+import * as contents from '../../../src/backup/site/contents.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { selectBackup } from '../../../src/backup/volumes/selection.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
@@ -126,4 +127,30 @@ it.each([
   onTestFinished(() => restore.mockRestore());
   await restoreSite({ path: '/demo/box', withAccess: true }, { ...site.context, client: { request } } as never);
   expect(restore.mock.lastCall![0].replacedUsers).toEqual(new Set(replaced));
+});
+
+it('restores the accounts before their data, and the keys after it', async () => {
+  const { site } = history();
+  const accounts = [{ name: 'demo', accountId: idOf(1) }];
+  const secrets = { users: [{ account: 'demo', name: 'anna' }], tokens: [], tokenSecret: null };
+  await site.run(1, { accounts, objects: { at: at(1), parts: [], accounts } });
+  // A plain target stores no secrets.
+  const stored = await site.contents();
+  Object.assign(stored.site!.catalog, { secrets });
+  vi.spyOn(contents, 'contentsOf').mockReturnValueOnce(stored);
+  const steps: string[] = [];
+  const responses: Record<string, object> = {
+    restoreAccounts: accounts,
+    listUsers: [],
+    restoreUsers: [],
+    restoreTokens: [],
+  };
+  const request = async (name: string) => {
+    if (/restore/i.test(name)) steps.push(name);
+    return responses[name] ?? { level: LATEST_LEVEL, clusterId: 'new', startedAt: at(2), settings: [] };
+  };
+  const restore = vi.spyOn(objects, 'restoreObjects').mockImplementation(async () => void steps.push('data') as never);
+  onTestFinished(() => restore.mockRestore());
+  await restoreSite({ all: true }, { ...site.context, client: { request } } as never);
+  expect(steps.join()).toBe('beginSiteRestore,restoreAccounts,data,restoreUsers,restoreTokens,completeSiteRestore');
 });

@@ -1,6 +1,6 @@
 /** Fences on NFS, interrupted at each step. `test/nfs` has the delayed requests of a real client. */
-import { globSync, linkSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, globSync, linkSync, readdirSync, readlinkSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../src/blocker/file/layout.ts';
 import { pinStore } from '../../../src/blocker/file/pin.ts';
@@ -24,7 +24,7 @@ function atQuota(): never {
 async function setUp(isAllowed = true) {
   const directory = freshDirectory();
   onTestFinished(() => removeDirectory(directory));
-  const takeOver = async (epoch: number, overrides: Partial<FileSystem> = {}) => {
+  const takeOver = async (epoch: number, overrides: Partial<FileSystem> = {}, isClean = false) => {
     const { promises } = systemFiles;
     const calls = {
       'first link': vi.fn(promises.link),
@@ -49,7 +49,7 @@ async function setUp(isAllowed = true) {
     );
     onTestFinished(() => store.close());
     if (epoch === 1) await store.writeBlock(GENERATION, 0, OLD);
-    const volume = await owner(store, 1, epoch, false);
+    const volume = await owner(store, 1, epoch, isClean);
     await volume.sync();
     const object = volume.object(GENERATION, 0);
     return {
@@ -263,4 +263,43 @@ it('keeps the object in place if its copy cannot be synced', async () => {
   fdatasync.mockImplementationOnce((_, callback) => callback(systemError('EIO')));
   await expectCode(second.fence(), 'io-error');
   expect(statSync(path).ino).toBe(before);
+});
+
+it('makes each new name of the object durable before it removes the previous one', async () => {
+  const { takeOver } = await setUp();
+  const trace: string[] = [];
+  const second = await takeOver(2, {
+    fsync: (fd, callback) =>
+      void setImmediate(() => {
+        trace.push(basename(readlinkSync(`/proc/self/fd/${fd}`)) === 'claims' ? 'sync claims' : 'sync blocks');
+        callback(null);
+      }),
+  });
+  for (const step of STEPS)
+    second.at(step, (call) => {
+      trace.push(step);
+      return call();
+    });
+  await second.fence();
+  expect(trace.slice(trace.indexOf('first link')).join(', ')).toBe(
+    'first link, sync claims, rename, sync claims, link, sync blocks, first unlink, unlink, sync claims',
+  );
+});
+
+// A clean takeover leaves an empty directory of claims in place, so it must visit the older logs first.
+it.each([false, true])('finds an object that a failed takeover moves late (clean: %s)', async (isClean) => {
+  const { first, takeOver, staged } = await setUp();
+  first.at('link', () => Promise.reject(systemError('EIO')));
+  await expectCode(first.fence(), 'io-error');
+  const displaced = staged().find((path) => !path.endsWith('.evicted'))!;
+  const renameSync = (from: string, to: string) =>
+    from.includes('/claims/') ? atQuota() : systemFiles.renameSync(from, to);
+  await expectCode(takeOver(2, { renameSync }), 'no-space');
+  const adopted = displaced.replace('1/claims/', '2/claims/');
+  const moveAndList = (path: string) => {
+    if (path.endsWith('1/claims') && existsSync(dirname(adopted))) systemFiles.renameSync(displaced, adopted);
+    return readdirSync(path);
+  };
+  const third = await takeOver(3, { readdirSync: moveAndList as FileSystem['readdirSync'] }, isClean);
+  expectBytes(await third.read(), OLD);
 });

@@ -1,7 +1,13 @@
 /** The file driver syncs a file or an entry before the change that makes a power failure depend on it. */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { backupPartsIn } from '../../../src/blocker/file/backup-parts.ts';
+import { restoreBlock } from '../../../src/blocker/file/objects/restore-block.ts';
+import { writeStatusRecord } from '../../../src/blocker/file/status-records.ts';
+import { createStoreDirectory, prepareDirectory, writeIncarnation } from '../../../src/blocker/file/superblock.ts';
+import { type FileSystem } from '../../../src/blocker/file/system/file-system.ts';
+import { STATUS_RECORD_BYTES } from '../../../src/blocker/store.ts';
 import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
 import { FaultySyncs, freshDirectory, openFiles, removeDirectory } from '../support.ts';
 
@@ -72,4 +78,41 @@ it('keeps the unsynced marker until the journal is durable too', async () => {
   syncs.failing = /^data .*volumes/;
   await Promise.allSettled([volume.syncObjects?.()]);
   expect(existsSync(`${directory}/volumes/0000000000000001/0000000000000002/unsynced`)).toBe(true);
+});
+
+const BYTES = pattern(1, STATUS_RECORD_BYTES);
+
+it.each<[string, (files: FileSystem, root: string) => Promise<unknown>, string]>([
+  ['a store directory', (files, root) => createStoreDirectory(files, `${root}/a/b`), 'sync ./a, sync .'],
+  ['a superblock', (files, root) => prepareDirectory(files, root, 'cluster'), 'sync data, link, sync .'],
+  ['an incarnation', (files, root) => writeIncarnation(files, root, 'cluster', 1), 'sync data, rename, sync .'],
+  ['a status record', (files, root) => writeStatusRecord(files, root, 'n1', BYTES), 'sync data, sync ./notes, sync .'],
+  [
+    'a registry backup',
+    (files, root) => backupPartsIn(files, root).writePart({ set: 1, part: 0 }, BYTES),
+    'sync ., sync data, rename, sync ./registry',
+  ],
+  [
+    'a restored block',
+    (files, root) => {
+      mkdirSync(`${root}/blocks`);
+      return restoreBlock(files, root, { generation: GENERATION, index: 0 }, BYTES);
+    },
+    'sync data, link, sync ./blocks/0000000000000007, sync ./blocks',
+  ],
+])('makes %s durable from its content up to its parents', async (_, write, expected) => {
+  const root = freshDirectory();
+  onTestFinished(() => removeDirectory(root));
+  const trace: string[] = [];
+  const syncs = new FaultySyncs();
+  syncs.doing = (what) =>
+    trace.push(what.startsWith('data') ? 'sync data' : what.replace(`directory ${root}`, 'sync .'));
+  const promises = { ...syncs.files.promises };
+  for (const name of ['link', 'rename'] as const)
+    promises[name] = (from: string, to: string) => {
+      trace.push(name);
+      return syncs.files.promises[name](from, to);
+    };
+  await write({ ...syncs.files, promises }, root);
+  expect(trace.join(', ')).toBe(expected);
 });

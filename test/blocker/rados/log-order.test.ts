@@ -1,10 +1,11 @@
 /** The order of the operations on a volume's log. The system tier tests their effects on a real cluster. */
 import { expect, it } from 'vitest';
 import { nextTurn } from '../../../src/base/index.ts';
-import { EPOCH_ATTRIBUTE, HEADER, REMOVE, STAMP } from '../../../src/blocker/rados/binding.ts';
+import { EPOCH_ATTRIBUTE, HEADER, REMOVE, SET_SEGMENTS, STAMP } from '../../../src/blocker/rados/binding.ts';
 import type { RadosClient } from '../../../src/blocker/rados/client.ts';
 import { encodeList, isUnsealed, removeLog, sealAndReadLog } from '../../../src/blocker/rados/volume-log.ts';
-import { epochOf, volumeId } from '../../contract/store-support.ts';
+import { RadosVolumeStore } from '../../../src/blocker/rados/volume-store.ts';
+import { done, epochOf, volumeId } from '../../contract/store-support.ts';
 
 const ID = volumeId(1);
 
@@ -42,4 +43,17 @@ it('a takeover seals the header before it reads the list, and the segments befor
 it('a removal deletes the seal last, and an owner reads it first', async () => {
   expect(await operationsOf((client) => removeLog(client, ID))).toMatch(/remove header, remove seal$/);
   expect(await operationsOf((client) => isUnsealed(client, ID, epochOf(1)))).toBe('read seal, read epoch');
+});
+
+it('an owner creates no segment that it could not list, because a takeover would not seal it', async () => {
+  const operations: object[] = [];
+  const run = async (fill: (operation: object) => void) => {
+    const operation = { kind: 0, steps: 0 };
+    fill(operation);
+    operations.push(operation);
+    return operation.steps & SET_SEGMENTS ? -1 : 0;
+  };
+  const store = new RadosVolumeStore({ run } as never, ID, epochOf(1), { listed: [] } as never, () => undefined);
+  await expect(done((waiter) => store.appendJournal(1, 0, Uint8Array.of(1), waiter))).rejects.toThrow('listing');
+  expect(operations).toMatchObject([{ kind: HEADER }]);
 });

@@ -1,9 +1,9 @@
 /** `cluster remove` skips the check for clients only if the node is known to be unreachable. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
 import { MemberOperations } from '../../../src/cluster/membership/member-operations.ts';
-import { RegistryHarness } from '../../registry/harness.ts';
+import { ownedDisk, RegistryHarness } from '../../registry/harness.ts';
 
 const timeOut = () => Promise.reject(new ArchipelagoError('timeout', 'no response'));
 
@@ -34,4 +34,26 @@ it.each([
   } as never);
   expect(await members.remove('c', { force: false }).then(() => 'removed', String)).toContain(outcome);
   expect(registry.node('c') === null).toBe(outcome === 'removed');
+});
+
+it('does not force the removal of an owner whose lease has not expired', async () => {
+  const { registry } = ownedDisk();
+  const clock = new ManualClock();
+  const raft = {
+    propose: async (bytes: Uint8Array) => registry.apply(bytes, 0, 1).result,
+    readBarrier: async () => undefined,
+    status: () => ({ voters: [], learners: [] }),
+  };
+  const links = {
+    call: async () => [],
+    member: () => registry.node('a'),
+    reaches: async () => false,
+    connectedHubs: () => [],
+  };
+  const membership = { hasLeft: () => true, refreshLinks: () => undefined };
+  const members = new MemberOperations({ self: 'b', clock, registry, raft, links, membership } as never);
+  const outcome = members.remove('a', { force: true }).then(() => 'removed', String);
+  while (!(await Promise.race([outcome, nextTurn()]))) clock.advance(10_000);
+  expect(await outcome).toContain('has not lost its lease');
+  expect(registry.node('a')).not.toBeNull();
 });

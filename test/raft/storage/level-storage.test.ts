@@ -25,6 +25,7 @@ import {
   type StorageBatch,
   type Term,
 } from '../../../src/raft/index.ts';
+import { traceFiles } from '../../support/file-trace.ts';
 
 const MEMBERS = configurationOf(['a', 'b', 'c']);
 const bytes = (text: string) => new TextEncoder().encode(text);
@@ -496,4 +497,11 @@ it('has LevelDB sync a batch before it reports it as written', async () => {
   await storage.write(batch({ hardState: { term: 1 as Term, votedFor: 'a' } }));
   await storage.close();
   expect(write).toHaveBeenCalledExactlyOnceWith({ sync: true });
+});
+
+it('syncs a new watermark before its directories, and again when it closes', async () => {
+  const { trace } = await traceFiles(root);
+  const storage = await LevelStorage.open({ id: 'a', directory, bootstrap: ['a'], log: silentLog });
+  await storage.close();
+  expect(trace).toEqual(['sync data', 'sync a', 'sync .', 'sync data']);
 });

@@ -455,3 +455,33 @@ it('saves a change that was committed before the call, but that the leader had n
   await node.writer.save();
   expect(await group.copy()).toMatchObject({ index: group.log.length });
 });
+
+it('is not written by a leader that was deposed before its first backup', async () => {
+  const group = new Group();
+  group.lead('n2');
+  await group.pass(1000);
+  const before = await readCopies(group.store.backups);
+  group.nodes.get('n1')!.lead(true);
+  await group.pass(1000);
+  expect(await readCopies(group.store.backups)).toEqual(before);
+});
+
+it('is not deleted from a full store by a leader that was deposed during its write', async () => {
+  const group = new Group();
+  group.lead('n1');
+  await group.pass(1000);
+  group.create('a');
+  vi.spyOn(group, 'fate').mockImplementationOnce(() => {
+    group.leader = 'n2';
+    return { done: false, error: new ArchipelagoError('no-space', 'the store is full') };
+  });
+  await Promise.allSettled([group.nodes.get('n1')!.writer.settle()]);
+  expect(await group.copy()).toMatchObject({ index: 4 });
+});
+
+it('loses its full backup first, so that an interrupted removal leaves no older state', async () => {
+  const { backups } = openMemoryStore();
+  const remove = vi.spyOn(backups, 'removePart').mockRejectedValue(new Error('interrupted'));
+  await expect(removeSets(backups, [1])).rejects.toThrow('interrupted');
+  expect(remove).toHaveBeenCalledExactlyOnceWith({ set: 1, part: 0 });
+});

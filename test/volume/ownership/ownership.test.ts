@@ -1,5 +1,5 @@
 /** Nodes that share volumes: forwarding, handover, takeover and their failure cases. */
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { BLOCK_BYTES, type Node } from '../../../chaos/sim/ownership/cluster.ts';
 import { flush, read, write } from '../../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError, type Epoch, type Generation } from '../../../src/base/index.ts';
@@ -607,4 +607,28 @@ test('an owner that gives up a failed volume does not acknowledge the writes in 
   for (const apply of behind) apply();
   await cluster.until(inFlight);
   expect(await cluster.until(read(b, 0))).toBe(2);
+});
+
+test('a new session starts only when the I/O of the previous one has completed', async () => {
+  await ownedByA();
+  const b = await attach('b');
+  await cluster.until(write(await attach('a'), 0, 1));
+  const served = volumeAt('a').served!;
+  const submit = vi.spyOn(served, 'submit').mockImplementationOnce(() => undefined);
+  const first = write(b, 0, 2);
+  await cluster.turns(20);
+  cluster.cut('a', 'b');
+  cluster.restore('a', 'b');
+  const second = write(b, BLOCK_BYTES, 3);
+  await cluster.turns(50, 500);
+  expect(submit).toHaveBeenCalledOnce();
+  served.submit(submit.mock.lastCall![0]);
+  await cluster.until(Promise.all([first, second]));
+});
+
+test('a volume is not handed over unless the end of its log is recorded', async () => {
+  await ownedByA();
+  vi.spyOn(volumeAt('a').served!.map, 'recordEnd').mockRejectedValue(new ArchipelagoError('timeout', 'no quorum'));
+  await expect(cluster.until(handOver('a', 'b'))).rejects.toThrow('no quorum');
+  expect(cluster.record('v').owner?.node).toBe('a');
 });

@@ -1,7 +1,8 @@
 /** Group snapshots of the volumes x (owner a) and y (owner b), with faults at chosen steps. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
-import { GROUP_LABEL, pause } from '../../../src/base/index.ts';
+import { SimObject } from '../../../chaos/sim/volume/object.ts';
+import { ArchipelagoError, GROUP_LABEL, pause } from '../../../src/base/index.ts';
 import { pendingReservation } from '../../../src/registry/generations.ts';
 import { coordinateGroup } from '../../../src/volume/index.ts';
 import { GROUP_TIMEOUT_MS, type GroupRequest } from '../../../src/volume/snapshots/group-members.ts';
@@ -144,4 +145,15 @@ test('the volume of a dead owner is taken over for the group, and released after
   await cluster.until(takeGroup('s'));
   expect(await contentOf('y@s')).toBe(1);
   expect(cluster.record('y')).toMatchObject({ owner: null, clean: true });
+});
+
+test('no group is taken while the blocks of a member cannot be fenced', async () => {
+  const fence = vi.spyOn(SimObject.prototype, 'fence').mockImplementation((waiter) => {
+    queueMicrotask(() => waiter.storeDone(new ArchipelagoError('no-space', 'no space for a copy')));
+    return false;
+  });
+  onTestFinished(() => fence.mockRestore());
+  cluster.expire('a');
+  await expect(cluster.until(takeGroup('s'))).rejects.toMatchObject({ code: 'no-space' });
+  expect(snapshots()).toEqual([]);
 });

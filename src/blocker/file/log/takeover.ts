@@ -127,7 +127,8 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     const between = ownerBetween(names, namesNow, newest?.epoch ?? 0, epoch);
     const predecessor = between ?? found;
     // From here on, previous owners find our log. One that is about to install its own log finds ours too, and gives
-    // up. Displaced objects move only to later logs, so the ascending order misses none.
+    // up. Displaced objects move only to later logs, so the ascending order misses none, even if a clean takeover
+    // leaves an empty directory in place.
     for (const name of namesNow.sort()) {
       if ((epochOf(name) ?? epoch) < epoch)
         cancelFences(parts, `${directory}/${name}/${FENCE_COPIES}`, claims, clean && between === null);
