@@ -9,6 +9,7 @@ import {
   MAX_HASHES,
   MAX_NAME_BYTES,
   MAX_OBJECT_BYTES,
+  MAX_RETENTION_MS,
   SHARING_LIMITS,
 } from '../../objects/index.ts';
 import { MAX_REMOVED } from './bulk.ts';
@@ -64,6 +65,8 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
       },
     }),
     ...(hasKeys && {
+      trash: { max_retention_seconds: MAX_RETENTION_MS / 1000 },
+      usage: {},
       keys: {
         max_keys: CREDENTIAL_LIMITS.keys,
         max_member_keys: CREDENTIAL_LIMITS.memberKeys,

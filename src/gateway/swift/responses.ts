@@ -66,7 +66,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'small-part': [400, 'Each part but the last must have at least 5 MiB.'],
   'no-object': [404, 'The object does not exist.'],
   'read-only': [405, 'This resource is read-only.'],
-  'not-empty': [409, 'The container is not empty: it has objects or old versions.'],
+  'not-empty': [409, 'The container is not empty: it has objects or old versions, such as those in its trash.'],
   'name-taken': [409, 'Another account has a bucket with this name.'],
   unmet: [412, 'A precondition of the request failed.'],
   'over-quota': [413, 'Upload exceeds quota.'],

@@ -72,7 +72,7 @@ it('keeps the trash of a rebuilt container, and lets the user replace a lost ret
   await tamper(index, [], [containerKey('demo', 'böx')]);
   await repair(index);
   expect(await read()).toEqual(before);
-  await index.node.owner.handle('remove', { ...BUCKET, name: 'object', upload: '', conditions: {} });
+  await index.node.owner.handle('removeAll', { account: 'demo', doomed: [{ container: 'böx', name: 'object' }] });
   await tamper(index, [], [configurationKey('lifecycleTrash', BUCKET)]);
   await repair(index);
   expect(await setRetention()).toEqual({ refused: 'needs-confirmation' });

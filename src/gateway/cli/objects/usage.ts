@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { ArchipelagoError, plural } from '../../../base/index.ts';
 import { formatLocation, parseLocation } from '../../../object-client/location.ts';
 import type { AccountUsage, Usage } from '../../../object-client/objects/trash.ts';
+import type { ClientSession } from '../../../object-client/session.ts';
 import { table } from '../../../terminal/output.ts';
 import { formatSize, sizeWithUnit } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -33,6 +34,15 @@ export function addUsageCommand(objects: Command, session: CliSession): void {
       });
     },
   });
+}
+
+/** For the list of buckets, whose sizes include the trash. Empty without a quota and a trash. */
+export async function usageFooter(gateway: ClientSession, account: string): Promise<string> {
+  const { accountUsage } = await import('../../../object-client/objects/trash.ts');
+  // Recipients of shares and confined keys may list buckets, but not read the usage. Version 0.5.0 reports none.
+  const usage = await accountUsage(gateway, account).catch(() => null);
+  if (usage === null || (usage.trashBytes === 0 && (usage.quotaBytes ?? usage.quotaObjects) === null)) return '';
+  return `\n\n${describeUsage(`object:/${account}`, usage)}`;
 }
 
 function describeUsage(path: string, { usedBytes, usedObjects, quotaBytes, quotaObjects, ...trash }: Usage): string {

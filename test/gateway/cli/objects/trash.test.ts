@@ -38,7 +38,8 @@ it('deletes only after confirmation, and shows the quota', async () => {
   await index.changeAccount({ account: 'demo', headers: {}, quota: { bytes: 1024 } });
   await output('rm @/a @/b');
   for (const line of ['trash @ 1d', 'empty-trash @']) expect(await output(line)).toMatch(/^failed.*--yes/s);
-  expect(await output('usage')).toContain('uses 6 bytes of its quota of 1K. The trash takes 3 bytes.');
+  for (const line of ['usage', 'ls object:/demo'])
+    expect(await output(line)).toContain('uses 6 bytes of its quota of 1K. The trash takes 3 bytes.');
   expect(await output('trash @ 2d --yes')).toContain('for 2d.');
   expect(await output('empty-trash @/b --yes')).toBe('Deleted 1 version, and freed 2 bytes.');
   expect(await output('trash @ off')).toMatch(/is off.*Versioning is on.*take 1 byte/s);
