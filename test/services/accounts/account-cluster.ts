@@ -76,7 +76,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   const authentication = new Authentication(
     {
       user: async (account, name) => {
-        const user = registry.user(account, name);
+        const user = await calls.run('user', () => registry.user(account, name));
         return user && { user, tokenSecret: registry.tokenSecret!, s3Secret: registry.s3Secret };
       },
       hasUsers: async (account) => registry.hasUsers(account),

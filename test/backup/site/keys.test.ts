@@ -1,0 +1,61 @@
+/** A site restore returns named keys, except those that a later run records as revoked. */
+import { expect, test, vi } from 'vitest';
+import type { SiteUser } from '../../../src/backup/site/keys.ts';
+import { restoreSite } from '../../../src/backup/site/restore.ts';
+import { REVOKED_HASH } from '../../../src/base/index.ts';
+import { siteRestoreReport } from '../../../src/gateway/cli/backup/site-report.ts';
+import { hashGeneratedKey, s3KeysOf } from '../../../src/objects/index.ts';
+import { keysOf, LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { newSlowCluster } from '../../services/slow-cluster.ts';
+import { idOf, siteTarget } from './support.ts';
+
+const s3SecretKey = 'c'.repeat(40);
+const RESTRICTION = { isReadOnly: true, bucket: 'box', expiresAtMs: 5 };
+const key = (name: string, secret = name) => ({
+  id: idOf(1),
+  name,
+  keyHash: hashGeneratedKey(secret),
+  createdAtMs: 1,
+  ...RESTRICTION,
+  s3SecretKey,
+});
+const user = (name: string, fields: Partial<SiteUser> = {}): SiteUser => ({
+  account: 'demo',
+  name,
+  role: 'owner',
+  keyHash: hashGeneratedKey(name),
+  changedAtMs: 0,
+  s3SecretKey,
+  ...fields,
+});
+
+test.each([false, true])('an earlier run revives no revoked key; --with-access: %s', async (withAccess) => {
+  const { api, commit, registry } = await newSlowCluster(LATEST_LEVEL);
+  const account = { name: 'demo', accountId: 'a'.repeat(16) };
+  const site = siteTarget();
+  vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
+  const run = (hour: number, ...users: SiteUser[]) =>
+    site.run(hour, { accounts: [account], secrets: { users, tokens: [], tokenSecret: null } });
+  await run(1, user('anna'));
+  await run(2, user('anna', { keys: [key('kept'), key('leaked')] }), user('carl'));
+  await run(3, user('anna', { keyHash: REVOKED_HASH, keys: [key('kept'), key('leaked', 'again')] }));
+  // The account has been purged.
+  await run(4);
+  commit({ type: 'reserveAccount', ...account, replaces: null });
+  const request = async (name: string, input: never) =>
+    name === 'clusterStatus' || name === 'whoAmI'
+      ? { level: LATEST_LEVEL, clusterId: 'c' }
+      : api(name as 'restoreUsers', input);
+  const result = await restoreSite({ all: true, run: idOf(2), withAccess }, {
+    ...site.context,
+    client: { request },
+  } as never);
+  expect(result.keys).toEqual([
+    { user: 'demo:anna', unconfirmed: ['kept'], revoked: ['default', 'leaked'] },
+    { user: 'demo:carl', unconfirmed: withAccess ? ['default'] : [], revoked: withAccess ? [] : ['default'] },
+  ]);
+  const anna = registry.user('demo', 'anna')!;
+  expect(keysOf(anna)).toMatchObject([{ name: 'kept', ...RESTRICTION }]);
+  expect(s3KeysOf(registry.s3Secret!, anna, anna.keys![0]).secretKey).toBe(s3SecretKey);
+  expect(siteRestoreReport(result, undefined)).toMatch(/demo:anna +kept +default, leaked/);
+});
