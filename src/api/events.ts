@@ -71,6 +71,8 @@ export const EVENT_TYPES = [
   'schedule.started',
   'schedule.finished',
   'schedule.failed',
+  'account.purged',
+  'account.quotaChanged',
   'user.created',
   'user.keyChanged',
   'user.removed',

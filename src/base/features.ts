@@ -154,6 +154,8 @@ export const FEATURES = {
   extraLabels: 6,
   /** The findings of a scrub follow their volumes by id, whatever the names and dates. */
   scrubIds: 6,
+  /** Events for the purge of an account and for a change of its quota. */
+  accountEvents: 6,
   /** The trash of a bucket, and what versions and delete markers record for it. */
   objectTrash: 6,
   /** Public links for folders, and with an expiry. */

@@ -86,7 +86,8 @@ export class Registry implements StateMachine {
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
     // A command with a basis may have changed only a revision.
-    if ((hasBasis(decoded) ? events : changes).length > 0 && 'ok' in outcome)
+    const hasEffect = (hasBasis(decoded) ? events : changes).length > 0 || decoded.type === 'noteAccountChange';
+    if (hasEffect && 'ok' in outcome)
       this.commandListener?.({ command: decoded, value: outcome.ok, index, changes: events, before });
     return { result, changes };
   }
@@ -403,7 +404,7 @@ export class Registry implements StateMachine {
     this.storedListener = listener;
   }
 
-  /** Sets the listener for each command that has changed the state. It may query but must not apply commands. */
+  /** Sets the listener for each command that has made or noted a change. It may query but must not apply commands. */
   onCommand(listener: (applied: AppliedCommand) => void): void {
     this.commandListener = listener;
   }

@@ -37,6 +37,14 @@ export const accountCommands = {
     FEATURES.siteBackups,
   ),
 
+  /** Changes no state. Events derive from the log, and these changes take place in the object index. */
+  noteAccountChange: command(
+    { account: z.string(), change: z.enum(['purged', 'quotaChanged']) },
+    z.null(),
+    () => null,
+    FEATURES.accountEvents,
+  ),
+
   /** Takes a name for a restored account. `replaces` is the id that the proposer found to have no data. */
   reserveAccount: command(
     { ...identity, replaces: z.string().nullable() },

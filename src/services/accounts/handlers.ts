@@ -11,6 +11,7 @@ import { confirmRevocation } from '../../cluster/revocations.ts';
 import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import { bucketHandlers } from './buckets.ts';
+import { recordChange } from './changes.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';
 import { type UserOptions, userHandlers } from './users.ts';
@@ -51,6 +52,7 @@ export function accountHandlers(cluster: ClusterAccess, options: AccountOptions)
     },
     async purgeAccount({ account, body }) {
       const view = await removal.purge(account, body);
+      if (view.done) await recordChange(cluster, account, 'purged');
       return view.done ? confirmRevocation(cluster, options, view) : view;
     },
   } satisfies Partial<AdminHandlers>;

@@ -4,6 +4,7 @@ import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type AccountRecord, type IndexCaller, quotaStatus } from '../../objects/index.ts';
+import { recordChange } from './changes.ts';
 
 export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {
   async function getQuota({ account }: { account: string }): Promise<QuotaView> {
@@ -26,6 +27,7 @@ export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {
       requireFeature(cluster.registry.level, 'quotas', 'a quota');
       const quota = { ...(bytes !== undefined && { bytes }), ...(objects !== undefined && { objects }) };
       await files('changeAccount', { account, headers: {}, quota });
+      await recordChange(cluster, account, 'quotaChanged');
       return getQuota({ account });
     },
   } satisfies Partial<AdminHandlers>;

@@ -1,10 +1,15 @@
-/** The events of site restores. */
+/** The events of accounts and site restores. */
 import { plural } from '../../base/index.ts';
 import type { Describers } from './description.ts';
 
 export const SITE_EVENTS = {
   identifyAccounts: null,
   forgetAccount: null,
+  noteAccountChange: ({ command: { account, change } }) => ({
+    type: `account.${change}`,
+    message: change === 'purged' ? `Account ${account} was purged` : `The quota of account ${account} was changed`,
+    details: { account },
+  }),
   reserveAccount: null,
   addRestoredUsers: ({ command: { name: account }, value: users }) =>
     users.length === 0
