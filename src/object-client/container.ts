@@ -262,7 +262,7 @@ export class Container {
       });
     if (body?.byteLength === length && hashBlock(body) === expectedHash) return body;
     throw new ArchipelagoError('corrupt', `${this.describe(name)}: the block at byte ${start} fails its SHA-256`, {
-      hint: 'run the command again; if the error remains, `archipelago scrub run` names damaged objects',
+      hint: 'run the command again; if the error remains, ask the operator to run `archipelago scrub run`',
     });
   }
 

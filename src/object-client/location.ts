@@ -1,4 +1,4 @@
-/** The command-line syntax for objects, folders and containers: `object:/ACCOUNT/CONTAINER[/NAME]`. */
+/** The command-line syntax for objects, folders and buckets: `object:/ACCOUNT/BUCKET[/NAME]`. */
 import { ArchipelagoError } from '../base/index.ts';
 
 export interface ObjectLocation {
@@ -16,7 +16,7 @@ export function parseLocation(text: string): ObjectLocation {
   const [, account, container, path = ''] = /^object:\/([^/]+)\/([^/]+)(?:\/(.*))?$/s.exec(text) ?? [];
   if (account === undefined || container === undefined)
     throw new ArchipelagoError('invalid-argument', `'${text}' is not an object path`, {
-      hint: 'use the form object:/ACCOUNT/CONTAINER[/NAME]',
+      hint: 'use the form object:/ACCOUNT/BUCKET[/NAME]',
     });
   const name = path.replace(/\/+$/, '');
   return { account, container, name, isFolder: name === '' || name !== path };

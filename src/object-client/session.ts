@@ -224,7 +224,7 @@ const STATUSES: Readonly<Record<number, readonly [code: ErrorCode, text: string]
 /** The remedies, by the gateway's error code. */
 const HINTS = new Map([
   ['over-quota', 'free space (see `archipelago objects usage`), or ask the operator for a larger quota'],
-  ['no-container', '`archipelago objects ls object:/ACCOUNT` lists the buckets'],
+  ['no-container', '`archipelago objects ls` lists your buckets'],
   ['move-exposes', 'choose another destination, or pass --expose'],
   ['move-occupied', 'move it to a new folder, or first give the destination the same share and revoke the link'],
   ['move-conflict', 'move it to a new folder, or first revoke the share or link of one side'],

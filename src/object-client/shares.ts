@@ -66,8 +66,8 @@ export async function changeShare(
   given: ShareChange,
 ): Promise<ShareResult> {
   if (location.name === '')
-    throw new ArchipelagoError('invalid-argument', `${formatLocation(location)} is a container`, {
-      hint: 'share an object or a folder in it, or set the ACLs of the container with `swift post`',
+    throw new ArchipelagoError('invalid-argument', `${formatLocation(location)} is a bucket`, {
+      hint: 'share an object or a folder in it, or set the ACLs of the bucket with `swift post`',
     });
   const spellings = [location.name, `${location.name}/`].map((name) => ({ ...location, name }));
   const path = spellings[location.isFolder ? 1 : 0]!;

@@ -23,7 +23,7 @@ it('stores only a verified key, privately, and uses it until the logout', async 
   expect((await logIn('key')).json).toEqual({ url, user: 'demo:anna', proxy: null, file });
   expect([file, dirname(file)].map((each) => statSync(each).mode & 0o777)).toEqual([0o600, 0o700]);
   await logIn('wrong');
-  expect((await run('objects ls object:/demo/box --json')).json).toMatchObject([{ name: 'file' }]);
+  expect((await run('objects ls --json')).json).toMatchObject([{ name: 'box' }, { name: 'snapshots' }]);
   const { status, stderr } = await run('trash ls');
   expect([status, stderr]).toEqual([5, expect.stringContaining("for the cluster's operator")]);
   expect(stderr).not.toContain('archipelago up');

@@ -96,7 +96,7 @@ describe('share', () => {
 
   it('rejects a container, and a name that would grant more than its option', async () => {
     const { share } = await startSharing();
-    await expect(share('', { read: ['other'] })).rejects.toThrow('is a container');
+    await expect(share('', { read: ['other'] })).rejects.toThrow('is a bucket');
     for (const name of ['', 'other;write=other'])
       await expect(share('a', { read: [name] })).rejects.toMatchObject({ code: 'invalid-argument' });
   });

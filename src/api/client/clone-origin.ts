@@ -1,4 +1,4 @@
-/** The origin of a clone as the integrations take it: a snapshot, or `object:/ACCOUNT/CONTAINER/NAME`. */
+/** The origin of a clone as the integrations take it: a snapshot, or `object:/ACCOUNT/BUCKET/NAME`. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { CloneView } from '../admin.ts';
 import type { Input } from '../handlers.ts';
@@ -8,7 +8,7 @@ export type CloneOrigin = { readonly snapshot: string } | { readonly file: strin
 
 /** Returns null without an origin. A snapshot's name may start with `object:`, but never has a slash. */
 export function parseOrigin(text: string | undefined, format: string | undefined): CloneOrigin | null {
-  const invalid = (message: string, hint = 'an object has the form object:/ACCOUNT/CONTAINER/NAME') =>
+  const invalid = (message: string, hint = 'an object has the form object:/ACCOUNT/BUCKET/NAME') =>
     new ArchipelagoError('invalid-argument', message, { hint });
   if (!text?.includes('/')) {
     if (format) throw invalid('a format applies only to an origin that is an object');

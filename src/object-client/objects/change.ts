@@ -128,7 +128,7 @@ async function select(
   }
   const hasContent = below.some((each) => !each.isFolderMarker || each.name !== prefixOf(location));
   if (!isRecursive && !takesFolder && (name === '' || hasContent))
-    throw new ArchipelagoError('invalid-argument', `${subject} is a ${name === '' ? 'container' : 'folder'}`, {
+    throw new ArchipelagoError('invalid-argument', `${subject} is a ${name === '' ? 'bucket' : 'folder'}`, {
       hint: 'pass --recursive for all objects in it',
     });
   return { own, below, names: [...below.map((object) => object.name), ...(hasOwn ? [name] : [])] };

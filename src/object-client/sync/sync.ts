@@ -13,7 +13,7 @@ export async function sync(from: string, to: string, options: SyncOptions & Sess
   const [local, remote] = isUpload ? [from, to] : [to, from];
   if (isObjectLocation(from) === isUpload || local === '')
     throw new ArchipelagoError('invalid-argument', 'one side must be a local path, and the other an object path', {
-      hint: 'an object path has the form object:/ACCOUNT/CONTAINER[/NAME]',
+      hint: 'an object path has the form object:/ACCOUNT/BUCKET[/NAME]',
     });
   if (options.verifies && !isUpload) throw new ArchipelagoError('invalid-argument', '--verify applies only to uploads');
   if (options.maxDeletions !== undefined && !options.deletes)

@@ -163,6 +163,6 @@ export function parseObjectPath(file: string): ObjectKey {
   const [, account, container, name] = /^\/([^/]+)\/([^/]+)\/(.+)$/s.exec(file) ?? [];
   if (account !== undefined && container !== undefined && name !== undefined) return { account, container, name };
   throw new ArchipelagoError('invalid-argument', `'${file}' is not an object path`, {
-    hint: 'use the form /ACCOUNT/CONTAINER/NAME',
+    hint: 'use the form /ACCOUNT/BUCKET/NAME',
   });
 }

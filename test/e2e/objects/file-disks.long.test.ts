@@ -168,7 +168,7 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored object'
     expect(await clone('object:/demo/images/small', '--size', '1M')).toMatchObject({ code: 'invalid-argument' });
     expect(await clone('object:images/small')).toMatchObject({
       code: 'invalid-argument',
-      hint: 'use the form /ACCOUNT/CONTAINER/NAME',
+      hint: 'use the form /ACCOUNT/BUCKET/NAME',
     });
     expect(await clone('monday', '--format', 'raw')).toMatchObject({ code: 'invalid-argument' });
   });

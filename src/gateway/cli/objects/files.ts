@@ -36,9 +36,9 @@ export function addObjectFileCommands(objects: Command, session: CliSession): vo
 
 function addListCommand(objects: Command, session: CliSession): void {
   addLeaf<{ versions?: true; shallow?: true; deleted?: true }>(objects, session, {
-    usage: 'ls <path>',
+    usage: 'ls [path]',
     summary: 'List the objects at or below a path, or the buckets of an account',
-    details: `The path is object:/ACCOUNT[/BUCKET[/NAME]]. ${CREDENTIALS}`,
+    details: `The path is object:/ACCOUNT[/BUCKET[/NAME]], and by default your account. ${CREDENTIALS}`,
     options: [
       new Option('--versions', 'also list old versions and delete markers, newest first'),
       new Option('--deleted', 'list only the deleted objects that can be restored').conflicts('versions'),
@@ -56,8 +56,8 @@ function addListCommand(objects: Command, session: CliSession): void {
       const [hasVersions, isShallow] = [options.versions === true, options.shallow === true];
       if (options.deleted) return listDeleted(clock, parseLocation(path), isShallow);
       const account = /^object:\/([^/]+)\/?$/.exec(path)?.[1];
-      if (account !== undefined && !hasVersions) {
-        const views = await connected(clock, (gateway) => listContainers(gateway, account));
+      if ((path === '' || account !== undefined) && !hasVersions) {
+        const views = await connected(clock, (gateway) => listContainers(gateway, account ?? gateway.account));
         return { json: views, text: containerTable(views) };
       }
       const location = parseLocation(path);
@@ -130,7 +130,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
 
 function addVersioningCommand(objects: Command, session: CliSession): void {
   addLeaf(objects, session, {
-    usage: 'versioning <container> [state]',
+    usage: 'versioning <bucket> [state]',
     summary: 'Show or set whether a bucket keeps replaced and deleted objects',
     details:
       'The state is on or off. Old versions count towards the quota, ' +
@@ -139,7 +139,7 @@ function addVersioningCommand(objects: Command, session: CliSession): void {
     examples: ['objects versioning object:/demo/plans on'],
     async run({ args: [given = '', state], clock }) {
       const location = parseLocation(given);
-      if (location.name !== '') throw new ArchipelagoError('invalid-argument', `${given} is not a container`);
+      if (location.name !== '') throw new ArchipelagoError('invalid-argument', `${given} is not a bucket`);
       if (state !== undefined && state !== 'on' && state !== 'off')
         throw new ArchipelagoError('invalid-argument', `the state '${state}' is neither on nor off`);
       const { Container } = await import('../../../object-client/container.ts');
@@ -162,7 +162,7 @@ async function copy(
   const local = call.args.find((path) => !path.startsWith('object:'));
   if (local !== undefined)
     throw new ArchipelagoError('invalid-argument', `'${local}' is not an object path`, {
-      hint: 'use the form object:/ACCOUNT/CONTAINER[/NAME]; `archipelago sync` uploads and downloads local files',
+      hint: 'use the form object:/ACCOUNT/BUCKET[/NAME]; `archipelago sync` uploads and downloads local files',
     });
   const [from, to] = [parseLocation(call.args[0]!), parseLocation(call.args[1]!)];
   const { copyObjects } = await import('../../../object-client/objects/change.ts');
@@ -190,7 +190,7 @@ function change(
 
 function containerTable(views: readonly ContainerView[]): string {
   const rows = views.map(({ name, objects, bytes }) => [name, String(objects), formatSize(bytes)]);
-  return rows.length === 0 ? 'No containers.' : table(['CONTAINER', 'OBJECTS', 'SIZE'], rows, ['OBJECTS', 'SIZE']);
+  return rows.length === 0 ? 'No buckets.' : table(['BUCKET', 'OBJECTS', 'SIZE'], rows, ['OBJECTS', 'SIZE']);
 }
 
 function objectTable(views: readonly ObjectView[], hasVersions: boolean): string {

@@ -136,7 +136,7 @@ function editFurtherFilters(): void {
       <Field name="account" label="Account" initial={parameter('account')} />
       <Field name="label" label="Label" initial={parameter('label')} placeholder="KEY=VALUE" />
       {hasRole('operator') && (
-        <Field name="image" label="Image" initial={parameter('image')} placeholder="/ACCOUNT/CONTAINER/NAME" />
+        <Field name="image" label="Image" initial={parameter('image')} placeholder="/ACCOUNT/BUCKET/NAME" />
       )}
     </FormDialog>,
   );
