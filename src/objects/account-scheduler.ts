@@ -46,6 +46,7 @@ const KINDS: Partial<Record<keyof IndexCalls, Kind | null>> = {
   parts: 'listing',
   partContents: 'listing',
   linkedObjects: 'listing',
+  publicObjects: 'listing',
   sharedPaths: 'listing',
   sharedContainers: 'listing',
   sharers: 'listing',

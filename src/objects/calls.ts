@@ -25,7 +25,13 @@ import type { PostedCalls } from './index/posted-blocks.ts';
 import type { LifecycleSubject } from './lifecycle/rules.ts';
 import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion } from './multipart/calls.ts';
 import { REPEATABLE_PENDING_CALLS } from './pending/calls.ts';
-import { REPEATABLE_SHARE_CALLS, type ShareCalls, type SharingChange, type SharingState } from './sharing/calls.ts';
+import {
+  type AccessFence,
+  REPEATABLE_SHARE_CALLS,
+  type ShareCalls,
+  type SharingChange,
+  type SharingState,
+} from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
 import type { AccessKeeping, MoveRefusal } from './sharing/moves.ts';
 import { REPEATABLE_TRASH_CALLS, type TrashCalls } from './trash/calls.ts';
@@ -196,7 +202,7 @@ export interface Committed extends VersionFields {
   readonly modifiedAtMs: number;
 }
 
-export interface ContainerChange {
+export interface ContainerChange extends AccessFence {
   readonly account: string;
   readonly container: string;
   /** An empty value removes a header. */
@@ -375,12 +381,14 @@ export interface ObjectCalls
     readonly reader?: Reader;
   }): Promise<PackedList>;
   /** An empty value removes a header. */
-  changeAccount(request: {
-    readonly account: string;
-    readonly headers: Headers;
-    /** Sent from feature level 4. */
-    readonly quota?: QuotaChange;
-  }): Promise<Refused | null>;
+  changeAccount(
+    request: AccessFence & {
+      readonly account: string;
+      readonly headers: Headers;
+      /** Sent from feature level 4. */
+      readonly quota?: QuotaChange;
+    },
+  ): Promise<Refused | null>;
   changeContainer(request: ContainerChange): Promise<Refused | { readonly isNew: boolean }>;
   removeContainer(request: { readonly account: string; readonly container: string }): Promise<Refused | null>;
   commit(request: UploadCommit): Promise<Refused | Committed>;

@@ -5,16 +5,17 @@ import type { Infer, Operations, Zod } from '../operation.ts';
 import { backupId } from './views.ts';
 
 export const MAX_LISTED_PROBLEMS = 100;
+export const MAX_LISTED_LINKS = 2000;
 
 const count = (z: Zod) => z.int().min(0);
 
 export type ObjectProblems = Infer<typeof objectProblems>;
-export const objectProblems = (z: Zod) =>
+export const objectProblems = (z: Zod, limit = MAX_LISTED_PROBLEMS) =>
   z.object({
     count: count(z),
     first: z
       .array(z.object({ path: z.string().describe('/ACCOUNT/BUCKET/NAME, or its start'), problem: z.string() }))
-      .describe(`at most ${MAX_LISTED_PROBLEMS}`),
+      .describe(`at most ${limit}`),
   });
 
 export type ObjectCounts = Infer<typeof objectCounts>;
@@ -46,6 +47,9 @@ export const objectRestore = (z: Zod) =>
     conflicts: objectProblems(z).describe('what was not restored, because the cluster has something else there'),
     lost: objectProblems(z).describe('what was not restored, because the backup lacks it or is damaged'),
     changed: objectProblems(z).describe('what was restored with other settings'),
+    unconfirmedLinks: objectProblems(z, MAX_LISTED_LINKS)
+      .exactOptional()
+      .describe('the restored public links, which may have been revoked after the backup'),
     omitted: z.object({ temporaryUrlKeys: count(z), publicLinks: count(z), grants: count(z) }),
     pausedBuckets: count(z).describe('those whose lifecycle rules and expiry times wait for a confirmation'),
   });

@@ -9,11 +9,16 @@ export const pathOf = ({ account, container, name }: ObjectKey) =>
 export class ProblemList {
   readonly view: ObjectProblems = { count: 0, first: [] };
   private lastPath = '';
+  private readonly limit: number;
+
+  constructor(limit = MAX_LISTED_PROBLEMS) {
+    this.limit = limit;
+  }
 
   add(key: ObjectKey, problem: string): void {
     const path = pathOf(key);
     if (key.name !== '' && path === this.lastPath) return;
     this.lastPath = path;
-    if (this.view.count++ < MAX_LISTED_PROBLEMS) this.view.first.push({ path, problem });
+    if (this.view.count++ < this.limit) this.view.first.push({ path, problem });
   }
 }

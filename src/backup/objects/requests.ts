@@ -40,6 +40,8 @@ export interface ObjectRestoreRequest {
   readonly trusted: ReadonlySet<string>;
   /** The users of trusted accounts, as `ACCOUNT:USER`, whose names have passed to others. */
   readonly replacedUsers?: ReadonlySet<string> | undefined;
+  /** When the backup began. The links and temporary URL keys of an account that was reset since do not return. */
+  readonly backupAtMs?: number | undefined;
   /** An object that a later delete marker hides returns as a new version. */
   readonly undelete?: boolean | undefined;
   readonly dryRun?: boolean | undefined;

@@ -53,6 +53,7 @@ function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
     withAccess,
     trusted: [...trusted],
     replacedUsers: [...replacedUsers],
+    backupAtMs: request.backupAtMs,
     undelete,
     dryRun,
     acceptLoss,

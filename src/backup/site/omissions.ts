@@ -53,7 +53,10 @@ export function omissionsOfRestore(facts: RestoreFacts): string[] {
   const nbdGrants = selection.volumes.flatMap(({ description }) => description.access).length;
   return [
     ...(withAccess
-      ? omission(access, 'they name accounts or users that may be others now, or are in use')
+      ? omission(
+          access,
+          'they name accounts or users that may be others now, are in use, or ended with `account reset`',
+        )
       : omission({ user: selection.hasUsers ? users : 0, ...access, 'NBD grant': nbdGrants }, 'add --with-access')),
     ...(selection.hasUsers ? absentFromTarget(facts) : []),
     ...(scope.kind === 'site' ? omissionsOfSite(facts) : []),

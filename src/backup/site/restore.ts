@@ -216,6 +216,7 @@ class SiteRestorer {
         trusted,
         undelete: scope.kind !== 'site',
         replacedUsers: await this.usersChangedSince(at),
+        backupAtMs: isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at),
         dryRun,
         acceptLoss: request.acceptLoss,
         restoreDisks: (disks) => this.restoreVolumes(disks),

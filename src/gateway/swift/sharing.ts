@@ -34,7 +34,7 @@ export function withSharing(request: SwiftRequest, context: core.RequestContext,
 async function change(request: SwiftRequest, context: core.RequestContext, next: Handler): Promise<HttpResponse> {
   const { method, headers, query } = request;
   const { account, container, name } = context.resource;
-  const sharing = await parseSharing(request, context);
+  let sharing = await parseSharing(request, context);
   if (sharing.grants === undefined && sharing.link === undefined) return next(request, context);
   const grantsNothing = !sharing.grants?.length && !sharing.link;
   if (container === null || name === null) {
@@ -42,6 +42,7 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
     throw invalid('Only objects and folders can be shared. For a whole container, use X-Container-Read and -Write.');
   }
   if (!grantsNothing) await core.requireObjectFeature(context.core, 'sharing');
+  if (!grantsNothing) sharing = { ...sharing, ...(await core.accessFence(context)) };
   if (method !== 'POST') {
     if (query.get('delimiter') && !grantsNothing) throw invalid('A copy of a folder cannot share it. Use POST.');
     // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others. Below feature

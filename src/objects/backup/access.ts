@@ -1,7 +1,7 @@
 /** Decides which keys and grants a restore returns. It only ever removes access. */
 import { grantsAccess, TEMPORARY_URL_KEY } from '../auth/acl.ts';
 import { mergeAttributes } from '../core/attributes.ts';
-import type { Headers } from '../core/records.ts';
+import type { AccountRecord, Headers } from '../core/records.ts';
 import { userOfWriter } from '../core/writers.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { admitsUsers, audienceOf, GROUP_HEADER, type Grant } from '../sharing/grants.ts';
@@ -13,6 +13,8 @@ export interface AccessOptions {
   readonly trusted: readonly string[];
   /** Their users, as `ACCOUNT:USER`, whose names do not. */
   readonly replacedUsers: readonly string[];
+  /** When the backup began. Without it, the backup counts as older than every reset. */
+  readonly backupAtMs?: number | undefined;
 }
 
 export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: number }): Headers {
@@ -35,8 +37,10 @@ export class AccessFilter {
   readonly withAccess: boolean;
   private readonly trusted: ReadonlySet<string>;
   private readonly replacedUsers: ReadonlySet<string>;
+  private readonly backupAtMs: number;
 
-  constructor({ withAccess, trusted, replacedUsers }: AccessOptions) {
+  constructor({ withAccess, trusted, replacedUsers, backupAtMs = 0 }: AccessOptions) {
+    this.backupAtMs = backupAtMs;
     this.withAccess = withAccess;
     this.trusted = new Set(trusted);
     this.replacedUsers = new Set(replacedUsers);
@@ -49,9 +53,14 @@ export class AccessFilter {
     return isAdmitted;
   };
 
+  /** Whether links and temporary URL keys return. After a reset of the present account, they count as leaked. */
+  admitsSecrets(owner: AccountRecord | null): boolean {
+    return this.withAccess && (owner?.accessResetAtMs ?? -1) < this.backupAtMs;
+  }
+
   /** Filters the metadata of an account or a bucket. */
-  headers(headers: Headers): Headers {
-    const entries = Object.entries(this.withAccess ? headers : withoutUrlKeys(headers, this.omitted));
+  headers(headers: Headers, owner: AccountRecord | null): Headers {
+    const entries = Object.entries(this.admitsSecrets(owner) ? headers : withoutUrlKeys(headers, this.omitted));
     return Object.fromEntries(
       entries.map(([name, value]) => [name, this.header(name, value)]).filter(([, value]) => value),
     );

@@ -3,6 +3,7 @@ import type { Generation, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
 import type { NewContent } from '../calls.ts';
 import type { Headers, ObjectBlocks } from '../core/records.ts';
+import type { AccessFence } from '../sharing/calls.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { AccountRow, BucketRow, VersionRow } from './rows.ts';
@@ -65,7 +66,9 @@ export interface BackupCalls {
     request: InBucket<Omit<RestoredVersion, 'content'> & { readonly snapshotId: VolumeId }>,
   ): Promise<Placement>;
   /** Returns whether the path has its link afterwards, or null if the bucket has too many shares. */
-  restoreShare(request: InBucket<{ readonly path: SharedPath }>): Promise<{ readonly hasLink: boolean } | null>;
+  restoreShare(
+    request: InBucket<AccessFence & { readonly path: SharedPath }>,
+  ): Promise<{ readonly hasLink: boolean } | null>;
   /** Gives the versions under these keys, in base64, their expiry times back. */
   resumeExpiry(request: { readonly keys: readonly string[] }): Promise<null>;
   /** Returns false, and leaves the bucket paused, if a restore has added to it since `deletionPauses` was read. */

@@ -23,7 +23,7 @@ export interface RestoreContext {
     addedSettings: number;
     pausedBuckets: number;
   };
-  report(list: 'conflicts' | 'lost' | 'changed', key: ObjectKey, problem: string): void;
+  report(list: 'conflicts' | 'lost' | 'changed' | 'unconfirmedLinks', key: ObjectKey, problem: string): void;
   /** Whether the access that the account and its existing buckets lack counts as revoked. */
   keepsRevocations(account: string): boolean;
   /** Throws if the name has passed to another tenant. */

@@ -98,8 +98,8 @@ export class RestorePlanner {
     this.account = row;
     if (scope.level !== 'account') return;
     const { account } = row;
-    const settings = { ...row.settings, headers: { ...access.headers(row.settings.headers) } };
     const present = hasIndex ? (await index('look', { account, container: null, name: null })).account : null;
+    const settings = { ...row.settings, headers: { ...access.headers(row.settings.headers, present) } };
     if (present !== null && keepsRevocations(account)) {
       const revoked = missingAccess(settings.headers, present.headers);
       for (const [name] of revoked) delete settings.headers[name];

@@ -5,13 +5,15 @@ import { mergeAttributes } from '../core/attributes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { usesLock } from '../core/locks.ts';
 import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
-import { type ContainerRecord, type Headers, MAX_NAME_BYTES } from '../core/records.ts';
+import { type AccountRecord, type ContainerRecord, type Headers, MAX_NAME_BYTES } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Matcher } from '../policy/wildcards.ts';
 import { deletesByAge } from '../trash/retention.ts';
+import { parseLink } from '../sharing/links.ts';
+import type { SharedPath } from '../sharing/paths.ts';
 import { missingAccess, REVOKED_ACCESS } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
 import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
@@ -42,6 +44,8 @@ export class RestoredBucket {
   private readonly scope: RestoreScope;
   private readonly context: RestoreContext;
   private record: Pick<ContainerRecord, 'versioning' | 'lock' | 'createdAtMs'>;
+  /** The present account, as of the last lookup. */
+  private owner: AccountRecord | null = null;
   private hasLifecycle = false;
   private isPaused = false;
   /** The resources that a Deny of the backup covered, and that the present policy leaves open. */
@@ -70,8 +74,8 @@ export class RestoredBucket {
     if (denials && isRenamed(scope)) this.denials = parsePolicy(denials);
     const problem = names && this.findRenamingProblem(names.from, names.to);
     if (problem) return this.refuse(problem);
-    const settings = { ...row.settings, headers: context.access.headers(row.settings.headers) };
     const before = await this.lookUp();
+    const settings = { ...row.settings, headers: context.access.headers(row.settings.headers, this.owner) };
     if (!context.dryRun) {
       await context.confirmTenant(key.account);
       const configurations = { ...others, ...(policy !== undefined && { policy }) };
@@ -175,19 +179,36 @@ export class RestoredBucket {
   async restoreShares(): Promise<void> {
     const { access, index, dryRun, confirmTenant } = this.context;
     if (this.isRefused || this.row.shares === 0) return;
-    const paths = this.shares.select(access).filter((path) => !this.shares.isPresent(path));
+    const paths = this.shares
+      .select(access, access.admitsSecrets(this.owner))
+      .filter((path) => !this.shares.isPresent(path));
     if (paths.length === 0) return;
     if (!this.shares.isComplete) return this.note('a share is lost, so none was restored', 'lost');
     if (!this.isOriginal) return this.note('it was created again after the backup, so no share or link was restored');
     if (!this.mayAddAccess()) return;
+    if (dryRun) for (const path of paths) this.reportLink(path);
     if (dryRun) return this.countSettings(paths.length);
     await confirmTenant(this.key.account);
     for (const path of paths) {
-      const result = await index('restoreShare', { bucket: this.identity!, path });
+      const result = await index('restoreShare', {
+        bucket: this.identity!,
+        path,
+        afterResetAtMs: this.owner?.accessResetAtMs ?? 0,
+      });
       if (result === null) return this.note('it has too many shares to restore all of them', 'conflicts');
       if (path.link !== '' && !result.hasLink) access.omitted.publicLinks++;
+      if (result.hasLink) this.reportLink(path);
       if (result.hasLink || this.shares.lacksGrants(path)) this.countSettings(1);
     }
+  }
+
+  /** A revocation leaves no record, so the owner may have revoked any link that the cluster lacks. */
+  private reportLink(path: SharedPath): void {
+    const link = this.shares.lacksLink(path) && parseLink(path.link);
+    if (!link) return;
+    const until = link.expiresAtMs === null ? '' : ` (until ${new Date(link.expiresAtMs).toISOString()})`;
+    const problem = `its public link${until} returns, but may have been revoked after the backup`;
+    this.context.report('unconfirmedLinks', { ...this.key, name: path.name }, problem);
   }
 
   /** A manifest is never rewritten, so it reads the segments that its names have in this cluster. */
@@ -277,6 +298,7 @@ export class RestoredBucket {
     if (dryRun && !hasIndex) return null;
     const { account, container } = this.key;
     const { account: owner, container: record } = await index('look', { account, container, name: null });
+    this.owner = owner;
     this.identity = record && { account, container, createdAtMs: record.createdAtMs, tenancy: owner?.tenancy ?? 0 };
     return record;
   }

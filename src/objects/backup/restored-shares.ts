@@ -1,7 +1,15 @@
 /** The shares and links that a backup has for one bucket, compared with those that the bucket has now. */
 import type { IndexCaller } from '../calls.ts';
 import { accessOf, admitsUsers, EVERY_USER, NO_GRANT } from '../sharing/grants.ts';
-import { nearestShare, pathsAbove, type SharedPath } from '../sharing/paths.ts';
+import { isFolderLink } from '../sharing/links.ts';
+import {
+  folderPrefix,
+  hidesFromLink,
+  linkedFoldersOf,
+  nearestShare,
+  pathsAbove,
+  type SharedPath,
+} from '../sharing/paths.ts';
 import { type ContainerName, sharedPathOf, tallyKey } from '../sharing/records.ts';
 import type { AccessFilter } from './access.ts';
 import { entriesBelow } from './entries.ts';
@@ -45,6 +53,10 @@ export class RestoredShares {
   findExposure(name: string): string | null {
     if (this.present.size === 0) return null;
     const inner = nearestShare(originalName(this.scope, name), (path) => this.shares.get(path)?.path);
+    const linked = linkedFoldersOf(name, (path) => this.present.get(path));
+    const folder = linked.find((path) => hidesFromLink(inner, folderPrefix(path.name)));
+    if (folder)
+      return `the public link of '${folder.name}' would open it; give its path a share, or restore it elsewhere`;
     const outer = nearestShare(name, (path) => this.present.get(path));
     if (inner === null || outer === null || !pathsAbove(inner.name).slice(1).includes(outer.name)) return null;
     const gainsAccess = (audience: string) =>
@@ -60,19 +72,27 @@ export class RestoredShares {
     return grants.length > 0 && !this.present.get(name)?.grants.length;
   }
 
+  lacksLink({ name, link }: SharedPath): boolean {
+    return link !== '' && link !== this.present.get(name)?.link;
+  }
+
   isPresent(path: SharedPath): boolean {
-    return !this.lacksGrants(path) && (path.link === '' || path.link === this.present.get(path.name)?.link);
+    return !this.lacksGrants(path) && !this.lacksLink(path);
   }
 
   /** The nearest share decides, so each path precedes those above it. */
-  select(access: AccessFilter): SharedPath[] {
+  select(access: AccessFilter, withLinks: boolean): SharedPath[] {
     const selected = [...this.shares.values()].filter(({ path, object }) => this.isInScope(path, object));
     const paths = selected.map(({ path, object }) => {
       const admitted = access.grants(path.grants);
       const grants = object === 'other' && !path.isFolder ? [] : admitted;
       const hasShareAbove = pathsAbove(path.name).some((name) => name !== path.name && this.shares.has(name));
       if (access.withAccess && grants.length === 0 && path.grants.length > 0 && hasShareAbove) grants.push(NO_GRANT);
-      const link = access.withAccess && object === 'restored' ? path.link : '';
+      // The link of a folder must return together with the shares that hide its parts.
+      const hasTarget = isFolderLink(path.link)
+        ? this.scope.level !== 'object' && !isRenamed(this.scope)
+        : object === 'restored';
+      const link = withLinks && hasTarget ? path.link : '';
       if (link !== path.link) access.omitted.publicLinks++;
       return { ...path, name: restoredName(this.scope, path.name), grants, link };
     });

@@ -14,7 +14,15 @@ import type { SharedPath } from '../sharing/paths.ts';
 const COUNTS = ['objects', 'bytes', 'versions', 'versionBytes', 'partBytes', 'postedBytes'] as const;
 
 export const accountSettings = (record: AccountRecord) =>
-  omit(record, [...COUNTS, 'containers', 'openUploads', 'postedHashes', 'hiddenSnapshots', 'tenancy']);
+  omit(record, [
+    ...COUNTS,
+    'containers',
+    'openUploads',
+    'postedHashes',
+    'hiddenSnapshots',
+    'tenancy',
+    'accessResetAtMs',
+  ]);
 
 export const bucketSettings = (record: ContainerRecord) =>
   omit(record, [...COUNTS, 'hasShares', 'uploads', 'configurations', 'deletionPauses']);

@@ -44,6 +44,8 @@ export interface AccountRecord extends Counts {
   readonly hiddenSnapshots?: number;
   /** How often the account has lost its users together with its data. Absent for 0. */
   readonly tenancy?: number;
+  /** When `account reset` last ended the links and temporary URL keys. Each reset raises it. From feature level 6. */
+  readonly accessResetAtMs?: number;
   readonly headers: Headers;
   /** Wall-clock time, like all timestamps of these records. */
   readonly createdAtMs: number;

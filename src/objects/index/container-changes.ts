@@ -13,14 +13,15 @@ import { enforceLimit } from './account-counts.ts';
 import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
 import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
-import { indexGroups } from './sharing/share-steps.ts';
+import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 
 export function changeAccount(
   step: Step,
   clock: Clock,
-  { account, headers, quota }: Request<'changeAccount'>,
+  { account, headers, quota, afterResetAtMs }: Request<'changeAccount'>,
 ): Refused | null {
+  if (isFenced(step, account, afterResetAtMs)) return { refused: 'revoked' };
   const before = readAccount(step, account, clock);
   const after = {
     ...before,
@@ -47,8 +48,10 @@ export function changeContainer(
     recordsSuspension,
     isVersioning,
     lock,
+    afterResetAtMs,
   }: Request<'changeContainer'>,
 ): Refused | { isNew: boolean } {
+  if (isFenced(step, account, afterResetAtMs)) return { refused: 'revoked' };
   const key = containerKey(account, container);
   const before = containerOf(step.get(key));
   const isNew = before === null;

@@ -203,6 +203,9 @@ export class ObjectService implements ObjectCalls {
   sharers = (request: Request<'sharers'>) => this.shares.queries.sharers(request);
   moveShares = (request: Request<'moveShares'>) => this.shares.move(request);
   revokeGrantee = (request: Request<'revokeGrantee'>) => this.shares.revokeGrantee(request);
+  markAccessReset = (request: Request<'markAccessReset'>) => this.shares.markAccessReset(request);
+  revokeLinks = (request: Request<'revokeLinks'>) => this.shares.revokeLinks(request);
+  publicObjects = (request: Request<'publicObjects'>) => this.shares.queries.publicObjects(request);
   revokeShares = (request: Request<'revokeShares'>) => this.shares.revokeShares(request);
 
   changeSharing(request: Request<'changeSharing'>, attempt: Attempt | null = null) {

@@ -9,6 +9,7 @@ import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
 import { GROUP_HEADER, groupsOf } from '../sharing/grants.ts';
+import { fenceOfHeaders } from './access-fence.ts';
 import { enforceAccessChange, visibleHeaders, withCannedAcl } from './container-access.ts';
 import {
   baseVerdictOf,
@@ -91,7 +92,8 @@ async function describeAccount(context: RequestContext) {
 export async function updateAccount(context: RequestContext, headers: Headers): Promise<void> {
   enforce(context, 'administer');
   if (groupsOf(headers).some(([, members]) => members !== '')) await requireObjectFeature(context.core, 'sharing');
-  unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, headers }));
+  const fence = await fenceOfHeaders(context, headers);
+  unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, headers, ...fence }));
 }
 
 /** Returns the container's counts and a function that lists its objects. A virtual container has no `record`. */
@@ -142,8 +144,9 @@ export async function putContainer(
     await requireObjectFeature(context.core, isVersioning ? 'versioning' : 'quotas');
   // A suspension is sent at every level, because a recovery may have lowered it. Version 0.3.0 ignores it.
   const versioning = isVersioning !== undefined && { isVersioning };
+  const fence = await fenceOfHeaders(context, headers);
   return unlessRefused(
-    await context.core.index.changeContainer({ account, container, headers, mayCreate, ...versioning }),
+    await context.core.index.changeContainer({ account, container, headers, mayCreate, ...versioning, ...fence }),
   );
 }
 

@@ -354,17 +354,19 @@ export async function* whileAuthorized(context: RequestContext, body: AsyncItera
   await confirmAuthorized(context);
 }
 
+/** Returns null if the key of the request has ended since. */
+export function currentIdentity({ core, credentials, wallMs }: RequestContext): Promise<Identity | null> {
+  return credentials.signer
+    ? core.authentication.confirmSigner(credentials.signer)
+    : core.authentication.identifyAt(credentials.token, wallMs - REVOCATION_MS);
+}
+
 /** Authorizes a request again after long work. See `whileAuthorized`. */
 export async function confirmAuthorized(context: RequestContext): Promise<void> {
-  const { core, credentials, resource } = context;
+  const { core, resource } = context;
   if (core.clock.nowMs() - context.openedMs <= REVOCATION_MS) return;
   const wallMs = context.wallMs - REVOCATION_MS;
-  const [identity, found] = await Promise.all([
-    credentials.signer
-      ? core.authentication.confirmSigner(credentials.signer)
-      : core.authentication.identifyAt(credentials.token, wallMs),
-    lookUp(context),
-  ]);
+  const [identity, found] = await Promise.all([currentIdentity(context), lookUp(context)]);
   await admit({ ...context, found, principal: principalOf({ ...context, found }, identity, wallMs) }).catch((error) => {
     throw error instanceof ObjectError ? new ObjectError('revoked', resource.account) : error;
   });

@@ -10,8 +10,14 @@ import type { SharedPath } from './paths.ts';
 /** The most rows in one response of `sharedPaths`. */
 export const PATHS_AT_ONCE = 100;
 
+/** Part of each request that creates a link, a share or a temporary URL key. See `operations/access-fence.ts`. */
+export interface AccessFence {
+  /** The request is refused unless the account still has this `accessResetAtMs`, or with 0 none. */
+  readonly afterResetAtMs?: number;
+}
+
 /** An absent field changes nothing. */
-export interface SharingChange {
+export interface SharingChange extends AccessFence {
   /** Replaces the share. An empty list removes it. */
   readonly grants?: readonly RequestedGrant[];
   /** A new public link in its stored form; see `republish` if the path has one. An empty one revokes the link. */
@@ -81,6 +87,15 @@ export interface ShareCalls {
   revokeGrantee(request: { readonly account: string; readonly user: string | null }): Promise<{ isDone: boolean }>;
   /** Removes the shares and links of one container of the account. Must be repeated until nothing is left. */
   revokeShares(request: { readonly account: string }): Promise<{ isDone: boolean }>;
+  /** Raises the account's `accessResetAtMs`. This call and the next two are sent from feature level 6. */
+  markAccessReset(request: { readonly account: string }): Promise<null>;
+  /** Removes the links of one container of the account. Returns their number, or null if the account has none. */
+  revokeLinks(request: { readonly account: string }): Promise<number | null>;
+  /** Examines one page of the account's objects or old versions, and returns those with a public ACL. */
+  publicObjects(request: { readonly account: string; readonly isOld: boolean; readonly from: string | null }): Promise<{
+    readonly paths: readonly string[];
+    readonly next: string | null;
+  }>;
 }
 
 /** `changeSharing` needs a receipt, and is not among them. */
@@ -94,4 +109,7 @@ export const REPEATABLE_SHARE_CALLS = [
   'moveShares',
   'revokeGrantee',
   'revokeShares',
+  'markAccessReset',
+  'revokeLinks',
+  'publicObjects',
 ] as const satisfies (keyof ShareCalls)[];

@@ -45,7 +45,7 @@ export function nearestShare(name: string, find: (path: string) => SharedPath | 
 export const folderPrefix = (path: string): string => (path.endsWith('/') ? path : `${path}/`);
 
 /** A share inside a folder hides its names from that folder's link, whomever it admits. */
-const hidesFromLink = (share: SharedPath | null, prefix: string): boolean =>
+export const hidesFromLink = (share: SharedPath | null, prefix: string): boolean =>
   share !== null && share.name.length > prefix.length && share.name.startsWith(prefix);
 
 /** Returns the paths whose folder link reaches a name, nearest first. The links may have expired. */

@@ -1,4 +1,5 @@
 /** Serves the engine's requests for the objects of one backup or restore. */
+import { MAX_LISTED_LINKS } from '../../api/backups/objects.ts';
 import { ProblemList } from '../../backup/objects/problems.ts';
 import {
   type BACKUP_METHODS,
@@ -70,7 +71,12 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
   const { index, blockStore, hasIndex, generations } = host;
   const counts = () => ({ buckets: 0, objects: 0, versions: 0, bytes: 0 });
   const totals = { restored: counts(), present: counts(), addedSettings: 0, pausedBuckets: 0 };
-  const lists = { conflicts: new ProblemList(), lost: new ProblemList(), changed: new ProblemList() };
+  const lists = {
+    conflicts: new ProblemList(),
+    lost: new ProblemList(),
+    changed: new ProblemList(),
+    unconfirmedLinks: new ProblemList(MAX_LISTED_LINKS),
+  };
   let access: AccessFilter;
   let restorer: ObjectRestorer;
   return {
@@ -105,8 +111,15 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
     async finishRestore({ problems }) {
       await restorer.finish(problems);
       host.onFinished();
-      const { conflicts, lost, changed } = lists;
-      return { ...totals, conflicts: conflicts.view, lost: lost.view, changed: changed.view, omitted: access.omitted };
+      const { conflicts, lost, changed, unconfirmedLinks } = lists;
+      return {
+        ...totals,
+        conflicts: conflicts.view,
+        lost: lost.view,
+        changed: changed.view,
+        unconfirmedLinks: unconfirmedLinks.view,
+        omitted: access.omitted,
+      };
     },
   };
 }

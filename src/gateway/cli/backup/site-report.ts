@@ -67,6 +67,7 @@ function notes({ settings, volumes, objects, failures, omitted }: SiteRestore): 
       ),
     ),
     ...(objects === null ? [] : [objects.changed, objects.conflicts, objects.lost].flatMap(problemLines)),
+    ...(objects?.unconfirmedLinks ? problemLines(objects.unconfirmedLinks) : []),
     ...failures,
     ...omitted.map((omission) => `Left out ${omission}.`),
   ];

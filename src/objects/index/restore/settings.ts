@@ -1,5 +1,5 @@
 /** The steps that restore accounts, buckets and shares. Neither quotas nor the limits of accounts apply. */
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, supports } from '../../../base/index.ts';
 import type { BucketIdentity } from '../../backup/calls.ts';
 import { configurationEntry, LOST, revisionOf } from '../../buckets/records.ts';
 import type { Request } from '../../calls.ts';
@@ -8,12 +8,13 @@ import { headersProblem } from '../../core/headers.ts';
 import { accountKey, bucketKey, containerKey, linkKey, shareKey } from '../../core/keys.ts';
 import type { ConfigurationKind, ContainerRecord } from '../../core/records.ts';
 import { exceedsGroupLimits, SHARING_LIMITS } from '../../sharing/grants.ts';
+import { parseLink } from '../../sharing/links.ts';
 import { type ContainerName, sharedPathOf, tallyKey, tallyOf } from '../../sharing/records.ts';
 import { deletesByAge } from '../../trash/retention.ts';
 import { changeConfiguration, claimName } from '../buckets/bucket-steps.ts';
 import type { ObjectService } from '../object-service.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
-import { indexGroups, storePath } from '../sharing/share-steps.ts';
+import { indexGroups, isFenced, storePath } from '../sharing/share-steps.ts';
 import type { Step } from '../step.ts';
 
 export const bucketKeys = ({ account, container }: ContainerName) => [
@@ -97,13 +98,22 @@ function createBucket(step: Step, { account, container, ...request }: Request<'r
   );
 }
 
-export function restoreShare({ steps, clock }: ObjectService, { bucket, path }: Request<'restoreShare'>) {
+export async function restoreShare(service: ObjectService, { bucket, path, afterResetAtMs }: Request<'restoreShare'>) {
+  const { steps, clock } = service;
+  const wanted = parseLink(path.link);
+  // The link may have moved to another path, and have another expiry there.
+  const isUnused = wanted !== null && (await service.findLink(wanted)) === null;
   const key = { account: bucket.account, container: bucket.container, name: path.name };
   return steps.run(null, [...objectKeys(key), shareKey(key), tallyKey(key), linkKey(path.link)], (step) => {
     expectBucket(step, bucket);
     const before = sharedPathOf(step.get(shareKey(key)));
     if (before === null && (tallyOf(step.get(tallyKey(key)))?.count ?? 0) >= SHARING_LIMITS.pathsInFlight) return null;
-    const mayLink = step.get(linkKey(path.link)) === null && readObject(step, key, clock).object !== null;
+    const mayLink =
+      isUnused &&
+      step.get(linkKey(path.link)) === null &&
+      !isFenced(step, key.account, afterResetAtMs) &&
+      (wanted.token === path.link || supports(step.level, 'linkOptions')) &&
+      (wanted.isFolder || readObject(step, key, clock).object !== null);
     const link = before?.link || (mayLink ? path.link : '');
     step.grow();
     storePath(step, clock, key, before, { ...(before?.grants.length ? before : path), link });

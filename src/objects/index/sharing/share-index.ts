@@ -2,7 +2,7 @@
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import type { Table, TableEntry } from '../../../mapper/index.ts';
 import type { Attempt, Refused, Request } from '../../calls.ts';
-import { containerOf } from '../../codec.ts';
+import { accountEntry, containerOf } from '../../codec.ts';
 import { evaluateConditions } from '../../core/conditions.ts';
 import {
   accountKey,
@@ -16,7 +16,15 @@ import {
 import { audienceOf, groupsOf, isName, SHARING_LIMITS } from '../../sharing/grants.ts';
 import { activeLink } from '../../sharing/links.ts';
 import { pathsAbove, type SharedPath } from '../../sharing/paths.ts';
-import { ANY_PATH, type ContainerName, countedAudiences, IN_GROUP, tallyKey, tallyOf } from '../../sharing/records.ts';
+import {
+  ANY_LINK,
+  ANY_PATH,
+  type ContainerName,
+  countedAudiences,
+  IN_GROUP,
+  tallyKey,
+  tallyOf,
+} from '../../sharing/records.ts';
 import { changeAccount } from '../container-changes.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
 import { firstEntry } from '../scans.ts';
@@ -94,6 +102,25 @@ export class ShareIndex {
     if (entry === null) return { isDone: true };
     await this.removePaths(parseAudienceKey(entry.key), entry, () => true);
     return { isDone: false };
+  }
+
+  /** The step does not count as growth, because it must work on a full store. */
+  markAccessReset({ account }: Request<'markAccessReset'>): Promise<null> {
+    return this.steps.run(null, [accountKey(account)], (step) => {
+      const before = readAccount(step, account, this.clock);
+      const accessResetAtMs = Math.max(this.clock.wallMs(), (before.accessResetAtMs ?? 0) + 1);
+      step.put(accountEntry(accountKey(account), { ...before, accessResetAtMs }));
+      return null;
+    });
+  }
+
+  async revokeLinks({ account }: Request<'revokeLinks'>): Promise<number | null> {
+    const entry = await firstEntry(this.table, audienceKey(ANY_LINK, { account, container: '' }));
+    if (entry === null) return null;
+    const place = parseAudienceKey(entry.key);
+    const paths = (await this.queries.pathsOf(place)).filter(({ link }) => link !== '');
+    await this.inSteps(place, entry, [...paths], (step, key) => removeLink(step, this.clock, key, () => true));
+    return paths.length;
   }
 
   async revokeGrantee({ account, user }: Request<'revokeGrantee'>): Promise<{ isDone: boolean }> {

@@ -35,6 +35,7 @@ import {
   tallyKey,
   tallyOf,
 } from '../../sharing/records.ts';
+import { oldVersionOf, VERSIONS } from '../../version-codec.ts';
 import { entryPages, firstEntry } from '../scans.ts';
 
 const SHARERS_AT_ONCE = 100;
@@ -78,6 +79,18 @@ export class ShareQueries {
   async link({ token }: Request<'findLink'>) {
     const plain = await this.table.get(keys.linkKey(token));
     return linkOf(plain ?? (await firstEntry(this.table, keys.linkKey(`${token}.`))));
+  }
+
+  async publicObjects({ account, isOld, from }: Request<'publicObjects'>) {
+    const scope = Buffer.from(keys.objectsOf(account, '').subarray(0, -1));
+    if (isOld) scope.set(VERSIONS);
+    const start = from === null ? scope : Buffer.from(from, 'base64');
+    const { entries, next } = await this.table.scan({ from: start, to: keys.prefixEnd(scope), limit: LISTED_AT_ONCE });
+    const open = entries.filter((entry) => (isOld ? oldVersionOf : objectOf)(entry)?.attributes?.isPublic);
+    return {
+      paths: open.map(({ key }) => `/${Buffer.from(key).toString('utf8', 1).split('\0', 3).join('/')}`),
+      next: next && Buffer.from(next).toString('base64'),
+    };
   }
 
   /** In key order, in which a path precedes those below it. */

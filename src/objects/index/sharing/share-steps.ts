@@ -4,7 +4,7 @@ import type { Refused } from '../../calls.ts';
 import { accountOf, containerEntry, containerOf } from '../../codec.ts';
 import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../../core/keys.ts';
 import type { Headers, ObjectRecord } from '../../core/records.ts';
-import type { SharingChange } from '../../sharing/calls.ts';
+import type { AccessFence, SharingChange } from '../../sharing/calls.ts';
 import {
   accessOf,
   admitsUsers,
@@ -32,6 +32,10 @@ const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(s
 
 const ownerHeaders = (step: Step, account: string) => accountOf(step.get(accountKey(account)))?.headers ?? {};
 
+/** Whether the account's access was reset after the request had been authorized. */
+export const isFenced = (step: Step, account: string, afterResetAtMs: AccessFence['afterResetAtMs']): boolean =>
+  afterResetAtMs !== undefined && afterResetAtMs !== (accountOf(step.get(accountKey(account)))?.accessResetAtMs ?? 0);
+
 /** `object` is the one that has the name after this step. The container must exist. */
 export function changeSharing(
   step: Step,
@@ -41,6 +45,7 @@ export function changeSharing(
   change: SharingChange,
 ): Refused | null {
   const { account, name } = key;
+  if (isFenced(step, account, change.afterResetAtMs)) return { refused: 'revoked' };
   const before = readPath(step, key);
   const owner = { account, headers: ownerHeaders(step, account) };
   const grants = change.grants ? resolveGrants(change.grants, owner, before?.grants ?? []) : (before?.grants ?? []);
