@@ -1,4 +1,5 @@
 /** Operations on the accounts and users of the object store. */
+import { REVIEW_KINDS } from '../base/index.ts';
 import { accountName, flag, revocationFields, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
@@ -184,6 +185,29 @@ export const accountOperations = {
     params: (z) => z.strictObject({ account: accountName(z) }),
     body: (z) => z.strictObject({ bytes: quotaLimit(z).optional(), objects: quotaLimit(z).optional() }),
     response: quotaView,
+  },
+  resetAccount: {
+    route: 'POST /v1/accounts/:account/reset',
+    summary: 'End all keys, temporary URLs and public links of an account, and issue one new key',
+    role: 'admin',
+    params: (z) => z.strictObject({ account: accountName(z) }),
+    body: (z) =>
+      z
+        .strictObject({
+          user: z.string().optional().describe("who gets the key; default: the only account admin, or 'admin'"),
+        })
+        .prefault({}),
+    response: (z) =>
+      keyView(z).extend({
+        ended: z.object({ temporaryUrlKeys: z.number(), links: z.number() }),
+        review: z
+          .array(z.object({ kind: z.enum(REVIEW_KINDS), name: z.string(), detail: z.string() }))
+          .describe('the users and settings that remain'),
+        unlisted: z.array(z.string()).describe('what `review` lacks because of its limits'),
+        unfinished: z.array(z.string()).describe('the steps that have failed; repeat the request unless it is empty'),
+        ...revocationFields(z),
+      }),
+    olderNodeHint: UPGRADE_HINT,
   },
   purgeAccount: {
     route: 'POST /v1/accounts/:account/purge',

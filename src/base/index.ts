@@ -124,13 +124,17 @@ export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';
 export { nextTurn, Turns } from './turns.ts';
 export {
+  type AccountReset,
   type CallerDescription,
   CREDENTIAL_LIMITS,
   DEFAULT_KEY,
   type IssuedKey,
   type KeyDescription,
   type MemberDescription,
+  REVIEW_KINDS,
   REVOKED_HASH,
+  type ResetReport,
+  type ReviewItem,
   type Revocation,
 } from './user-keys.ts';
 export { pause, type RetryOptions, retryUntil, withTimeout } from './waiting.ts';

@@ -50,3 +50,34 @@ export interface CallerDescription {
   readonly key: KeyDescription;
   readonly s3?: S3Credentials;
 }
+
+export const REVIEW_KINDS = [
+  'admin',
+  'member',
+  'superuser',
+  'group',
+  'share',
+  'acl',
+  'object-acl',
+  'policy',
+  'lifecycle',
+  'trash',
+] as const;
+
+/** A user or a setting that outlives `account reset`. */
+export interface ReviewItem {
+  readonly kind: (typeof REVIEW_KINDS)[number];
+  readonly name: string;
+  readonly detail: string;
+}
+
+export interface ResetReport {
+  readonly ended: { readonly temporaryUrlKeys: number; readonly links: number };
+  readonly review: ReviewItem[];
+  /** What `review` lacks because of its limits. */
+  readonly unlisted: string[];
+  /** The consequence of each step that has failed. Unless it is empty, the reset must be repeated. */
+  readonly unfinished: string[];
+}
+
+export type AccountReset = IssuedKey & ResetReport;

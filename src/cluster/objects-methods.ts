@@ -2,10 +2,10 @@
 
 import type { CertificateProbe } from '../api/probes.ts';
 import {
+  type AccountReset,
   type Feature,
   type FeatureCheck,
   featureCheck,
-  type IssuedKey,
   type MemberDescription,
 } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
@@ -46,7 +46,7 @@ export const GATEWAY_CONTROL = {
     >(LOOKUP),
     userChanges: method<{ since: number | null }, UserChanges>(LOOKUP),
     changeCredentials: method<CredentialCall, CredentialResult>({ timeoutMs: Number.POSITIVE_INFINITY }),
-    resetAccountKeys: method<KeyReset, IssuedKey>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    resetAccountKeys: method<KeyReset, AccountReset>({ timeoutMs: Number.POSITIVE_INFINITY }),
     members: method<{ account: string }, MemberDescription[]>(LOOKUP),
     /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
     level: method<{ feature?: Feature }, number>(LOOKUP),

@@ -179,6 +179,7 @@ export {
 export { getOwnContent, objectWith } from './operations/own-content.ts';
 export { type ChargedRequest, pacedChunks, payerOf, runBulkChange, takeTurn } from './operations/pacing.ts';
 export { abortHashmaps, abortOwnHashmap, listHashmaps } from './operations/pending-uploads.ts';
+export { parseStoredPolicy } from './operations/policy-lookups.ts';
 export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export { countRequest } from './operations/rate-limit.ts';
@@ -202,6 +203,6 @@ export type { IndexProgress } from './repair/survey.ts';
 export { isTruncated, mayOmitCopiedDamage } from './scrub/findings.ts';
 export { Scrub } from './scrub/scrub.ts';
 export type { Sharer, SharingChange } from './sharing/calls.ts';
-export { GROUP_HEADER, normalizeGroup, parseGrants, SHARING_LIMITS } from './sharing/grants.ts';
+export { formatGrants, GROUP_HEADER, groupsOf, normalizeGroup, parseGrants, SHARING_LIMITS } from './sharing/grants.ts';
 export type { Link } from './sharing/links.ts';
-export { isRetention, MAX_RETENTION_MS } from './trash/retention.ts';
+export { decodeRetention, isRetention, MAX_RETENTION_MS } from './trash/retention.ts';

@@ -37,6 +37,19 @@ describe('share', () => {
     expect((await fetch(publicUrl!)).status).toBe(401);
   });
 
+  it('publishes a folder with an expiry under either spelling, but no missing path', async () => {
+    const { share, list } = await startSharing();
+    const { publicUrl } = await share('a', { isPublic: true });
+    expect(await (await fetch(`${publicUrl}/x`)).text()).toBe('1');
+    const link = { publicUrl, isFolderLink: true, publicExpiresAt: expect.any(String) };
+    expect(await share('a/', { isPublic: true, expiresAfter: 3600 })).toMatchObject(link);
+    expect((await list()).shared).toMatchObject([link]);
+    expect((await share('a/x', { revokes: true })).warnings).toEqual([expect.stringContaining('covers this path')]);
+    await share('a/', { revokes: true });
+    expect((await fetch(`${publicUrl}/x`)).status).toBe(404);
+    await expect(share('typo', { isPublic: true })).rejects.toMatchObject({ code: 'not-found' });
+  });
+
   it('adds to earlier grants, and revokes only what is named', async () => {
     const { share, download } = await startSharing();
     const { publicUrl } = await share('ab', { read: ['other'], isPublic: true });

@@ -27,9 +27,10 @@ const ROUTES: Readonly<Record<string, Readonly<Record<string, (call: Call) => Pr
   members: { GET: (call) => core.listMembers(call.core, call.by) },
   'members/NAME': { PUT: (call) => change(call, 'addMember'), DELETE: (call) => change(call, 'removeMember') },
   'members/NAME/key': { POST: (call) => change(call, 'rekeyMember') },
+  reset: { POST: reset },
 };
 
-export const isCredentialPath = (path: string): boolean => /^\/v1\/(whoami|keys|members)(\/|$)/.test(path);
+export const isCredentialPath = (path: string): boolean => /^\/v1\/(whoami|keys|members|reset)(\/|$)/.test(path);
 
 export async function handleCredentials(
   request: SwiftRequest,
@@ -67,6 +68,16 @@ async function change(call: Call, kind: core.CredentialChange['kind']): Promise<
   if (unknown !== undefined) throw invalid(`'${abbreviate(unknown, 64)}' is not a field of this request's JSON body`);
   const change = kind === 'createKey' ? { kind, name, ...parseRestriction(body) } : { kind, name };
   return core.changeCredentials(call.core, { by, idempotencyKey, change });
+}
+
+/** A client that supplies the new key can continue after a lost response. */
+async function reset({ request, core: objectCore, by }: Call): Promise<object> {
+  const { confirm, key = null, ...unknown } = (await readJson(request.body)) as Record<string, unknown>;
+  if (confirm !== by.account || Object.keys(unknown).length + request.query.size > 0)
+    throw invalid(`the body must be {"confirm":"${by.account}"}, and may also have a "key"`);
+  if (key === null || (typeof key === 'string' && /^[0-9a-f]{48}$/.test(key)))
+    return core.resetAccountKeys(objectCore, by, key);
+  throw invalid("'key' must be 48 random hexadecimal digits in lower case");
 }
 
 function parseRestriction({ readOnly = false, bucket = null, expiresInSeconds = null }: Record<string, unknown>) {

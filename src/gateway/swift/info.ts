@@ -15,6 +15,7 @@ import {
 import { MAX_REMOVED } from './bulk.ts';
 import { POLICY } from './containers.ts';
 import { BLOCK_HASH } from './hashmaps.ts';
+import { MAX_LINK_ROWS } from './link-folders.ts';
 import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
 import { MAX_CHECKED } from './moves.ts';
@@ -67,6 +68,8 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
     ...(hasKeys && {
       trash: { max_retention_seconds: MAX_RETENTION_MS / 1000 },
       usage: {},
+      account_reset: {},
+      public_links: { folders: true, expiry: true, listing_limit: MAX_LINK_ROWS },
       keys: {
         max_keys: CREDENTIAL_LIMITS.keys,
         max_member_keys: CREDENTIAL_LIMITS.memberKeys,

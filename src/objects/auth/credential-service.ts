@@ -1,5 +1,5 @@
 /** The calls with which a gateway reads and changes keys and members. The control process serves them. */
-import type { IssuedKey, MemberDescription, Revocation } from '../../base/index.ts';
+import type { AccountReset, IssuedKey, MemberDescription, Revocation } from '../../base/index.ts';
 import type { Identity } from '../core/identity.ts';
 
 export type CredentialChange =
@@ -33,6 +33,6 @@ export interface KeyReset {
 
 export interface CredentialService {
   change(call: CredentialCall): Promise<CredentialResult>;
-  reset(reset: KeyReset): Promise<IssuedKey>;
+  reset(reset: KeyReset): Promise<AccountReset>;
   members(account: string): Promise<MemberDescription[]>;
 }

@@ -3,6 +3,7 @@
  * works while they are unavailable.
  */
 import {
+  type AccountReset,
   type CallerDescription,
   DEFAULT_KEY,
   type IssuedKey,
@@ -52,8 +53,8 @@ export async function changeCredentials(core: ObjectCore, call: CredentialCall):
   return result;
 }
 
-/** Ends all keys of the account's admins and members, and gives the caller a new default key. */
-export async function resetAccountKeys(core: ObjectCore, by: Identity, key: string | null): Promise<IssuedKey> {
+/** Ends the account's keys, temporary URLs and links, and gives the caller a new default key. */
+export async function resetAccountKeys(core: ObjectCore, by: Identity, key: string | null): Promise<AccountReset> {
   enforceAdmin(core, by);
   return (await serviceOf(core)).reset({ account: by.account, name: by.user, by, key });
 }

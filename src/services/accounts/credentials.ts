@@ -1,6 +1,7 @@
 /** Changes keys and members for the tenants of this node's gateway. `registry/accounts/keys.ts` has the rules. */
 import { createHmac } from 'node:crypto';
 import {
+  type AccountReset,
   ArchipelagoError,
   BoundedMap,
   DEFAULT_KEY,
@@ -14,6 +15,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RevocationOptions } from '../../cluster/revocations.ts';
 import * as objects from '../../objects/index.ts';
 import { type Command, planCredentialChange, type User } from '../../registry/index.ts';
+import { finishReset } from './reset.ts';
 import { AccountShares } from './shares.ts';
 import { endAccess, ensureS3Secret, newSecret, prepareKey } from './users.ts';
 
@@ -79,7 +81,7 @@ export class TenantCredentials implements objects.CredentialService {
   }
 
   /** Nothing that can fail follows the command, because the key cannot be shown again. */
-  async reset({ account, name, by, key: supplied }: objects.KeyReset): Promise<IssuedKey> {
+  async reset({ account, name, by, key: supplied }: objects.KeyReset): Promise<AccountReset> {
     const { registry, clock } = this.cluster;
     const s3Secret = await this.prepare();
     const actor = by && this.actorOf(by);
@@ -90,7 +92,8 @@ export class TenantCredentials implements objects.CredentialService {
     const previous = registry.user(account, name);
     await this.cluster.propose({ type: 'resetAccountKeys', account, name, by: actor, keyHash, createdAtMs });
     const user = { ...previous, account, name, role: 'owner', keyHash, changedAtMs: createdAtMs } as const;
-    return this.endAccess(this.describe(user, objects.findKey(user)!, key, s3Secret));
+    const issued = await this.endAccess(this.describe(user, objects.findKey(user)!, key, s3Secret));
+    return { ...issued, ...(await finishReset(this.cluster, this.options.files, account, name)) };
   }
 
   /** Returns the S3 secret. */

@@ -11,6 +11,7 @@ import { confirmRevocation } from '../../cluster/revocations.ts';
 import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import { bucketHandlers } from './buckets.ts';
+import { TenantCredentials } from './credentials.ts';
 import { recordChange } from './changes.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';
@@ -43,7 +44,7 @@ export function accountHandlers(cluster: ClusterAccess, options: AccountOptions)
   const accounts = new AccountList({ registry: cluster.registry, clock: cluster.clock, files });
   const removal = new AccountRemoval(cluster, files);
   return {
-    ...userHandlers(cluster, options, removal),
+    ...userHandlers(cluster, options, removal, new TenantCredentials(cluster, options)),
     ...bucketHandlers(cluster, files),
     ...quotaHandlers(cluster, files),
     async listAccounts() {

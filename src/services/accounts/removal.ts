@@ -8,26 +8,22 @@ import { ACCOUNT_LABEL, ArchipelagoError, pause, plural, retryUntil, supports } 
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type AccountRecord,
-  containersIn,
   type DeleteTarget,
   type Headers,
   type IndexCaller,
-  LISTED_AT_ONCE,
-  type ListedContainer,
   numberOf,
   objectsIn,
   REMOVED_AT_ONCE,
   REVOCATION_MS,
-  TEMPORARY_URL_KEY,
 } from '../../objects/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
 import type { IdLookup } from '../../registry/index.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';
+import { bucketPages, deleteTemporaryUrlKeys, EVERYTHING, removalOf } from './url-keys.ts';
 
 /** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
 const STALL_RETRY = { timeoutMs: 60_000, intervalMs: 500 };
-const EVERYTHING = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
 
 export class AccountRemoval {
   private readonly cluster: ClusterAccess;
@@ -86,8 +82,10 @@ export class AccountRemoval {
         { hint },
       );
     }
-    if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
-    if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
+    if (reuse || (record !== null && hasLostUsers(registry, record))) {
+      if (record !== null) await deleteTemporaryUrlKeys(this.files, account);
+      return;
+    }
     const remains = this.remainsOf(account, record);
     if (remains === '') return record === null ? undefined : this.endTenancy(account);
     const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
@@ -197,7 +195,7 @@ export class AccountRemoval {
   private async deleteBatch(account: string): Promise<void> {
     const { files } = this;
     const targets: DeleteTarget[] = [];
-    for (const { name: container } of await this.containersOf(account, '')) {
+    for await (const container of this.containerNames(account)) {
       const limit = REMOVED_AT_ONCE - targets.length - 1;
       if (limit <= 0) break;
       // The owner refuses to delete a container that still has objects.
@@ -221,35 +219,13 @@ export class AccountRemoval {
     return rows.flatMap((row) => ('name' in row ? { container, name: row.name, version: numberOf(row) } : []));
   }
 
-  private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
-    const { files } = this;
-    await this.deleteAccountHeaders(account, record.headers, TEMPORARY_URL_KEY);
-    for await (const container of this.containerNames(account)) {
-      const found = await files('look', { account, container, name: null });
-      const headers = removalOf(found.container?.headers ?? {}, TEMPORARY_URL_KEY);
-      if (headers !== null) await files('changeContainer', { account, container, headers, mayCreate: false });
-    }
-  }
-
   private async *containerNames(account: string): AsyncGenerator<string> {
-    for (
-      let page = await this.containersOf(account, '');
-      page.length > 0;
-      page = await this.containersOf(account, page.at(-1)!.name)
-    )
-      for (const { name } of page) yield name;
+    for await (const names of bucketPages(this.files, account)) yield* names;
   }
 
   private async deleteAccountHeaders(account: string, present: Headers, names: RegExp): Promise<void> {
     const headers = removalOf(present, names);
     if (headers !== null) await this.files('changeAccount', { account, headers });
-  }
-
-  private async containersOf(account: string, marker: string): Promise<ListedContainer[]> {
-    const rows = containersIn(
-      await this.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }),
-    );
-    return rows.filter((row) => 'name' in row);
   }
 
   private async recordOf(account: string): Promise<AccountRecord | null> {
@@ -271,12 +247,6 @@ export class AccountRemoval {
 function countOf(record: AccountRecord | null, count: 'containers' | 'objects' | 'bytes'): number {
   const old = { containers: 0, objects: record?.versions, bytes: record?.versionBytes };
   return (record?.[count] ?? 0) + (old[count] ?? 0);
-}
-
-/** Returns the change that removes the matching headers, or null if none matches. */
-function removalOf(headers: Headers, names: RegExp): Headers | null {
-  const matching = Object.keys(headers).filter((name) => names.test(name));
-  return matching.length === 0 ? null : Object.fromEntries(matching.map((name) => [name, '']));
 }
 
 /** Returns, for example, "2 objects, 1 container, metadata", or an empty string if the account has no data. */

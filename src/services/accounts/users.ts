@@ -8,6 +8,7 @@ import { confirmRevocation, type RevocationOptions } from '../../cluster/revocat
 import { gatewayUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import {
+  type CredentialService,
   describeKeys,
   findKey,
   hashGeneratedKey,
@@ -36,11 +37,17 @@ export interface UserOptions extends AccessEndOptions {
   readonly gatewayStarted?: () => Promise<void>;
 }
 
-export function userHandlers(cluster: ClusterAccess, options: UserOptions, removal: AccountRemoval) {
+export function userHandlers(
+  cluster: ClusterAccess,
+  options: UserOptions,
+  removal: AccountRemoval,
+  credentials: Pick<CredentialService, 'reset'>,
+) {
   const { config, gatewayStarted } = options;
   const { registry, clock } = cluster;
   const now = () => Math.floor(clock.wallMs());
   const endpoint = () => gatewayUrl(config.objects);
+  const authUrl = () => (endpoint() === null ? null : `${endpoint()}/auth/v1.0`);
   const s3View = (secret: string, user: User): S3KeysView => ({
     endpoint: endpoint(),
     region: S3_REGION,
@@ -51,9 +58,7 @@ export function userHandlers(cluster: ClusterAccess, options: UserOptions, remov
     await cluster.barrier();
     const secret = supports(registry.level, 's3') ? await ensureS3Secret(cluster) : null;
     const user = await commit();
-    const url = endpoint();
-    const authUrl = url === null ? null : `${url}/auth/v1.0`;
-    return { ...userView(user), key, authUrl, ...(secret !== null && { s3: s3View(secret, user) }) };
+    return { ...userView(user), key, authUrl: authUrl(), ...(secret !== null && { s3: s3View(secret, user) }) };
   }
   async function finishRotation({ rotated }: { rotated: boolean }) {
     if (!rotated) return { rotated };
@@ -93,6 +98,15 @@ export function userHandlers(cluster: ClusterAccess, options: UserOptions, remov
       const user = await findUser(cluster, account, name);
       return { ...userView(user), keys: describeKeys(user, now()) };
     },
+    async resetAccount({ account, body }) {
+      await cluster.barrier();
+      const admin = findAdmin(registry.usersOf(account), account, body.user);
+      const reset = await credentials.reset({ account, name: admin.name, by: null, key: null });
+      const { key, createdAt, ended, review, unlisted, unfinished, warnings } = reset;
+      const s3 = { endpoint: endpoint(), region: S3_REGION, ...reset.s3 };
+      const report = { ended, review, unlisted, unfinished, ...(warnings && { warnings: [...warnings] }) };
+      return { ...userView(admin), keyChangedAt: createdAt, key, authUrl: authUrl(), s3, ...report };
+    },
     async issueS3Keys({ account, user: name }) {
       const user = requireDefaultKey(await findUser(cluster, account, name));
       return { ...userView(user), s3: s3View(await ensureS3Secret(cluster), user) };
@@ -130,6 +144,18 @@ function requireDefaultKey(user: User): User {
   throw new ArchipelagoError('conflict', `the default key of ${user.account}:${user.name} has been revoked`, {
     hint: 'the user gets S3 keys with `archipelago key create`; `archipelago account key` replaces all keys',
   });
+}
+
+function findAdmin(users: readonly User[], account: string, wanted: string | undefined): User {
+  const admins = users.filter(({ role }) => role === 'owner');
+  const admin =
+    wanted === undefined && admins.length === 1 ? admins[0] : admins.find(({ name }) => name === (wanted ?? 'admin'));
+  if (admin !== undefined) return admin;
+  const hint =
+    admins.length === 0
+      ? 'list the accounts with `archipelago account ls`'
+      : `choose one with --user, such as ${admins[0]!.name}`;
+  throw new ArchipelagoError('not-found', `there is no account admin '${account}:${wanted ?? 'admin'}'`, { hint });
 }
 
 async function setS3Secret(cluster: ClusterAccess, replace: boolean) {

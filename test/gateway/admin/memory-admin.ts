@@ -337,6 +337,16 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     checkObjects: async () => NO_INDEX_REPORT,
     repairObjects: async () => NO_INDEX_REPORT,
     objectsProgress: async () => null,
+    resetAccount: async ({ account }) => ({
+      ...anna,
+      account,
+      key: 'made',
+      authUrl: null,
+      ended: { temporaryUrlKeys: 0, links: 0 },
+      review: [],
+      unlisted: [],
+      unfinished: [],
+    }),
     purgeAccount: async ({ account }) => ({
       account,
       users: 1,

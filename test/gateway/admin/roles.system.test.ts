@@ -102,6 +102,7 @@ const EXPECTED = {
   admin: [
     'GET /v1/accounts/:account/buckets',
     'GET /v1/accounts/:account/objects',
+    'POST /v1/accounts/:account/reset',
     'POST /v1/accounts/:account/purge',
     'POST /v1/accounts/:account/quota',
     'GET /v1/audit',

@@ -13,6 +13,7 @@ import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { progressOf } from '../progress.ts';
 import { removeEach } from '../removals.ts';
 import { addQuotaCommand, describeQuota } from './quota.ts';
+import { addResetCommand } from './reset.ts';
 
 const FIRST_USER = 'admin';
 const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
@@ -88,6 +89,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     },
   });
   addInfoCommand(account, session);
+  addResetCommand(account, session);
   addS3Command(account, session);
   addRemoveCommand(account, session);
 }

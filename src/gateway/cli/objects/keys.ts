@@ -138,7 +138,7 @@ function addMemberCommands(member: Command, cli: CliSession): void {
 }
 
 /** The result has the fields of `account create`, with the URL that the session has used. */
-function issuedKeyResult({ authUrl: url }: ClientSession, issued: IssuedKey): Result {
+export function issuedKeyResult({ authUrl: url }: ClientSession, issued: IssuedKey): Result {
   const authUrl = `${url.origin}${url.pathname}`;
   const s3 = { endpoint: authUrl.replace(/\/auth\/[^/]+\/?$/, ''), region: 'us-east-1', ...issued.s3 };
   const view = { ...issued, authUrl, s3 };
