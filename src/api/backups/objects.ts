@@ -27,6 +27,12 @@ const objectCounts = (z: Zod) =>
     bytes: z.number().describe('the size of the objects and old versions'),
   });
 
+export const accountResets = (z: Zod) =>
+  z
+    .array(z.object({ account: z.string(), at: z.string() }))
+    .exactOptional()
+    .describe('the last `account reset` of each account that has had one');
+
 export type ObjectBackup = Infer<typeof objectBackup>;
 export const objectBackup = (z: Zod) =>
   objectCounts(z).extend({
@@ -35,6 +41,7 @@ export const objectBackup = (z: Zod) =>
     readBytes: z.number(),
     transferredBytes: z.number(),
     omitted: z.object({ temporaryUrlKeys: count(z), publicLinks: count(z), unfinishedUploads: count(z) }),
+    resets: accountResets(z),
     damaged: objectProblems(z).describe('what the cluster could not read, and the backup lacks'),
   });
 

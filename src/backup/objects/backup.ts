@@ -67,7 +67,8 @@ class SeriesWriter {
     await call('beginBackup', { withSecrets: target.isEncrypted });
     for await (const part of scanParts(this.context, this.request.partWeight ?? PART_WEIGHT))
       for (const row of await this.writePart(part, this.context, 1)) this.count(row);
-    return { ...this.result, damaged: this.damaged.view, omitted: await call('finishBackup', {}) };
+    const { resets, ...omitted } = await call('finishBackup', {});
+    return { ...this.result, damaged: this.damaged.view, omitted, ...(resets && { resets }) };
   }
 
   private async writePart(part: ScannedPart, context: TransferContext, attempt: number): Promise<StoredRow[]> {

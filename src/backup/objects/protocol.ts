@@ -35,7 +35,7 @@ export const BACKUP_METHODS = {
   /** Returns null beyond `MAX_RESCANNED_ROWS`. */
   rescan: call<ObjectKey, ScannedRow[] | null>(),
   read: call<{ sources: PieceSource[] }, Uint8Array>(),
-  finishBackup: call<None, ObjectBackup['omitted']>(),
+  finishBackup: call<None, ObjectBackup['omitted'] & Pick<ObjectBackup, 'resets'>>(),
 };
 
 /** See `ObjectRestorer`. */

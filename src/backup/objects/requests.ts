@@ -42,6 +42,8 @@ export interface ObjectRestoreRequest {
   readonly replacedUsers?: ReadonlySet<string> | undefined;
   /** When the backup began. The links and temporary URL keys of an account that was reset since do not return. */
   readonly backupAtMs?: number | undefined;
+  /** The accounts that were reset after the backup, according to a later one. */
+  readonly resetAccounts?: readonly string[] | undefined;
   /** An object that a later delete marker hides returns as a new version. */
   readonly undelete?: boolean | undefined;
   readonly dryRun?: boolean | undefined;

@@ -54,6 +54,7 @@ function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
     trusted: [...trusted],
     replacedUsers: [...replacedUsers],
     backupAtMs: request.backupAtMs,
+    resetAccounts: request.resetAccounts,
     undelete,
     dryRun,
     acceptLoss,

@@ -1,5 +1,6 @@
 /** Catalogs: the registry's state at the start or the end of a run, as JSON in a part. A catalog is untrusted input. */
 import { z } from 'zod';
+import { accountResets } from '../../api/backups/objects.ts';
 import { siteAccount, siteState } from '../../api/backups/site-state.ts';
 import { backupId } from '../../api/backups/views.ts';
 import { volumeDescription } from '../../api/volumes/descriptions.ts';
@@ -26,7 +27,12 @@ const catalogSchema = siteState(z).extend({
   snapshotParts: z.array(backupId(z)),
   /** The last complete backup of the objects, which may be that of an earlier run, and the tenants at its start. */
   objects: z
-    .object({ at: z.iso.datetime(), parts: z.array(backupId(z)), accounts: z.array(siteAccount(z)) })
+    .object({
+      at: z.iso.datetime(),
+      parts: z.array(backupId(z)),
+      accounts: z.array(siteAccount(z)),
+      resets: accountResets(z),
+    })
     .nullable(),
   /** The parts of runs that were cut short since then, newest first. They only spare this run some reading. */
   unfinishedParts: z.array(backupId(z)),

@@ -25,6 +25,7 @@ import {
   withoutAccount,
 } from './contents.ts';
 import { fullNameOf, keyNamesOf, type SiteUser, withoutRevokedKeys } from './keys.ts';
+import { accountsResetSince } from './later-resets.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
@@ -207,6 +208,7 @@ class SiteRestorer {
     // A name that is free now could be taken by any tenant later.
     const others = withAccess ? [...valid].filter((name) => !this.tenants.has(name)) : [];
     for await (const { name, state } of this.claim(others, true)) if (state === 'present') trusted.add(name);
+    const backupAtMs = isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at);
     this.result.objects = await restoreObjects(
       {
         parts,
@@ -216,7 +218,8 @@ class SiteRestorer {
         trusted,
         undelete: scope.kind !== 'site',
         replacedUsers: await this.usersChangedSince(at),
-        backupAtMs: isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at),
+        backupAtMs,
+        resetAccounts: withAccess ? await accountsResetSince(backupAtMs, this.source, this.context) : [],
         dryRun,
         acceptLoss: request.acceptLoss,
         restoreDisks: (disks) => this.restoreVolumes(disks),

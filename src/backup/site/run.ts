@@ -138,7 +138,8 @@ async function storeObjects(request: RunRequest, run: Run, earlier: Catalog, con
     // The parts may have data of any tenant of a name that had none at the start, so it gets an id that matches none.
     const names = new Set(accounts.map(({ name }) => name));
     for (const name of objects.accounts) if (!names.has(name)) accounts.push({ name, accountId: randomId() });
-    return { objects, stored: { at, accounts, parts: objects.parts }, failures };
+    const { parts, resets } = objects;
+    return { objects, stored: { at, accounts, parts, ...(resets && { resets }) }, failures };
   } catch (error) {
     context.signal.throwIfAborted();
     return { ...unchanged, failures: [failure(error)] };

@@ -15,6 +15,8 @@ export interface AccessOptions {
   readonly replacedUsers: readonly string[];
   /** When the backup began. Without it, the backup counts as older than every reset. */
   readonly backupAtMs?: number | undefined;
+  /** The accounts that were reset after the backup, according to a later one. */
+  readonly resetAccounts?: readonly string[] | undefined;
 }
 
 export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: number }): Headers {
@@ -38,8 +40,10 @@ export class AccessFilter {
   private readonly trusted: ReadonlySet<string>;
   private readonly replacedUsers: ReadonlySet<string>;
   private readonly backupAtMs: number;
+  private readonly resetAccounts: ReadonlySet<string>;
 
-  constructor({ withAccess, trusted, replacedUsers, backupAtMs = 0 }: AccessOptions) {
+  constructor({ withAccess, trusted, replacedUsers, backupAtMs = 0, resetAccounts }: AccessOptions) {
+    this.resetAccounts = new Set(resetAccounts);
     this.backupAtMs = backupAtMs;
     this.withAccess = withAccess;
     this.trusted = new Set(trusted);
@@ -53,14 +57,14 @@ export class AccessFilter {
     return isAdmitted;
   };
 
-  /** Whether links and temporary URL keys return. After a reset of the present account, they count as leaked. */
-  admitsSecrets(owner: AccountRecord | null): boolean {
-    return this.withAccess && (owner?.accessResetAtMs ?? -1) < this.backupAtMs;
+  /** Whether links and temporary URL keys return. After a reset of the account, they count as leaked. */
+  admitsSecrets(account: string, present: AccountRecord | null): boolean {
+    return this.withAccess && !this.resetAccounts.has(account) && (present?.accessResetAtMs ?? -1) < this.backupAtMs;
   }
 
   /** Filters the metadata of an account or a bucket. */
-  headers(headers: Headers, owner: AccountRecord | null): Headers {
-    const entries = Object.entries(this.admitsSecrets(owner) ? headers : withoutUrlKeys(headers, this.omitted));
+  headers(headers: Headers, withSecrets: boolean): Headers {
+    const entries = Object.entries(withSecrets ? headers : withoutUrlKeys(headers, this.omitted));
     return Object.fromEntries(
       entries.map(([name, value]) => [name, this.header(name, value)]).filter(([, value]) => value),
     );

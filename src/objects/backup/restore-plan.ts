@@ -99,7 +99,10 @@ export class RestorePlanner {
     if (scope.level !== 'account') return;
     const { account } = row;
     const present = hasIndex ? (await index('look', { account, container: null, name: null })).account : null;
-    const settings = { ...row.settings, headers: { ...access.headers(row.settings.headers, present) } };
+    const settings = {
+      ...row.settings,
+      headers: { ...access.headers(row.settings.headers, access.admitsSecrets(account, present)) },
+    };
     if (present !== null && keepsRevocations(account)) {
       const revoked = missingAccess(settings.headers, present.headers);
       for (const [name] of revoked) delete settings.headers[name];

@@ -75,7 +75,7 @@ export class RestoredBucket {
     const problem = names && this.findRenamingProblem(names.from, names.to);
     if (problem) return this.refuse(problem);
     const before = await this.lookUp();
-    const settings = { ...row.settings, headers: context.access.headers(row.settings.headers, this.owner) };
+    const settings = { ...row.settings, headers: context.access.headers(row.settings.headers, this.admitsSecrets) };
     if (!context.dryRun) {
       await context.confirmTenant(key.account);
       const configurations = { ...others, ...(policy !== undefined && { policy }) };
@@ -179,9 +179,7 @@ export class RestoredBucket {
   async restoreShares(): Promise<void> {
     const { access, index, dryRun, confirmTenant } = this.context;
     if (this.isRefused || this.row.shares === 0) return;
-    const paths = this.shares
-      .select(access, access.admitsSecrets(this.owner))
-      .filter((path) => !this.shares.isPresent(path));
+    const paths = this.shares.select(access, this.admitsSecrets).filter((path) => !this.shares.isPresent(path));
     if (paths.length === 0) return;
     if (!this.shares.isComplete) return this.note('a share is lost, so none was restored', 'lost');
     if (!this.isOriginal) return this.note('it was created again after the backup, so no share or link was restored');
@@ -238,6 +236,10 @@ export class RestoredBucket {
     // A Deny on the bucket itself may hide the names of its objects.
     const isExposed = this.unprotected.some((covers) => covers(container) || covers(`${container}/${name}`));
     return isExposed ? MISSING_DENIAL : this.shares.findExposure(name);
+  }
+
+  private get admitsSecrets(): boolean {
+    return this.context.access.admitsSecrets(this.key.account, this.owner);
   }
 
   /** Whether access that the bucket lacks may return. Reports it otherwise. */

@@ -49,6 +49,7 @@ export async function* storedAccounts(index: IndexCaller): AsyncGenerator<string
 export class ObjectBackupSource {
   readonly contents: BackupContents;
   readonly omitted = { temporaryUrlKeys: 0, publicLinks: 0, unfinishedUploads: 0 };
+  readonly resets: { account: string; at: string }[] = [];
   private readonly options: BackupSourceOptions;
   private readonly buckets = new BoundedMap<string, BucketIdentity>(REMEMBERED_BUCKETS);
 
@@ -70,6 +71,8 @@ export class ObjectBackupSource {
   private async *accountRows(entry: TableEntry): Rows {
     const key = placeOf(entry.key);
     const record = accountOf(entry)!;
+    if (record.accessResetAtMs)
+      this.resets.push({ account: key.account, at: new Date(record.accessResetAtMs).toISOString() });
     if (isEmpty(record)) return;
     yield { kind: 'account', ...key, settings: this.filterSecrets(accountSettings(record)) };
     for await (const bucket of entriesBelow(this.options.index, containersOf(key.account)))

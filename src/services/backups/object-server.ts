@@ -62,7 +62,7 @@ export function backupServer(host: TransferHost): Handlers<typeof BACKUP_METHODS
     },
     finishBackup() {
       host.onFinished();
-      return source.omitted;
+      return { ...source.omitted, ...(source.resets.length > 0 && { resets: source.resets }) };
     },
   };
 }
