@@ -79,6 +79,7 @@ export {
   USERS_LOST_LABEL,
 } from './labels.ts';
 export { type Log, silentLog } from './log.ts';
+export { isTenant, loginFileOf } from './login-file.ts';
 export { isLoopback } from './loopback.ts';
 export {
   blockSizeProblem,

@@ -41,7 +41,7 @@ export function credentialsOf(environment: Environment): Credentials {
     proxy: parseProxy(environment.ARCHIPELAGO_PROXY ?? stored?.proxy),
     caFile: environment.OS_CACERT || stored?.caFile,
     rejectionHint: ST_KEY
-      ? `check ST_USER and ST_KEY${stored ? ', which take precedence over your login' : ''}; the key may have expired or been revoked`
+      ? `check ST_USER and ST_KEY${stored ? ', which override your login' : ''}; the key may be expired or revoked`
       : `the stored key has expired or was revoked; run \`archipelago login ${endpointOf(authUrl)}\` with another key`,
   };
 }

@@ -192,7 +192,7 @@ function remedyFor(cause: unknown, proxy: HttpOptions['proxy']): string {
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return "use a host name that the server's certificate lists";
   if (/CERT|SIGNATURE/.test(code))
     return "name the file of the server's certificate authority with `archipelago login --cacert` or in OS_CACERT";
-  if (code === 'EPROTO') return 'check that the gateway uses HTTPS on this port';
+  if (isSystemError(cause, 'EPROTO')) return 'check that the gateway uses HTTPS on this port';
   if (cause instanceof ProxyRefusal && [401, 407].includes(cause.status))
     return 'the proxy needs a valid password, as in http://USER:PASSWORD@HOST:PORT';
   if (proxy) return 'check the URL and the proxy; an empty ARCHIPELAGO_PROXY connects directly';

@@ -67,9 +67,7 @@ export class TunnelAgent extends Agent {
     request.on('timeout', () => request.destroy(timeoutError()));
     request.on('error', (error) => done?.(error, request.socket!));
     request.on('connect', ({ statusCode = 0 }, socket) => {
-      socket.setTimeout(0);
-      if (statusCode === 200)
-        done?.(null, connect({ ...(options as ConnectionOptions), socket }).setTimeout(options.timeout ?? 0));
+      if (statusCode === 200) done?.(null, connect({ ...(options as ConnectionOptions), socket }));
       else done?.(new ProxyRefusal(statusCode), socket.destroy());
     });
     request.end();

@@ -172,7 +172,7 @@ async function readInfo(http: HttpClient, root: URL): Promise<GatewayInfo> {
   const info = jsonOf(subject, expectStatus(subject, response, 200)) as GatewayInfo | null;
   if (typeof info?.pithos?.max_hashes === 'number') return info;
   throw new ArchipelagoError('unsupported-version', `the server at ${root.origin} has no hashmaps and no sharing`, {
-    hint: 'ask the operator to upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `swift` or `rclone`',
+    hint: 'ask the operator to upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `rclone`',
   });
 }
 

@@ -1,7 +1,7 @@
 /** The private file in which `archipelago login` stores an endpoint and a key. */
 import { mkdirSync, readFileSync, statSync, unlinkSync } from 'node:fs';
-import { dirname, isAbsolute, join } from 'node:path';
-import { ArchipelagoError, isSystemError, systemErrorName, writeAtomically } from '../base/index.ts';
+import { dirname } from 'node:path';
+import { ArchipelagoError, isSystemError, loginFileOf, systemErrorName, writeAtomically } from '../base/index.ts';
 
 const VERSION = 1;
 const MAX_FILE_BYTES = 64 << 10;
@@ -15,12 +15,6 @@ export interface StoredLogin {
   readonly key: string;
   readonly proxy?: string | undefined;
   readonly caFile?: string | undefined;
-}
-
-/** Returns null if the environment names no home directory. */
-export function loginFileOf({ ARCHIPELAGO_LOGIN_FILE: file, XDG_CONFIG_HOME: config = '', HOME }: Environment) {
-  const directory = isAbsolute(config) ? config : HOME && join(HOME, '.config');
-  return file || (directory ? join(directory, 'archipelago', 'login.json') : null);
 }
 
 export function readLogin(environment: Environment): StoredLogin | null {

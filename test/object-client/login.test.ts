@@ -26,10 +26,11 @@ it('stores only a verified key, privately, and uses it until the logout', async 
   expect((await run('objects ls --json')).json).toMatchObject([{ name: 'box' }, { name: 'snapshots' }]);
   const { status, stderr } = await run('trash ls');
   expect([status, stderr]).toEqual([5, expect.stringContaining("for the cluster's operator")]);
-  expect(stderr).not.toContain('archipelago up');
+  expect(stderr + (await run('health')).stdout).not.toContain('archipelago up');
   for (const removed of [true, false]) expect((await run('logout --json')).json).toEqual({ removed });
   expect(readdirSync(dirname(file))).toEqual([]);
-  expect((await run('share ls')).stderr).toContain('archipelago login URL');
+  for (const line of ['share ls', 'whoami', 'account key demo'])
+    expect((await run(line)).stderr).toContain('archipelago login URL');
 });
 
 it('prefers the variables, and keeps the stored key from other endpoints and users', async () => {

@@ -23,6 +23,7 @@ export function socketEndpoint(socketPath: string): Endpoint {
       if (isSystemError(cause, 'EACCES', 'EPERM'))
         return new ArchipelagoError('forbidden', `no permission for ${socketPath}`, {
           cause,
+          reason: 'no-node',
           hint: 'use sudo, or the user or the group that runs the node',
         });
       if (cause.syscall !== 'connect') return null;

@@ -7,8 +7,10 @@ import {
   ArchipelagoError,
   type Clock,
   type HostPaths,
+  hasReason,
   hostPaths,
   isSystemError,
+  isTenant,
   serviceNodes,
   startHint,
 } from '../../base/index.ts';
@@ -19,6 +21,9 @@ import { remoteEndpoint } from './remote.ts';
 const PROBE_TIMEOUTS_MS = [1_500, 5_000];
 const SYSTEM_DIRECTORY = '/run/archipelago';
 const DEFAULT_DIRECTORY = 'archipelago-data';
+const TENANT_HINT =
+  "this command is for the cluster's operator, who names a node with --socket; " +
+  'your key works with `archipelago objects`, `sync`, `share`, `key` and `member`';
 
 export interface LocateOptions {
   socket?: string | undefined;
@@ -102,7 +107,16 @@ async function connectRemote({ node }: LocateOptions, clock: Clock, context: Loc
 }
 
 /** Returns the candidate nodes on this host, at least one. */
-export function locate({ socket, node }: LocateOptions, context: LocateContext): Candidate[] {
+export function locate(options: LocateOptions, context: LocateContext): Candidate[] {
+  try {
+    return findCandidates(options, context);
+  } catch (error) {
+    if (!hasReason(error, 'no-node') || !isTenant(context.env)) throw error;
+    throw new ArchipelagoError(error.code, error.message, { cause: error, reason: 'no-node', hint: TENANT_HINT });
+  }
+}
+
+function findCandidates({ socket, node }: LocateOptions, context: LocateContext): Candidate[] {
   const { env, cwd, host = null } = context;
   const given = socket ?? (env['ARCHIPELAGO_SOCKET'] || undefined);
   if (given !== undefined) {

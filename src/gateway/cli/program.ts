@@ -1,7 +1,7 @@
 /** The CLI: commands, usage errors and exit statuses. */
 
 import { Command, CommanderError } from 'commander';
-import { ArchipelagoError, type Clock, hasReason } from '../../base/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
 import { addAccessCommands } from './accounts/access.ts';
 import { addAccountCommands } from './accounts/account.ts';
@@ -28,7 +28,6 @@ import { addGroup, type CliSession, jsonOption, nodeOptions, wantsJson } from '.
 import { addKeyCommands } from './objects/keys.ts';
 import { addLoginCommands } from './objects/login.ts';
 import { addObjectCommands } from './objects/objects.ts';
-import { hasTenantCredentials } from './objects/session.ts';
 import { addShareCommands } from './objects/share.ts';
 import { addSyncCommand } from './objects/sync.ts';
 import { warnOfRepeatedOptions } from './options/repeated-options.ts';
@@ -74,11 +73,6 @@ export async function runCli(args: readonly string[], { handlers, clock, version
 }
 
 function codedError(error: unknown): ArchipelagoError {
-  if (hasReason(error, 'no-node') && hasTenantCredentials())
-    return new ArchipelagoError(error.code, `this command is for the cluster's operator: ${error.message}`, {
-      cause: error,
-      hint: 'your key works with `archipelago objects`, `sync`, `share` and `key`; operators name a node with --socket',
-    });
   if ((error as NodeJS.ErrnoException | null)?.syscall !== 'uv_cwd')
     return ArchipelagoError.from(error, 'internal error');
   return new ArchipelagoError('not-found', 'the current directory no longer exists', {

@@ -1,10 +1,11 @@
 /** The errors for command lines that cannot be parsed, with a suggestion where the intent is clear. */
 import type { Command, CommanderError } from 'commander';
 import { SCHEMA_HINT } from '../../api/operation.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, isTenant } from '../../base/index.ts';
 import { pathOf, subcommandOf } from './leaf.ts';
 
 const MAX_SUGGESTIONS = 3;
+const TRIED_BY_TENANTS = /^archipelago (whoami|account (info|key|quota|reset|s3))$/;
 
 /** The words of other tools, in the singular, and the commands that they stand for here. */
 const SYNONYMS: readonly (readonly [words: string, ...commands: string[]])[] = [
@@ -32,14 +33,18 @@ export function usageError(error: CommanderError, program: Command): Archipelago
   return new ArchipelagoError('invalid-argument', first, { cause: error, hint: [...more, advice].join(' ').trim() });
 }
 
-/** Rewrites a node's refusal of a request field, which is worded for users of the API. */
+/** Rewrites the errors of the admin API and its client whose advice does not fit the command. */
 export function forCommandLine(error: ArchipelagoError, program: Command): ArchipelagoError {
-  if (error.code !== 'invalid-argument' || error.hint !== SCHEMA_HINT) return error;
-  const message = error.message.replaceAll(/('[^']+') in the (?:body|path|query):/g, 'invalid $1:');
-  return new ArchipelagoError(error.code, message, {
-    cause: error,
-    hint: `see \`${pathOf(parsedCommand(program))} --help\``,
-  });
+  const path = pathOf(parsedCommand(program));
+  const reword = (message: string, hint: string) => new ArchipelagoError(error.code, message, { cause: error, hint });
+  const hasNoNode = error.reason === 'no-node' && error.code === 'unavailable';
+  if (hasNoNode && TRIED_BY_TENANTS.test(path) && !isTenant(process.env))
+    return reword(error.message, 'as a tenant, run `archipelago login URL`; operators name a node with --socket');
+  if (error.hint !== SCHEMA_HINT) return error;
+  return reword(
+    error.message.replaceAll(/('[^']+') in the (?:body|path|query):/g, 'invalid $1:'),
+    `see \`${path} --help\``,
+  );
 }
 
 /** Returns the innermost command that has received arguments, which may be the default command of its group. */

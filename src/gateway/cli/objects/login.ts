@@ -1,7 +1,7 @@
 /** `archipelago login` and `logout`. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, isLoopback } from '../../../base/index.ts';
 import {
   endpointOf,
   hasControls,
@@ -21,8 +21,6 @@ interface LoginFlags {
   proxy?: string;
   cacert?: string;
 }
-
-const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 export function addLoginCommands(program: Command, session: CliSession): void {
   addLeaf<LoginFlags>(program, session, {
@@ -51,7 +49,7 @@ export function addLoginCommands(program: Command, session: CliSession): void {
       const proxy = parseProxy(options.proxy ?? environment.ARCHIPELAGO_PROXY);
       const authority = options.cacert ?? environment.OS_CACERT;
       const caFile = authority ? resolve(authority) : undefined;
-      if (!asJson && authUrl.protocol === 'http:' && !LOOPBACK.test(authUrl.hostname))
+      if (!asJson && authUrl.protocol === 'http:' && !isLoopback(authUrl.hostname))
         warn([`${url} does not use HTTPS, so your key and your files are sent unencrypted`]);
       const { user, key } = await readUserAndKey(url, options);
       const source = key === environment.ST_KEY ? 'the key in ST_KEY' : 'the key';

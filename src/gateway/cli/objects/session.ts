@@ -1,9 +1,8 @@
 /** What the commands share that are clients of the object gateway. */
-import { existsSync } from 'node:fs';
-import type { Clock } from '../../../base/index.ts';
+import { type Clock, isTenant } from '../../../base/index.ts';
 import { matchingLogin } from '../../../object-client/credentials.ts';
 import type { ClientSession } from '../../../object-client/session.ts';
-import { loginFileOf, writeLogin } from '../../../object-client/stored-login.ts';
+import { writeLogin } from '../../../object-client/stored-login.ts';
 import type { Wait } from '../../../object-client/waits.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -32,9 +31,7 @@ export function printWait({ origin, seconds, cause }: Wait): void {
   printDiagnostic(`Waiting for ${origin} (${seconds} s)${cause ? `, and retrying: ${visible(cause)}` : ''}`, 'warn');
 }
 
-export function hasTenantCredentials(): boolean {
-  return Boolean(process.env.ST_AUTH || process.env.ST_KEY) || existsSync(loginFileOf(process.env) ?? '');
-}
+export const hasTenantCredentials = (): boolean => isTenant(process.env);
 
 /**
  * For a command that has ended the key of its session. Returns whether the login now has the new key. It never throws,
