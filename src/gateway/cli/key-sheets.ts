@@ -50,7 +50,7 @@ const expiryOf = ({ expiresAt, expired }: KeyDescription) =>
 export function restrictionRows(key: KeyDescription): [string, string][] {
   return [
     ['key name', key.name],
-    ['access', accessOf(key) + (key.bucket === null ? '' : `, only bucket ${key.bucket}`)],
+    ['key scope', accessOf(key) + (key.bucket === null ? '' : `, only bucket ${key.bucket}`)],
     ['expires', expiryOf(key)],
   ];
 }
@@ -63,5 +63,5 @@ export function keyTable(keys: readonly (KeyDescription & { current?: boolean })
     displayTime(key.createdAt),
     expiryOf(key),
   ]);
-  return table(['NAME', 'ACCESS', 'BUCKET', 'CREATED', 'EXPIRES'], rows, [], ['CREATED']);
+  return table(['NAME', 'SCOPE', 'BUCKET', 'CREATED', 'EXPIRES'], rows, [], ['CREATED']);
 }

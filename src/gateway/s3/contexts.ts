@@ -15,15 +15,26 @@ export async function openContext(request: S3Request, access: RouteAccess): Prom
     if (identity === null) throw new S3Error('AccessDenied', 'The request must be signed.');
     return openIn(identity.account, request, access);
   }
-  if (identity !== null && ownBuckets.has(identity.account, bucket)) {
+  const isRecent = identity !== null && ownBuckets.has(identity.account, bucket);
+  if (identity !== null && (isRecent || (verifiesBucket(request) && ownBuckets.had(identity.account, bucket)))) {
     const context = await openIn(identity.account, request, access);
     // A request that skips the lookup has no records at all.
-    if (context.found.container !== null || context.found.account === null) return context;
+    if (context.found.container !== null || (isRecent && context.found.account === null)) return context;
     ownBuckets.forget(identity.account, bucket);
   }
   const account = await accountOf(request, bucket);
   if (account === identity?.account) ownBuckets.remember(account, bucket);
   return openIn(account, request, access);
+}
+
+/**
+ * An account admin's read looks its bucket up, and is admitted even if that is missing. It can therefore try an entry
+ * of any age, which saves an occasional client an index call for each request.
+ */
+function verifiesBucket(request: S3Request): boolean {
+  const { method, identity, bucket } = request;
+  const isAdminRead = (method === 'GET' || method === 'HEAD') && !identity?.isMember;
+  return isAdminRead && !request.core.virtual.has(bucket!) && !headerOf(request, EXPECTED_OWNER);
 }
 
 /**

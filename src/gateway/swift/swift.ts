@@ -49,7 +49,8 @@ export class Swift implements http.ProtocolHandler {
     // All links together have one share of the connections, and so have all lists of accounts.
     if (path.startsWith(LINK_PREFIX)) return { account: LINK_PREFIX, operation: 'public_link' };
     if (/^\/v1\/?$/.test(path)) return { account: '/v1/', operation: 'other' };
-    if (isCredentialPath(path)) return { account: '/v1/keys', operation: 'other' };
+    // Each token has its own share here, so that no other client can hold up a revocation.
+    if (isCredentialPath(path)) return { account: `/v1/keys ${tokenOf({ headers })?.slice(-16)}`, operation: 'other' };
     if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
     // An invalid container or object name must not exempt the request from the account's limit.
     const account = decodePath(split(path.slice('/v1/'.length), '/')[0])?.split('/')[0] ?? null;
@@ -204,7 +205,7 @@ export class Swift implements http.ProtocolHandler {
 
 const badPath = (body: string) => withCode('invalid-argument', { ...text(412, ''), body });
 
-const tokenOf = ({ headers }: HttpRequest) =>
+const tokenOf = ({ headers }: Pick<HttpRequest, 'headers'>) =>
   firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
 
 function endpointOf(path: string): 'healthcheck' | 'info' | 'authenticate' | null {

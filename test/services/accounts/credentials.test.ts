@@ -1,5 +1,5 @@
 /** The tenant's routes for keys and members, over the real registry and authentication. */
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { signedHeaders } from '../../../chaos/process/s3-requests.ts';
 import { CREDENTIAL_LIMITS, type IssuedKey, silentLog } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
@@ -305,4 +305,18 @@ it('renews all cached lookups with one query, and serves none without a quorum',
   clock.advance(1000);
   calls.fail('userChanges', 'unavailable');
   expect(await stateOf(authentication.identify(keys[0]!.headers['x-auth-token']))).toBe('unavailable');
+});
+
+it("resolves an occasional S3 reader's bucket again only after its removal", async () => {
+  const { anna, issue, store, sendS3, clock, objects } = await setUp();
+  const { s3 } = await issue(anna, 'PUT keys/a');
+  await store(anna, { method: 'PUT', path: 'demo/box' });
+  const { calls } = vi.spyOn(objects, 'findBucket').mock;
+  const readLater = async () => {
+    clock.advance(5000);
+    return `${(await sendS3(s3, 'GET', '/box')).status} after ${calls.length}`;
+  };
+  expect([await readLater(), await readLater()]).toEqual(['200 after 1', '200 after 1']);
+  await store(anna, { method: 'DELETE', path: 'demo/box' });
+  expect(await readLater()).toBe('404 after 2');
 });

@@ -1,7 +1,7 @@
 /** `archipelago key` and `archipelago member`: what a tenant manages without the operator. */
 import { type Command, Option } from 'commander';
 import { isNoLimit } from '../../../api/text/quantities.ts';
-import type { Clock, IssuedKey } from '../../../base/index.ts';
+import { type Clock, DEFAULT_KEY, type IssuedKey } from '../../../base/index.ts';
 import type { ClientSession } from '../../../object-client/session.ts';
 import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { keySheet, keyTable, restrictionRows } from '../key-sheets.ts';
@@ -142,7 +142,7 @@ export function issuedKeyResult({ authUrl: url }: ClientSession, issued: IssuedK
   const authUrl = `${url.origin}${url.pathname}`;
   const s3 = { endpoint: authUrl.replace(/\/auth\/[^/]+\/?$/, ''), region: 'us-east-1', ...issued.s3 };
   const view = { ...issued, authUrl, s3 };
-  return { json: view, text: keySheet(view, restrictionRows(issued)) };
+  return { json: view, text: keySheet(view, issued.name === DEFAULT_KEY ? [] : restrictionRows(issued)) };
 }
 
 /** The result of `whoami` for a tenant. A gateway without named keys only confirms the user. */

@@ -22,6 +22,11 @@ export class OwnBuckets {
     return (this.untilMs.get(`${account}/${bucket}`) ?? 0) > this.clock.nowMs();
   }
 
+  /** Also true for an entry that has expired. The caller must verify it. */
+  had(account: string, bucket: string): boolean {
+    return this.untilMs.has(`${account}/${bucket}`);
+  }
+
   remember(account: string, bucket: string): void {
     this.untilMs.set(`${account}/${bucket}`, this.clock.nowMs() + REMEMBERED_MS);
   }

@@ -104,7 +104,7 @@ function noGateway() {
 export function replaceKey({ account, user }: UserView, changed: Changed): void {
   confirmAction({
     title: `Replace the key of ${fullName({ account, user })}?`,
-    body: 'The old key, its tokens, its S3 secret key and its presigned URLs stop working at once.',
+    body: 'All keys of this user stop working at once, with their tokens, S3 secret keys and presigned URLs.',
     action: 'Replace',
     danger: true,
     async run() {
