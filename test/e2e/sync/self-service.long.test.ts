@@ -69,7 +69,8 @@ async function replaceKey({ home, type, json, useKey }: Tenant, first: CreatedUs
   await uploads;
   const log = readFileSync(join(home, 'rclone.log'), 'utf8');
   expect(log).toContain('HTTP/1.1 201');
-  expect(log.match(/HTTP\/1\.1 [45].*|.*(ERROR|Error:).*/g)).toBeNull();
+  // rclone first tests whether its destination is a file, which gives 404.
+  expect(log.match(/HTTP\/1\.1 (?!404)[45].*|.*(ERROR|Error:).*/g)).toBeNull();
 }
 
 async function deleteAndRestore({ type, json }: Tenant) {

@@ -49,7 +49,7 @@ export function addLoginCommands(program: Command, session: CliSession): void {
       const proxy = parseProxy(options.proxy ?? environment.ARCHIPELAGO_PROXY);
       const authority = options.cacert ?? environment.OS_CACERT;
       const caFile = authority ? resolve(authority) : undefined;
-      if (!asJson && authUrl.protocol === 'http:' && !isLoopback(authUrl.hostname))
+      if (!asJson && authUrl.protocol === 'http:' && !isLoopback(authUrl.hostname.replace(/[[\]]/g, '')))
         warn([`${url} does not use HTTPS, so your key and your files are sent unencrypted`]);
       const { user, key } = await readUserAndKey(url, options);
       const source = key === environment.ST_KEY ? 'the key in ST_KEY' : 'the key';
