@@ -12,6 +12,7 @@ import { serviceMethods } from '../../src/node/data/services.ts';
 import { REVOCATION_MS } from '../../src/objects/auth/authentication.ts';
 import { beforeUserRemoval } from '../../src/recovery/adoption/lost-users.ts';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
+import { TenantCredentials } from '../../src/services/accounts/credentials.ts';
 import { identifyAccounts } from '../../src/services/accounts/identities.ts';
 import { AccountRemoval } from '../../src/services/accounts/removal.ts';
 import { releaseSnapshot } from '../../src/services/backups/snapshots.ts';
@@ -99,6 +100,17 @@ it.each<[string, (cluster: ClusterAccess) => unknown]>([
       const child = new ObjectChild({ ...cluster, config: {}, barrier: () => cluster.barrier() } as never);
       return child['handlers'].user({ account: 'demo', name: 'anna' });
     },
+  ],
+  [
+    "the renewal of a gateway's cached users",
+    (cluster) => {
+      const child = new ObjectChild({ ...cluster, config: {}, barrier: () => cluster.barrier() } as never);
+      return child['handlers'].userChanges({ since: 0 });
+    },
+  ],
+  [
+    "a tenant's change of keys",
+    (cluster) => new TenantCredentials(cluster, {} as never).change({ by: {}, change: {} } as never),
   ],
   [
     'the confirmation of a revocation',
