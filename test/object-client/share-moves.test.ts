@@ -216,3 +216,61 @@ it.each([true, false])(
     expect(await access()).toContain('bob box/notes/diary');
   },
 );
+
+it('a restricted key moves no share, and exposes nothing', async () => {
+  const { mv, sync, write, access, users } = await startMovers(NOTES);
+  const before = await access();
+  const identify = users.authentication.identify.bind(users.authentication);
+  const restricted = vi.spyOn(users.authentication, 'identify').mockImplementation(async (token) => ({
+    ...(await identify(token))!,
+    restriction: { isReadOnly: false, bucket: 'box', expiresAtMs: null },
+  }));
+  await expect(mv(...RENAME)).rejects.toThrow('2 hidden objects');
+  await expect(mv('box/notes/diary', 'box/notes/d')).rejects.toThrow('hidden object');
+  await mv('box/notes/private/old', 'box/notes/private/older');
+  write({ 'in/d': 'box/notes/diary' });
+  await expect(sync('in', 'object:/demo/box/notes')).rejects.toThrow('1 hidden object');
+  restricted.mockRestore();
+  expect(await access()).toEqual(before);
+});
+
+it('a quota only delays the move, and locked versions stay hidden at the old name', async () => {
+  const { mv, must, put, index, access, request } = await startMovers({ ...NOTES, files: ['box/notes/plan'] });
+  const place = { account: 'demo', container: 'box' };
+  await index.changeContainer({ ...place, headers: {}, mayCreate: false, isVersioning: true, lock: {} });
+  await put('box/notes/private/pay');
+  const held = await index.changeAttributes({ ...place, name: 'notes/private/pay', change: { hasLegalHold: true } });
+  expect(held).not.toHaveProperty('refused');
+  const before = await access();
+  await must('POST', 'box', { 'x-container-meta-quota-bytes': '40' });
+  await expect(mv(...RENAME)).rejects.toMatchObject({ code: 'no-space', hint: expect.stringContaining('repeat') });
+  await must('POST', 'box', { 'x-container-meta-quota-bytes': '400' });
+  await mv(...RENAME);
+  const [marker] = JSON.parse(String((await request('GET', 'box?versions&format=json&prefix=notes/private')).body));
+  await must('DELETE', `box/notes/private/pay?version-id=${marker.version_id}`);
+  await must('HEAD', 'box/notes/private/pay');
+  expect(await access()).toEqual(before);
+});
+
+it('the link of a moved large object reads no more segments than its writer may', async () => {
+  const { mv, must, share, swift, readers, request } = await startMovers({
+    files: ['box/parts/1'],
+    shares: { 'box/a': 'write=other', 'box/parts': 'read=other' },
+  });
+  const headers = { 'x-object-manifest': 'box/parts/' };
+  await send(swift, { method: 'PUT', path: 'demo/box/a/large', body: '', headers }, readers.bob);
+  await must('POST', 'box/a/large?update', { 'x-object-public': 'true' });
+  const { origin, pathname: url } = new URL(String((await request('HEAD', 'box/a/large')).headers['x-object-public']));
+  const isServed = async () => (await swift.handle({ method: 'HEAD', url, origin, headers: {} })).status === 200;
+  await mv('box/a', 'box/b');
+  expect(await isServed()).toBe(true);
+  await share('box/parts', '');
+  expect(await isServed()).toBe(false);
+});
+
+it('concurrent moves of one folder expose nothing', async () => {
+  const { mv, access } = await startMovers(NOTES);
+  const before = await access();
+  await Promise.allSettled(['a', 'b', 'a', 'c'].map((name) => mv('box/notes', `attic/open/${name}`)));
+  expect(without(await access(), before)).toEqual([]);
+});

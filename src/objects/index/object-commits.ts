@@ -174,12 +174,14 @@ export class ObjectCommits {
       const predecessor = source ?? (attempt !== null || hasPieces(record) ? object : null);
       const identity = predecessor && { firstUpload: predecessor.firstUpload ?? predecessor.upload };
       const described = { ...record, ...metadata };
+      // A carried link reads segments with the rights of the writer, which must not become those of the mover.
+      const author = moved?.access?.rights && isManifest(source!) ? source!.writer : writer;
       const after = {
         ...(request.keepsTags && object !== null ? withTagsOf(object, described) : described),
         ...identity,
         upload,
         modifiedAtMs: this.service.clock.wallMs(),
-        ...(writer && { writer }),
+        ...(author && { writer: author }),
       };
       const stored = replaceObject(this.service, step, state, after)!;
       if (completed) endUpload(step, this.service.clock, completed, stored);

@@ -3,7 +3,7 @@ import { supports } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { type ObjectKey, shareKey } from '../../core/keys.ts';
 import type { ContainerRecord, DeletionFields, ObjectRecord } from '../../core/records.ts';
-import { NO_GRANT } from '../../sharing/grants.ts';
+import { admitsUsers } from '../../sharing/grants.ts';
 import { pathsAbove } from '../../sharing/paths.ts';
 import { sharedPathOf } from '../../sharing/records.ts';
 import type { Step } from '../step.ts';
@@ -40,7 +40,7 @@ export function lostShare(sharedPath: string | undefined, entries: readonly (Tab
   if (sharedPath === undefined) return null;
   for (const { name, grants, link } of entries.flatMap((entry) => sharedPathOf(entry) ?? [])) {
     const isAbove = name.length < sharedPath.replace(/\/$/, '').length;
-    if (isAbove && (link || grants.some(({ audience }) => audience !== NO_GRANT.audience))) return sharedPath;
+    if (isAbove && (link || grants.some(admitsUsers))) return sharedPath;
     if (grants.length > 0) break;
   }
   return null;
