@@ -2,6 +2,7 @@
 
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
+import { withCode } from '../object-http/error-codes.ts';
 import { type HttpRequest, type HttpResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
 import { folderResponse } from './link-folders.ts';
@@ -34,15 +35,21 @@ export async function handleLink(request: HttpRequest, objectCore: core.ObjectCo
   if (!isReading(request.method)) return notAllowed(['GET', 'HEAD']);
   // The scope of such a worker would include the links of all accounts.
   if (request.headers['service-worker'] !== undefined) return text(403, 'A public link cannot be a service worker.');
+  const response = await serve(request, objectCore, rest).catch((error: unknown) => {
+    if (!(error instanceof core.ObjectError && error.reason === 'no-object')) throw error;
+    return withCode(error.reason, text(404, 'The link has expired or was revoked, or it has no such file.'));
+  });
+  return { ...response, headers: { ...response.headers, ...PROTECTION } };
+}
+
+async function serve(request: HttpRequest, objectCore: core.ObjectCore, rest: string): Promise<HttpResponse> {
   const [token = '', ...segments] = rest.split('/');
   const path = decodePath(segments.join('/'));
   if (path === null) throw new core.ObjectError('no-object');
   const context = await core.openLink(objectCore, token, conditionValuesOf(request), request.trace);
-  const response =
-    context.link.isFolder && (path === '' || path.endsWith('/'))
-      ? await folderResponse(request, context, { path, depth: segments.length, url: linkUrl(request, context.link) })
-      : objectResponse(request, await core.getLinkedObject(context, segments.length === 0 ? null : path));
-  return { ...response, headers: { ...response.headers, ...PROTECTION } };
+  return context.link.isFolder && (path === '' || path.endsWith('/'))
+    ? folderResponse(request, context, { path, depth: segments.length, url: linkUrl(request, context.link) })
+    : objectResponse(request, await core.getLinkedObject(context, segments.length === 0 ? null : path));
 }
 
 function objectResponse(request: HttpRequest, object: core.StoredObject): HttpResponse {
