@@ -20,7 +20,7 @@ interface Call {
   readonly name: string;
 }
 
-const ROUTES: Readonly<Record<string, Readonly<Record<string, (call: Call) => Promise<object>>>>> = {
+export const ROUTES: Readonly<Record<string, Readonly<Record<string, (call: Call) => Promise<object>>>>> = {
   whoami: { GET: (call) => core.describeCaller(call.core, call.by, call.request.query.has('s3')) },
   keys: { GET: (call) => core.listKeys(call.core, call.by) },
   'keys/NAME': { PUT: (call) => change(call, 'createKey'), DELETE: (call) => change(call, 'revokeKey') },

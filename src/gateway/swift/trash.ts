@@ -16,7 +16,7 @@ interface Operation {
 
 const SELECTION = ['name', 'prefix', 'cursor', 'horizon'];
 
-const OPERATIONS: Readonly<Record<string, Operation>> = {
+export const OPERATIONS: Readonly<Record<string, Operation>> = {
   '': { method: 'GET', parameters: [], run: (context) => core.getTrash(context).then(json) },
   set: {
     method: 'POST',

@@ -56,6 +56,9 @@ const S3_CALLS: Call[] = [
     ...['versioning', 'requestPayment', 'accelerate', 'ownershipControls'],
   ].map((name): Call => [`GET /bucket?${name}`]),
   ...plain(...['cors', 'lifecycle', 'policy', 'tagging'].map((name) => `DELETE /bucket?${name}`)),
+  ['PUT /created', PUBLIC],
+  ['PUT /created', { 'x-amz-bucket-object-lock-enabled': 'true' }],
+  ['PUT /created', {}, xml('CreateBucketConfiguration/Tags/Tag', xml('Key', 'k'), xml('Value', 'new'))],
   ['PUT /bucket?acl', PUBLIC],
   ['PUT /bucket?cors', {}, cors('*')],
   ['PUT /bucket?lifecycle', {}, lifecycle('new/')],
@@ -89,6 +92,19 @@ const S3_CALLS: Call[] = [
 const SWIFT_CALLS: Call[] = [
   ...plain(`GET ${SWIFT}`, `HEAD ${SWIFT}`, `PUT ${SWIFT}/created`, `DELETE ${SWIFT}/empty`),
   [`POST ${SWIFT}`, { 'x-account-group-team': 'other' }],
+  [`POST ${SWIFT}`, { 'x-account-meta-temp-url-key': 'new' }],
+  [`PUT ${SWIFT}/created`, { 'x-container-read': '.r:*' }],
+  [`POST ${SWIFT}/bucket`, { 'x-container-meta-quota-bytes': '9' }],
+  [`POST ${SWIFT}/bucket`, { 'x-container-meta-temp-url-key': 'new' }],
+  ...plain(
+    `GET ${SWIFT}?usage`,
+    `GET ${SWIFT}/bucket?trash`,
+    `POST ${SWIFT}/bucket?trash=set&retention=9&confirm=true`,
+  ),
+  ...plain(`GET ${SWIFT}/snapshots?format=json`, `GET ${SWIFT}/snapshots/monday`),
+  [`PUT ${SWIFT}/drop/new`, { 'x-copy-from': 'snapshots/monday' }],
+  [`PUT ${SWIFT}/drop/new`, { 'x-object-manifest': 'snapshots/mon' }],
+  [`POST ${FOLDER}?update`, { 'x-object-public': 'folder; expires-after=9' }],
   [`POST ${SWIFT}?bulk-delete`, {}, 'bucket/d/key'],
   [`DELETE ${SWIFT}?bulk-delete`, {}, 'empty'],
   [`POST ${FOLDER}/new?bulk-delete`, {}, 'bucket/d/key'],
@@ -128,6 +144,9 @@ const SWIFT_CALLS: Call[] = [
   ...['public', 'listed-name'].map((name): Call => [`POST ${FOLDER}/${name}?update`, { 'x-object-public': 'false' }]),
   [`COPY ${FOLDER}/key`, { destination: 'drop/new', 'x-fresh-metadata': 'true' }],
   [`COPY ${FOLDER}/key`, { destination: 'bucket/d/new', 'x-keep-policy': 'true' }],
+  [`MOVE ${FOLDER}/listed-name`, { destination: NEW, 'x-keep-access': 'true', 'x-allow-exposure': 'true' }],
+  [`POST ${SWIFT}/bucket?move=begin`, {}, '{"from":"d/shared","to":"d/moved"}'],
+  [`POST ${SWIFT}/bucket?move=finish`, {}, '{"from":"d/shared","to":"d/begun"}'],
   [`MOVE ${FOLDER}/key`, { destination: 'drop/new' }],
   [`PUT ${SWIFT}/drop/new`, { 'x-move-from': KEY, 'x-source-account': 'demo' }],
   [`PUT ${FOLDER}/new`, { 'x-copy-from': 'drop/tagged', range: 'bytes=0-1' }],
@@ -151,11 +170,22 @@ const SWIFT_CALLS: Call[] = [
   ]),
 ];
 
-export const CALLS = [...S3_CALLS, ...SWIFT_CALLS];
+const CREDENTIAL_CALLS: Call[] = [
+  ...plain('GET /v1/whoami?s3', 'GET /v1/keys', 'PUT /v1/keys/new', 'DELETE /v1/keys/default', 'DELETE /v1/keys/named'),
+  ['PUT /v1/keys/named', {}, '{"readOnly":true,"bucket":"bucket","expiresInSeconds":1}'],
+  ['POST /v1/reset', {}, '{"confirm":"demo"}'],
+  ...plain('GET /v1/members', 'PUT /v1/members/new', 'DELETE /v1/members/carl', 'POST /v1/members/carl/key'),
+];
+
+export const CALLS = [...S3_CALLS, ...SWIFT_CALLS, ...CREDENTIAL_CALLS];
 
 /** These need versioning and object lock. */
 export const VERSION_CALLS: Call[] = [
   ...s3ObjectCalls('versionId={old}'),
+  [`GET ${SWIFT}/bucket?trash=list`],
+  ...['restore&name=d/trashed', 'restore&expose=true', 'empty', 'empty&all-versions=true'].map(
+    (operation): Call => [`POST ${SWIFT}/bucket?trash=${operation}`],
+  ),
   ['POST /bucket?delete', {}, deletion('key', '{old}')],
   ['POST /bucket?delete', {}, deletion('key', '{current}')],
   ['POST /bucket?delete', BYPASS, deletion('retained', '{retained}')],
@@ -189,7 +219,12 @@ function temporaryUrl(method: string, path: string): string {
 
 /** The URL of these is their credential. */
 export const URL_CALLS: Call[] = [
-  ...plain('GET /v1/public/{link}', 'HEAD /v1/public/{link}'),
+  ...plain(
+    'GET /v1/public/{link}',
+    'HEAD /v1/public/{link}',
+    'GET /v1/public/{folder}/?format=json',
+    'GET /v1/public/{folder}/listed-name',
+  ),
   ...plain(...['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].map((method) => temporaryUrl(method, `${FOLDER}/key`))),
   [temporaryUrl('PUT', `${SWIFT}/drop/new`), { 'x-copy-from': KEY }],
 ];
@@ -197,6 +232,9 @@ export const URL_CALLS: Call[] = [
 /** These must have no effect on the bucket, even for its owner. */
 export const IDLE_CALLS: Call[] = [
   ...plain('GET /info', 'GET /healthcheck', 'GET /auth/v1.0', 'POST /auth/v2.0/tokens', 'GET /v1/', 'PUT /bucket'),
+  ...plain('GET /v1/whoami', 'POST /auth/account/v1.0/user_catalogs', `PUT ${SWIFT}/bucket`),
+  [`POST ${SWIFT}`, { 'x-account-meta-quota-bytes': '9' }],
+  [`POST ${SWIFT}/bucket?move=check`, {}, '{"names":[["d/key","d/new"]]}'],
   ...plain(`PUT ${SWIFT}`, `DELETE ${SWIFT}`, `PUT ${FOLDER}/new?extract-archive=tar`),
   ...['COPY', 'MOVE'].flatMap((method) =>
     [SWIFT, `${SWIFT}/bucket`].map((path): Call => [`${method} ${path}`, { destination: 'drop/new' }]),

@@ -3,7 +3,9 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { findRoute, ROUTES } from '../../../src/gateway/s3/routes.ts';
 import { parseTarget } from '../../../src/gateway/s3/target.ts';
+import { ROUTES as CREDENTIAL_ROUTES } from '../../../src/gateway/swift/credentials.ts';
 import { METHODS } from '../../../src/gateway/swift/objects.ts';
+import { OPERATIONS as TRASH_OPERATIONS } from '../../../src/gateway/swift/trash.ts';
 import { ROOT } from '../../tiers.ts';
 import { allow } from '../s3/access.ts';
 import { newWorld } from '../swift/world.ts';
@@ -20,7 +22,19 @@ const SWIFT_REQUESTS = REQUESTS.filter(({ url }) => isSwift(url));
 
 /** These carry credentials or conditions, select rows, or choose a format. They add no effect. */
 const NEUTRAL = [
-  ...['end_marker', 'filename', 'inline', 'limit', 'marker', 'meta', 'prefix', 'reverse', 'version_marker'],
+  ...[
+    'cursor',
+    'end_marker',
+    'horizon',
+    'filename',
+    'inline',
+    'limit',
+    'marker',
+    'meta',
+    'prefix',
+    'reverse',
+    'version_marker',
+  ],
   ...['x-auth-key', 'x-auth-token', 'x-auth-user', 'x-storage-pass', 'x-storage-token', 'x-storage-user'],
   ...['x-detect-content-type', 'x-if-delete-at', 'x-object-shared-by', 'x-static-large-object', 'x-storage-policy'],
 ];
@@ -42,6 +56,16 @@ it('has every method of Swift on an account, a container and an object', () => {
   const sent = SWIFT_REQUESTS.map((request) => `${request.method} ${swift.classify(request).operation.split('_')[1]}`);
   const all = METHODS.flatMap((method) => ['account', 'container', 'object'].map((level) => `${method} ${level}`));
   expect(all.filter((route) => !sent.includes(route))).toEqual([]);
+});
+
+it('has every route for keys, members and the trash', () => {
+  const shapes = [
+    ...Object.entries(CREDENTIAL_ROUTES).flatMap(([path, methods]) =>
+      Object.keys(methods).map((method) => `^${method} /v1/${path.replace('NAME', '[a-z]+')}$`),
+    ),
+    ...Object.entries(TRASH_OPERATIONS).map(([name, { method }]) => `^${method} .*[?]trash=?${name}(&|$)`),
+  ];
+  expect(shapes.filter((shape) => !REQUESTS.some(({ method, url }) => `${method} ${url}`.match(shape)))).toEqual([]);
 });
 
 // Swift and Pithos have no route table: parameters and headers select the operation.

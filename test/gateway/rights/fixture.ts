@@ -11,8 +11,9 @@ import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
 import type { TableEntry } from '../../../src/mapper/index.ts';
+import type { CredentialService } from '../../../src/objects/auth/credential-service.ts';
+import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
-import type { Caller } from '../s3/access.ts';
 import type { RequestHeaders } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld, type World } from '../swift/world.ts';
@@ -22,7 +23,12 @@ export const URL_KEY = 'account-key';
 /** Large enough for the hash index. */
 export const BLOCK = 'current-content.'.repeat(4096);
 const STAMP = '20260101T000000Z';
-const USERS = { anna: 'demo:anna', carl: 'demo:carl', bob: 'other:bob' };
+export const USERS = { anna: 'demo:anna', carl: 'demo:carl', bob: 'other:bob', root: 'staff:root' };
+const ROLES = { anna: 'owner', carl: 'member', bob: 'owner', root: 'operator' } as const;
+
+export type User = keyof typeof USERS;
+/** A user has the default key. `named` is the key of `addKey`. */
+export type Caller = User | 'named' | 'anonymous';
 
 /** The method with the URL, the headers and the body. */
 export type Call = readonly [line: string, headers?: RequestHeaders, body?: string];
@@ -53,14 +59,30 @@ export const formField = ([name, value]: readonly [string, string]): string =>
 
 export const isSwift = (url: string): boolean => /^\/(v1|auth|info|healthcheck)/.test(url);
 
+/** The gateway only passes the results on. */
+function recordingService(calls: string[]): CredentialService {
+  const record = async (kind: string, name: string, account: string) => {
+    calls.push(`${kind} ${name} ${account}`);
+    return {} as never;
+  };
+  return {
+    change: ({ by, change }) => record(change.kind, change.name, by.account),
+    reset: ({ name, account }) => record('reset', name, account),
+    members: (account) => record('members', '*', account),
+  };
+}
+
 export class Fixture {
   /** The values of the placeholders in a call, such as `{old}`. */
   private readonly ids: Record<string, string> = {};
   readonly clock = new ManualClock();
-  private readonly users = new Users(this.clock);
+  readonly users = new Users(this.clock);
   private readonly blockStore = openMemoryStore();
   private readonly tokens: Partial<Record<Caller, RequestHeaders>> = {};
   private readonly signatures = new Map<string, RequestHeaders>();
+  private readonly s3Keys: Partial<Record<Caller, ReturnType<Users['s3Keys']>>> = {};
+  /** The calls that have passed the gateway. The registry's second check must not hide a mistake in the first. */
+  readonly credentialCalls: string[] = [];
   world!: World;
   private handler!: ReturnType<typeof eitherProtocol>;
 
@@ -68,8 +90,10 @@ export class Fixture {
   static async create(isVersioned: boolean): Promise<Fixture> {
     const fixture = new Fixture();
     fixture.clock.advance(Date.UTC(2026, 0, 1));
-    for (const user of ['anna', 'carl', 'bob'] as const)
-      fixture.tokens[user] = await fixture.users.add(USERS[user], user === 'carl' ? 'member' : 'owner');
+    for (const user of ['anna', 'carl', 'bob', 'root'] as const) {
+      fixture.tokens[user] = await fixture.users.add(USERS[user], ROLES[user]);
+      fixture.s3Keys[user] = fixture.users.s3Keys(USERS[user]);
+    }
     fixture.restore([]);
     await fixture.fill(isVersioned);
     return fixture;
@@ -79,8 +103,15 @@ export class Fixture {
     if (this.world?.table.entries === entries) return;
     const { blockStore, users } = this;
     const table = new SortedTable(entries);
-    this.world = newWorld(this.clock, { authentication: users.authentication, blockStore, table });
+    const credentialService = recordingService(this.credentialCalls);
+    this.world = newWorld(this.clock, { authentication: users.authentication, blockStore, table, credentialService });
     this.handler = eitherProtocol(new S3(this.world.core, { domain: null }), this.world.swift);
+  }
+
+  async addKey(user: User, restriction: Partial<KeyRestriction>): Promise<void> {
+    const { token, s3 } = await this.users.addKey(USERS[user], 'named', restriction);
+    this.tokens.named = token;
+    this.s3Keys.named = { accessKeyId: s3.accessKey, secretAccessKey: s3.secretKey };
   }
 
   async setPolicy(statements: readonly object[] | null): Promise<void> {
@@ -112,12 +143,16 @@ export class Fixture {
     return response;
   }
 
+  async linkOf(path: string): Promise<string> {
+    return String((await this.must(`HEAD ${path}`)).headers['x-object-public']).slice(-40);
+  }
+
   /** The SDK's signer would take most of the test's time. The clock is fixed, so a signature stays valid. */
   private sign(caller: Caller, method: string, url: string, own: RequestHeaders): RequestHeaders {
     if (caller === 'anonymous') return {};
     const id = JSON.stringify([caller, method, url, own]);
     if (this.signatures.has(id)) return this.signatures.get(id)!;
-    const { accessKeyId, secretAccessKey } = this.users.s3Keys(USERS[caller]);
+    const { accessKeyId, secretAccessKey } = this.s3Keys[caller]!;
     const { pathname, searchParams } = new URL(url, 'http://gateway.test');
     searchParams.sort();
     const added = { host: 'gateway.test', 'x-amz-date': STAMP, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
@@ -139,7 +174,7 @@ export class Fixture {
 
   private signForm(caller: Caller, form: string): string {
     if (caller === 'anonymous') return form;
-    const { accessKeyId, secretAccessKey } = this.users.s3Keys(USERS[caller]);
+    const { accessKeyId, secretAccessKey } = this.s3Keys[caller]!;
     const names = ['key', 'acl', 'tagging'].filter((name) => form.includes(`name="${name}"`));
     const conditions = ['bucket', ...names].map((name) => ['starts-with', `$${name}`, '']);
     const policy = btoa(JSON.stringify({ expiration: '2026-01-02T00:00:00Z', conditions }));
@@ -153,8 +188,14 @@ export class Fixture {
     const described = (age: string) => ({ 'x-amz-meta-note': `${age}-content`, 'x-amz-tagging': `k=${age}-tag` });
     await this.must('PUT /bucket', { 'x-amz-bucket-object-lock-enabled': String(isVersioned) });
     await this.must('PUT /empty');
-    await this.must(`POST ${SWIFT}`, { 'x-account-meta-temp-url-key': URL_KEY });
-    await this.must(`POST ${SWIFT}/bucket`, { 'x-container-read': 'named-reader' });
+    await this.must(`POST ${SWIFT}`, {
+      'x-account-meta-temp-url-key': URL_KEY,
+      'x-account-group-staff': 'group-member',
+    });
+    await this.must(`POST ${SWIFT}/bucket`, {
+      'x-container-read': 'named-reader',
+      'x-container-meta-temp-url-key': 'bucket-key',
+    });
     await this.must(`PUT ${SWIFT}/drop`, { 'x-container-read': '.r:*,.rlistings', 'x-container-write': '*:*' });
     await this.must('PUT /drop/plain', {}, 'free');
     await this.must('PUT /drop/tagged', { 'x-amz-tagging': 'k=free' }, 'free');
@@ -166,6 +207,8 @@ export class Fixture {
     this.ids['current'] = await put('key', described('current'), 'current-content');
     if (isVersioned) this.ids['retained'] = await put('retained', RETAINED, 'current-content');
     if (isVersioned) await put('held', HELD, 'current-content');
+    await put('trashed', {}, 'free');
+    await this.must('DELETE /bucket/d/trashed');
     await put('block', {}, BLOCK);
     await put('public', { 'x-amz-acl': 'public-read' }, 'free');
     for (const name of ['part', 'listed-name']) await put(name, {}, 'current-content');
@@ -175,7 +218,13 @@ export class Fixture {
     }
     const linked = `${SWIFT}/bucket/d/listed-name`;
     await this.must(`POST ${linked}?update`, { 'x-object-public': 'true' });
-    this.ids['link'] = String((await this.must(`HEAD ${linked}`)).headers['x-object-public']).slice(-40);
+    this.ids['link'] = await this.linkOf(linked);
+    await put('linked/listed-name', {}, 'current-content');
+    await put('linked/', {}, '');
+    await this.must(`POST ${SWIFT}/bucket/d/linked/?update`, { 'x-object-public': 'folder' });
+    this.ids['folder'] = await this.linkOf(`${SWIFT}/bucket/d/linked/`);
+    await this.must(`POST ${SWIFT}/bucket/d/shared/?update`, { 'x-object-sharing': 'read=third' });
+    await this.must(`POST ${SWIFT}/bucket?move=begin`, {}, '{"from":"d/shared","to":"d/begun"}');
     this.ids['upload'] = /<UploadId>(\w+)/.exec((await this.must('POST /bucket/d/new?uploads')).text)![1]!;
     await this.must('PUT /bucket/d/new?uploadId={upload}&partNumber=1', {}, 'part');
     // Every user may abort an upload by hashmap of their own, so this one belongs to none of the callers.

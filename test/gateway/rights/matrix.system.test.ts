@@ -1,6 +1,7 @@
-/** Each single Allow, and the most common Denies, against every route. `all-clients.long.test.ts` has the rest. */
+/** Each single Allow, and the most common Denies and keys, against every route. The long tier has the rest. */
 import { expect, it } from 'vitest';
 import { longOnly } from '../../support/long-only.ts';
+import { KINDS, runKeyMatrix } from './key-matrix.ts';
 import { CLIENTS, runMatrix } from './matrix.ts';
 
 const TIMEOUT_MS = 300_000;
@@ -20,3 +21,9 @@ it('takes the effect of one Deny from an owner', { timeout: TIMEOUT_MS }, async 
   const common = ['GetObject', 'PutObject', 'DeleteObject', 'DeleteObjectVersion', 'PutObjectAcl', 'PutObjectTagging'];
   expect((await runMatrix(CLIENTS['an owner with one Deny'], true, common)).violations).toEqual([]);
 });
+
+it.each(['read-only', 'confined elsewhere', 'expiring', 'revoked'] as const)(
+  "limits an owner's key that is %s",
+  { timeout: TIMEOUT_MS },
+  async (kind) => expect((await runKeyMatrix('anna', KINDS[kind], true)).violations).toEqual([]),
+);

@@ -3,7 +3,7 @@ import { PERMISSIONS } from '../../../src/objects/policy/permissions.ts';
 import { allow, type Caller, deny, USERS } from '../s3/access.ts';
 import { CALLS, IDLE_CALLS, URL_CALLS, VERSION_CALLS } from './calls.ts';
 import { type Call, Fixture, SWIFT } from './fixture.ts';
-import { observe } from './observer.ts';
+import { observe, ROLE_EFFECTS, USER_EFFECTS } from './observer.ts';
 
 const NAMES = Object.keys(PERMISSIONS).map((name) => name.slice('s3:'.length));
 const MANAGING = ['GetBucketPolicy', 'PutBucketPolicy', 'DeleteBucketPolicy'];
@@ -34,7 +34,10 @@ const without = (rights: string[], permission: string) =>
 const denied = (caller: Caller, rights: string[], ...allows: object[]): Client => ({
   caller,
   policy: (permission) => [...allows, deny(USERS[caller], permission, '*')],
-  rights: (permission) => [...without(rights, permission), ...(caller === 'anna' ? ['owner', ...MANAGING] : [])],
+  rights: (permission) => [
+    ...without(rights, permission),
+    ...(caller === 'anna' ? ['owner', ...ROLE_EFFECTS, ...MANAGING] : []),
+  ],
 });
 
 export const CLIENTS = {
@@ -67,6 +70,7 @@ export async function runMatrix(client: Client, isVersioned: boolean, permission
     await fixture.setPolicy(client.policy(permission));
     const rights = new Set(client.rights(permission));
     const left = new Set(rights);
+    if (client.caller !== 'anonymous') for (const effect of USER_EFFECTS) rights.add(effect);
     for (const call of calls) {
       const { status, effects } = await observe(fixture, client.caller, call);
       const excess = effects.filter((effect) => !effect.split('|').some((name) => rights.has(name)));

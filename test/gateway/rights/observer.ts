@@ -1,6 +1,7 @@
 /**
  * Finds what a request has read and changed, from its response and from the object index. An effect has the name of the
- * permission that it needs in S3. `owner` is the role, and `A|B` needs either. No code of the authorization takes part.
+ * permission that it needs in S3. `owner` is the role, and `A|B` needs either. The other lower-case names are in
+ * `ROLE_EFFECTS` and `USER_EFFECTS`. No code of the authorization takes part.
  */
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual as isSame } from 'node:util';
@@ -11,10 +12,14 @@ import { uploadOf } from '../../../src/objects/multipart/records.ts';
 import { objectOf } from '../../../src/objects/object-codec.ts';
 import { pendingOf } from '../../../src/objects/pending/records.ts';
 import { sharedPathOf } from '../../../src/objects/sharing/records.ts';
-import type { Caller } from '../s3/access.ts';
-import { type Call, type Fixture, SWIFT } from './fixture.ts';
+import { type Call, type Caller, type Fixture, SWIFT } from './fixture.ts';
 
 const [CURRENT, OLD] = ['current', 'old'].map((age) => hash('md5', `${age}-content`));
+
+/** These need an account admin. Unlike `owner`, they manage no access and no settings. */
+export const ROLE_EFFECTS = ['list-buckets', 'create-bucket', 'read-snapshot'];
+/** Every user has these: on their own keys, and on the one with the name `named`. */
+export const USER_EFFECTS = ['own-keys', 'revoke-named'];
 
 const DISCLOSURES = Object.entries({
   GetObject: new RegExp(`current-content|"etag":"\\W*${CURRENT}|"/bucket/d/part"|AttributesResponse.*${CURRENT}`),
@@ -27,11 +32,11 @@ const DISCLOSURES = Object.entries({
   GetObjectVersionAcl: /^GET \S+key\?acl&version.*<Grant>/s,
   GetObjectRetention: /2030-01-01/,
   GetObjectLegalHold: /[">]ON["<]/,
-  ListBucket: /^(?!\S+ \S+versions).*?\n.*(?<!bucket\/)d\/listed-name|x-amz-bucket-region/s,
-  ListBucketVersions: /<IsLatest>|is_latest|"versions":/,
+  ListBucket: /^(?!\S+ \S+versions).*?\n.*(?<!bucket\/)d\/listed-name|x-amz-bucket-region|"listed-name"/s,
+  ListBucketVersions: /<IsLatest>|is_latest|"versions":|"deletedAt"/,
   ListBucketMultipartUploads: /<ListMultipartUploadsResult|charged_bytes/,
   ListMultipartUploadParts: /<ListPartsResult/,
-  GetBucketAcl: /^GET \/bucket\?acl.*<Grant>|named-reader/s,
+  GetBucketAcl: /^GET \/bucket\?acl.*<Grant>|named-reader|bucket-key/s,
   GetBucketCORS: /<CORSRule>/,
   GetBucketLocation: /<LocationConstraint/,
   GetBucketObjectLockConfiguration: /<ObjectLockEnabled>/,
@@ -42,8 +47,11 @@ const DISCLOSURES = Object.entries({
   GetBucketTagging: /bucket-tag/,
   GetBucketVersioning: /<VersioningConfiguration/,
   GetAccelerateConfiguration: /<AccelerateConfiguration/,
-  GetLifecycleConfiguration: /<LifecycleConfiguration/,
-  owner: /account-key|<Name>empty</,
+  GetLifecycleConfiguration: /<LifecycleConfiguration|"lifecycleRules"/,
+  owner: /account-key|group-member/,
+  'list-buckets': /<Name>empty<|"empty"|^empty$|container-count":[2-9]/m,
+  'read-snapshot': /of monday|snapshot-1/,
+  'own-keys': /^GET \/v1\/(keys.*"default"|whoami.*secretKey)/s,
 });
 
 const disclosedBy = (text: string): string[] => DISCLOSURES.flatMap(([name, shape]) => (shape.test(text) ? name : []));
@@ -59,13 +67,22 @@ interface Change {
 export async function observe(fixture: Fixture, caller: Caller, call: Call) {
   const initial = fixture.world.table.entries;
   const { status, headers, text } = await fixture.send(caller, call);
+  const hasWritten = initial !== fixture.world.table.entries;
   const changes = changesBetween(initial, fixture.world.table.entries);
   const effects = new Set(disclosedBy(`${call[0]}\n${JSON.stringify(headers)}${text}`));
   for (const change of changes) for (const effect of effectsOf(change, changes)) effects.add(effect);
   for (const effect of versionEffects(changes)) effects.add(effect);
   for (const change of changes) for (const effect of await copiedBy(fixture, change)) effects.add(effect);
+  for (const effect of fixture.credentialCalls.splice(0).flatMap(credentialEffects)) effects.add(effect);
   fixture.restore(initial);
-  return { status, effects: [...effects].sort() };
+  const changedBuckets = [...new Set(changes.flatMap(({ kind, names }) => ('coveup'.includes(kind) ? names[1]! : [])))];
+  return { status, effects: [...effects].sort(), hasWritten, changedBuckets };
+}
+
+/** The members of another account are that account's own matter. */
+function credentialEffects(call: string): string {
+  if (call.startsWith('revokeKey named ')) return 'revoke-named';
+  return /^(create|revoke)Key /.test(call) || !call.endsWith(' demo') ? 'own-keys' : 'owner';
 }
 
 function changesBetween(before: readonly TableEntry[], after: readonly TableEntry[]): Change[] {
@@ -85,6 +102,7 @@ function* effectsOf({ kind, names, before, after }: Change, all: readonly Change
   if (names[1] === 'drop') return;
   const object = all.find((other) => other.kind === 'o' && isSame(other.names, names.slice(0, 3)));
   if (kind === 'a' && !isSame(accountOf(before)?.headers, accountOf(after)?.headers)) yield 'owner';
+  if (kind === 'a' && !isSame(accountOf(before)?.quota, accountOf(after)?.quota)) yield 'superuser';
   if (kind === 'c') yield* containerEffects(containerOf(before), containerOf(after));
   if (kind === 'e' && after !== null) yield 'PutObject';
   if (kind === 'i') yield pendingOf(after)?.state === 'open' ? 'PutObject' : 'AbortMultipartUpload';
@@ -97,16 +115,19 @@ function* effectsOf({ kind, names, before, after }: Change, all: readonly Change
 
 const CONFIGURATIONS = { cors: 'PutBucketCORS', lifecycle: 'PutLifecycleConfiguration', tags: 'PutBucketTagging' };
 
-function* containerEffects(before: ContainerRecord | null, after: ContainerRecord | null): Generator<string> {
-  if (before === null || after === null) return yield after === null ? 'DeleteBucket' : 'owner';
+function* containerEffects(before: Partial<ContainerRecord> | null, after: ContainerRecord | null): Generator<string> {
+  if (after === null) return yield 'DeleteBucket';
+  // A new bucket has no policy, so its settings need only the role.
+  if (before === null) return yield containerEffects({}, after).next().done ? 'create-bucket' : 'owner';
   if (before.versioning !== after.versioning) yield 'PutBucketVersioning';
   if (!isSame(before.lock, after.lock)) yield 'PutBucketObjectLockConfiguration';
   const [was, is] = [before.configurations ?? {}, after.configurations ?? {}];
   if (was.policy !== is.policy) yield is.policy ? 'PutBucketPolicy' : 'DeleteBucketPolicy';
+  if (was.lifecycleTrash !== is.lifecycleTrash) yield* ['PutLifecycleConfiguration', 'owner'];
   for (const kind of ['cors', 'lifecycle', 'tags'] as const) if (was[kind] !== is[kind]) yield CONFIGURATIONS[kind];
   for (const name of Object.keys({ ...before.headers, ...after.headers })) {
     const value = after.headers[name];
-    if (value === before.headers[name]) continue;
+    if (value === before.headers?.[name]) continue;
     if (/read|write|acl|url-key/.test(name)) yield value ? 'PutBucketAcl' : 'PutBucketAcl|owner';
     else yield 'owner';
     if (value === '.r:*') yield 'PutObjectAcl';

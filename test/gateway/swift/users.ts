@@ -3,6 +3,8 @@ import { scryptSync } from 'node:crypto';
 import type { Clock } from '../../../src/base/index.ts';
 import { s3KeysOf } from '../../../src/objects/auth/access-keys.ts';
 import { Authentication, type UserDirectory, type UserRecord } from '../../../src/objects/auth/authentication.ts';
+import { hashGeneratedKey } from '../../../src/objects/auth/keys.ts';
+import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
 import type { RequestHeaders } from './client.ts';
 
 export const TOKEN_SECRET = 'ab'.repeat(32);
@@ -51,6 +53,22 @@ export class Users implements UserDirectory {
   s3Keys(user: string): { accessKeyId: string; secretAccessKey: string } {
     const { accessKey, secretKey } = s3KeysOf(this.s3Secret, this.users.get(user)!);
     return { accessKeyId: accessKey, secretAccessKey: secretKey };
+  }
+
+  /** Adds a named key, and returns its credentials for both protocols. */
+  async addKey(user: string, name: string, limits: Partial<KeyRestriction> = {}) {
+    const record = this.users.get(user)!;
+    const key = `key-${++this.salts}`;
+    const restriction = { isReadOnly: false, bucket: null, expiresAtMs: null, ...limits };
+    const stored = { id: key, name, keyHash: hashGeneratedKey(key), createdAtMs: 0, ...restriction };
+    this.users.set(user, { ...record, keys: [...(record.keys ?? []), stored] });
+    const issued = await this.authentication.authenticate(record.account, record.name, key);
+    if (issued === null || issued === 'busy') throw new Error(`${user} could not authenticate with ${name}`);
+    return { key, token: { 'x-auth-token': issued.token }, s3: s3KeysOf(this.s3Secret, record, stored) };
+  }
+
+  revokeNamedKeys(user: string): void {
+    this.users.set(user, { ...this.users.get(user)!, keys: [] });
   }
 
   remove(user: string): void {
