@@ -168,6 +168,23 @@ export class Container {
     await this.expect(name, { method: 'DELETE', query: versionQuery(versionId) }, 204, 404);
   }
 
+  /** Deletes the objects with one request, which only account admins may send. Returns the names that remain. */
+  async deleteAll(names: readonly string[]): Promise<readonly string[]> {
+    const lines = names.map((name) => `/${encodeURIComponent(this.name)}/${encodeURIComponent(name)}`);
+    const response = await this.session.send({
+      method: 'POST',
+      resource: [this.account],
+      query: { 'bulk-delete': '', format: 'json' },
+      body: Buffer.from(lines.join('\n')),
+    });
+    if (response.status === 403) return names;
+    const subject = this.describe();
+    const errors = (jsonOf(subject, expectStatus(subject, response, 200)) as { Errors?: unknown } | null)?.Errors;
+    if (!Array.isArray(errors)) throw unexpectedResponse(subject);
+    const failed = new Set(errors.map((error) => error?.[0]));
+    return names.filter((_, index) => failed.has(lines[index]));
+  }
+
   /** Returns what a version is, without reading the segments of a large object. */
   async probe(name: string, versionId?: string): Promise<'object' | 'folder' | 'deleted' | 'missing' | 'forbidden'> {
     const query = { ...versionQuery(versionId), 'multipart-manifest': 'get' };

@@ -31,6 +31,23 @@ async function start(objects: Record<string, string>, user?: string) {
   };
 }
 
+it.each([
+  ['demo:anna', 1],
+  ['other:bob', 21],
+])('rm by %s deletes a folder with %i single requests, and names what is denied', async (user, singles) => {
+  const folder = Array.from({ length: 20 }, (_, each) => [`d/${each} %41+é\n`, '1']);
+  const { rm, names, requests, request, index } = await start({ ...Object.fromEntries(folder), 'd/kept': '1' }, user);
+  await request('POST', 'box/d?update', '', { 'x-object-sharing': 'write=other' });
+  const Statement = { Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::box/d/kept' };
+  const policy = { kind: 'policy', text: JSON.stringify({ Statement }) } as const;
+  await index.changeConfiguration({ account: 'demo', container: 'box', ...policy });
+  const progress: number[][] = [];
+  const removal = rm('box/d', { ...RECURSIVE, onProgress: (...state) => progress.push(state) });
+  await expect(removal).rejects.toMatchObject({ code: 'forbidden', hint: expect.stringContaining('20 of 21') });
+  expect([await names(), progress.at(-1)]).toEqual([['d/kept'], [21, 21]]);
+  expect(requests.filter((line) => line.startsWith('DELETE'))).toHaveLength(singles);
+});
+
 it('ls and rm take a name or a folder, and never a prefix', async () => {
   const { ls, rm } = await start({ a: '1', 'a.b': '1', 'a/x': '1', 'a/y/z': '1', 'ab/x': '1' });
   expect(await ls('box/a')).toEqual(['a', 'a/x', 'a/y/z']);

@@ -1,5 +1,5 @@
 /** `objects cp`, `mv` and `rm`. No content passes through the client. */
-import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/index.ts';
 import { Container, type RemoteObject } from '../container.ts';
 import { Failures } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
@@ -9,6 +9,7 @@ import { missingError } from './list.ts';
 import { type MoveOptions, ShareMove } from './share-move.ts';
 
 const PARALLEL_REQUESTS = 16;
+const DELETED_AT_ONCE = 500;
 
 export interface ChangeOptions {
   readonly isRecursive?: boolean;
@@ -104,7 +105,20 @@ export async function removeObjects(
 ): Promise<number> {
   const container = new Container(session, location.account, location.container);
   const { names } = await select(container, location, options, false);
-  return forEachName(names, 'deleted', options, (name) => container.delete(name, options.versionId));
+  const deleteOne = (name: string) => container.delete(name, options.versionId);
+  // A bulk delete would report the read-only snapshots as missing.
+  if (names.length <= PARALLEL_REQUESTS || container.name === 'snapshots')
+    return forEachName(names, 'deleted', options, deleteOne);
+  const remaining: string[] = [];
+  let deleted = 0;
+  for (const batch of batchesOf(names, DELETED_AT_ONCE)) {
+    const refused = await container.deleteAll(batch);
+    remaining.push(...refused);
+    deleted += batch.length - refused.length;
+    options.onProgress?.(deleted, names.length);
+  }
+  // Single requests also work through a share, and their errors have a cause.
+  return forEachName(remaining, 'deleted', options, deleteOne, deleted);
 }
 
 /** Without `isRecursive`, a name means its object if there is one. `takesFolder` then allows a folder otherwise. */
@@ -209,13 +223,15 @@ async function forEachName(
   verb: string,
   { onProgress }: ChangeOptions,
   work: (name: string) => Promise<void>,
+  doneBefore = 0,
 ): Promise<number> {
   const failures = new Failures();
-  let done = 0;
+  const total = doneBefore + names.length;
+  let done = doneBefore;
   await forEachBounded(names, PARALLEL_REQUESTS, async (name) => {
     await work(name).catch((error) => failures.add(error));
-    onProgress?.(++done, names.length);
+    onProgress?.(++done, total);
   });
-  failures.check(names.length > 1 ? `${names.length - failures.count} of ${names.length} objects were ${verb}` : '');
-  return names.length;
+  failures.check(total > 1 ? `${total - failures.count} of ${total} objects were ${verb}` : '');
+  return total;
 }

@@ -1,4 +1,4 @@
-/** `objects trash`, `ls --deleted`, `restore`, `empty-trash` and `usage`. The gateway does one page for each request. */
+/** `objects trash`, `ls --deleted`, `restore`, `empty-trash` and `usage`. Each request handles one page. */
 import { ArchipelagoError, type ErrorCode, plural } from '../../base/index.ts';
 import { Container } from '../container.ts';
 import { Failures } from '../failures.ts';

@@ -9,7 +9,7 @@ export interface CountingProxy {
   /** The total of both directions. */
   bytes: number;
   /** Called after each chunk. */
-  onData: (() => void) | null;
+  onData: ((chunk: Buffer) => void) | null;
 }
 
 export async function startCountingProxy(target: string): Promise<CountingProxy> {
@@ -18,9 +18,9 @@ export async function startCountingProxy(target: string): Promise<CountingProxy>
   const sockets = new Set<Socket>();
   const forward = (from: Socket, to: Socket) => {
     sockets.add(from);
-    from.on('data', ({ length }) => {
-      proxy.bytes += length;
-      proxy.onData?.();
+    from.on('data', (chunk: Buffer) => {
+      proxy.bytes += chunk.length;
+      proxy.onData?.(chunk);
     });
     from.on('error', () => to.destroy()).on('close', () => sockets.delete(from));
     from.pipe(to);

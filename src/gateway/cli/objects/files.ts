@@ -14,6 +14,7 @@ import { interruptible, progressOf } from '../progress.ts';
 import { removeEach } from '../removals.ts';
 import { CREDENTIALS, connected } from './session.ts';
 import { listDeleted } from './trash.ts';
+import { usageFooter } from './usage.ts';
 
 interface ChangeFlags {
   expose?: true;
@@ -57,8 +58,11 @@ function addListCommand(objects: Command, session: CliSession): void {
       if (options.deleted) return listDeleted(clock, parseLocation(path), isShallow);
       const account = /^object:\/([^/]+)\/?$/.exec(path)?.[1];
       if ((path === '' || account !== undefined) && !hasVersions) {
-        const views = await connected(clock, (gateway) => listContainers(gateway, account ?? gateway.account));
-        return { json: views, text: containerTable(views) };
+        return connected(clock, async (gateway) => {
+          const name = account ?? gateway.account;
+          const views = await listContainers(gateway, name);
+          return { json: views, text: options.json ? '' : containerTable(views) + (await usageFooter(gateway, name)) };
+        });
       }
       const location = parseLocation(path);
       const views = await connected(clock, (gateway) => listObjects(gateway, location, { hasVersions, isShallow }));

@@ -41,7 +41,7 @@ function addRetentionCommand(objects: Command, session: CliSession): void {
       return withTrash(clock, location, async (trash, signal) => {
         if (seconds && (await trash.container.isCreatable())) await trash.container.create();
         if (seconds !== undefined && !(await trash.setRetention(seconds, options.yes === true))) {
-          const effect = `those that were deleted or overwritten more than ${retention} ago will be deleted permanently`;
+          const effect = `each will be deleted permanently ${retention} after its deletion or overwrite`;
           await askToConfirm(`${path} has old versions; ${effect}`, signal);
           await trash.setRetention(seconds, true);
         }
@@ -111,7 +111,8 @@ function addEmptyCommand(objects: Command, session: CliSession): void {
           trash.empty(horizon, hasAllVersions, onProgress),
         );
         const { trashBytes } = await trash.status();
-        const rest = `The bucket keeps ${sizeWithUnit(trashBytes)} of old versions${hasAllVersions ? '' : '; see --all-versions'}.`;
+        const hint = hasAllVersions ? '' : '; see --all-versions';
+        const rest = `The bucket keeps ${sizeWithUnit(trashBytes)} of old versions${hint}.`;
         const lines = [
           `Deleted ${plural(result.deleted, 'version')}, and freed ${sizeWithUnit(result.freedBytes)}.`,
           ...listed('Object lock protects:', result.locked),

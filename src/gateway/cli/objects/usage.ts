@@ -45,11 +45,12 @@ export async function usageFooter(gateway: ClientSession, account: string): Prom
   return `\n\n${describeUsage(`object:/${account}`, usage)}`;
 }
 
-function describeUsage(path: string, { usedBytes, usedObjects, quotaBytes, quotaObjects, ...trash }: Usage): string {
+function describeUsage(path: string, usage: Usage): string {
+  const { usedBytes, usedObjects, quotaBytes, quotaObjects, trashBytes, trashVersions } = usage;
   const limit = quotaBytes === null ? ', without a size quota' : ` of its quota of ${sizeWithUnit(quotaBytes)}`;
-  const bytes = `${visible(path)} uses ${sizeWithUnit(usedBytes)}${limit}. The trash takes ${sizeWithUnit(trash.trashBytes)}.`;
-  if (quotaObjects === null) return bytes;
-  return `${bytes}\nIt has ${usedObjects} of ${plural(quotaObjects, 'object')}. The trash takes ${trash.trashVersions}.`;
+  const line = `${visible(path)} uses ${sizeWithUnit(usedBytes)}${limit}. The trash takes ${sizeWithUnit(trashBytes)}.`;
+  if (quotaObjects === null) return line;
+  return `${line}\nIt has ${usedObjects} of ${plural(quotaObjects, 'object')}. The trash takes ${trashVersions}.`;
 }
 
 function bucketTable({ buckets }: AccountUsage): string {
