@@ -16,9 +16,11 @@
  * With `--against FOLDER` the peer is another installed checkout of Archipelago, on the file store. Every measured PUT
  * has new content in each block, so deduplication saves nothing.
  *
- * Two cases run alone. `--only growth` measures an index entry, a PUT, a listing and the index process's memory at
+ * Three cases run alone. `--only growth` measures an index entry, a PUT, a listing and the index process's memory at
  * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency while 1,000
  * slow clients, 64 uploaders and one client that lists use its node, and while they use another cluster.
+ * `--only keys` compares small requests to a cluster that has `--users` (1,900) accounts of five keys each with those
+ * to a cluster that has one key, for 1.5 seconds a turn: first from one of the keys, then from all in turn.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -46,6 +48,7 @@ import { growth } from './support/objects/growth.ts';
 import { ACCOUNT, type Door, startRadosgw, startSwift, USER } from './support/objects/peers.ts';
 import { S3Client } from './support/objects/s3-client.ts';
 import { requireS3Peers, type S3Server, startGarage, whenUp } from './support/objects/s3-peers.ts';
+import { createTenants } from './support/objects/tenants.ts';
 import { uploadMemory } from './support/objects/upload-memory.ts';
 import { inDirectory, withCluster } from './support/processes.ts';
 
@@ -106,6 +109,8 @@ const putLarge = (client: Client, name: string) => LARGE_BODIES.use((body) => cl
 const putSmall = (client: Client, name: string) => client.ask('PUT', name, randomBytes(SMALL_BYTES));
 
 const LEAST_OF_VERSION = 0.9;
+const LEAST_WITH_KEYS = 0.95;
+const KEYS_PER_USER = 5;
 const most = (limit: number): Bar => ({ of: 'ratio', limit });
 const least = (limit: number): Bar => ({ of: 'ratio', limit, atLeast: true });
 const CASES: readonly Case[] = [
@@ -179,13 +184,22 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     store: { type: 'string', default: 'file' },
     against: { type: 'string' },
     s3: { type: 'boolean', default: false },
+    users: { type: 'string', default: '1900' },
     processes: { type: 'string', default: '1' },
   } as const;
   const { only, store, against, s3, ...given } = parseArgs({ args: [...args], options }).values;
-  const settings = { only, seconds: Number(given.seconds ?? (s3 ? 1.5 : 3)), turns: Number(given.turns) };
+  const settings = {
+    only,
+    seconds: Number(given.seconds ?? (s3 || only === 'keys' ? 1.5 : 3)),
+    turns: Number(given.turns),
+  };
   if (s3) return overS3(settings, Number(given.processes), store === 'rados');
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
+    if (only === 'keys')
+      return withTwoClusters(directory, undefined, (many, one) =>
+        measureKeys(many, one, Number(given.users), settings),
+      );
     if (only === 'disks')
       return withTwoClusters(directory, undefined, (first, second) => measureDisks(first, second, settings));
     const cases = CASES.filter(({ name }) => name.includes(only));
@@ -274,6 +288,45 @@ async function measureDisks(cluster: Cluster, other: Cluster, { seconds, turns }
   return disks(cluster, ...doors, seconds, turns);
 }
 
+async function measureKeys(many: Cluster, one: Cluster, users: number, settings: Settings): Promise<BenchResult[]> {
+  const tenants = [
+    await createTenants(many, users, KEYS_PER_USER, SMALL_BYTES),
+    await createTenants(one, 1, 1, SMALL_BYTES),
+  ];
+  const bars = () => ({ rate: least(LEAST_WITH_KEYS) });
+  const results: BenchResult[] = [];
+  for (const protocol of ['Swift', 'S3'] as const) {
+    for (const [label, active] of [
+      ['one key', 1],
+      ['all keys', users * KEYS_PER_USER],
+    ] as const) {
+      const clients = tenants.map((each) => inTurn(each[protocol].slice(0, active)));
+      for (const each of CASES.filter(({ name }) => name.endsWith('4 KiB')).reverse()) {
+        // The CPU time includes idle use, which more users could raise.
+        const systems = [many, one].map((cluster, place) => ({
+          client: clients[place]!,
+          pids: () => pidsOf(cluster),
+          idle: 0,
+          made: 1,
+        }));
+        results.push(
+          ...(await compare({ ...each, name: `${protocol} ${each.name}, ${label}` }, bars, systems, settings)),
+        );
+      }
+      for (const client of clients) client.close();
+    }
+  }
+  return results;
+}
+
+/** The clients must share their connections. */
+function inTurn(clients: readonly Client[]): Client {
+  let sent = 0;
+  return { ask: (...request) => clients[sent++ % clients.length]!.ask(...request), close: () => clients[0]!.close() };
+}
+
+const pidsOf = (cluster: Cluster) => cluster.nodes.flatMap(({ name }) => groupMembers(cluster.daemon(name)));
+
 function besideVersion(directory: string, folder: string, compareAll: CompareAll): Promise<BenchResult[]> {
   return withTwoClusters(directory, join(resolve(folder), 'bin/archipelago.js'), async (ours, theirs) =>
     compareAll([await doorOf(ours), await doorOf(theirs)], ({ leastOfVersion = LEAST_OF_VERSION }) => ({
@@ -326,7 +379,7 @@ async function doorOf(cluster: Cluster): Promise<Door> {
     key: string;
     authUrl: string;
   };
-  return { key, authUrl, pids: () => cluster.nodes.flatMap(({ name }) => groupMembers(cluster.daemon(name))) };
+  return { key, authUrl, pids: () => pidsOf(cluster) };
 }
 
 async function prepareSwift({ authUrl, key, pids }: Door): Promise<System<ObjectClient>> {

@@ -35,6 +35,7 @@ const RUNS = [
   'neighbors --seconds 0.2 --accounts 10 --objects 20 --batch 4 --blocks 64',
   'net 0.1',
   'objects --only disks --seconds 1 --turns 1',
+  'objects --only keys --users 3 --seconds 0.2 --turns 1',
   'rados --only clone',
   'raft --only ours --turns 1 --seconds 1',
   'scale --machines 20 --disks 60 --seconds 1',

@@ -13,8 +13,9 @@ export class ObjectClient {
   private storage = '';
   private token = '';
 
-  constructor(connections: number) {
-    this.agent = new Agent({ keepAlive: true, maxSockets: connections });
+  /** It uses the connections of `sibling`, if there is one. */
+  constructor(connections: number, sibling?: ObjectClient) {
+    this.agent = sibling?.agent ?? new Agent({ keepAlive: true, maxSockets: connections });
   }
 
   async signIn(authUrl: string, user: string, key: string): Promise<void> {

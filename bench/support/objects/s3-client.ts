@@ -32,11 +32,12 @@ export class S3Client {
   private readonly access: S3Access;
   private readonly signal: AbortSignal;
   private readonly url: URL;
-  private readonly idle: Connection[] = [];
+  private readonly idle: Connection[];
   private signing: { day: string; key: KeyObject } | null = null;
 
-  /** `signal` prevents further requests. */
-  constructor(access: S3Access, signal: AbortSignal) {
+  /** `signal` prevents further requests. It uses the connections of `sibling`, if there is one. */
+  constructor(access: S3Access, signal: AbortSignal, sibling?: S3Client) {
+    this.idle = sibling?.idle ?? [];
     this.access = access;
     this.signal = signal;
     this.url = new URL(access.endpoint);
