@@ -56,7 +56,7 @@ export async function startMovers({ files, shares, links = {} }: Layout, parts: 
     ...gateway,
     ...{ must, share, put, paths, mv, notices, readers },
     /** Returns false if the move needs no more than this number of steps. */
-    async interrupt(from: string, to: string, steps: number): Promise<boolean> {
+    async interrupt(from: string, to: string, steps: number, refusals: readonly string[] = []): Promise<boolean> {
       const run = index.steps.run.bind(index.steps);
       let left = steps;
       const failing = vi
@@ -64,7 +64,7 @@ export async function startMovers({ files, shares, links = {} }: Layout, parts: 
         .mockImplementation((...call) =>
           left-- > 0 ? run(...call) : Promise.reject(new ArchipelagoError('io-error', 'cut')),
         );
-      await mv(from, to).catch((error) => expect(error.code).toBe('io-error'));
+      await mv(from, to).catch((error) => expect(['io-error', ...refusals]).toContain(error.code));
       failing.mockRestore();
       return left < 0;
     },

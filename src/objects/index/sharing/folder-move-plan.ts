@@ -86,7 +86,7 @@ export class FolderMovePlan {
     return [...from.paths.values()].filter(({ name }) => contains(from, from.container, name) && !stays(name));
   }
 
-  /** Gives a folder that a share above it hides a share of its own. In a merge, each of its objects gets one instead. */
+  /** Gives a folder that a share above it hides a share of its own. In a merge, each object gets one. */
   private async coverInherited(carried: readonly SharedPath[]): Promise<void> {
     const { move, from, to } = this;
     if (move.phase !== 'begin' || move.allowsExposure || from.name === '' || to.name === '') return;
