@@ -172,7 +172,7 @@ const otherSpelling = ({ name, ...path }: Path): Path => ({
   name: name.endsWith('/') ? name.slice(0, -1) : `${name}/`,
 });
 
-/** A name that has both a file and objects below it means the file, unless it ends with a slash or has a folder link. */
+/** A name of both a file and a folder means the file, unless it ends with a slash or has a folder link. */
 async function isFolder(session: ClientSession, path: Path): Promise<boolean> {
   if ((await getShare(session, path)).isFolderLink) return true;
   const name = path.name.replace(/\/$/, '');

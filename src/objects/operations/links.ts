@@ -1,4 +1,4 @@
-/** What the visitor of a public link can read. Every refusal is `no-object`, so a hidden name looks like a missing one. */
+/** What the visitor of a public link can read. Every refusal is `no-object`, so hidden names seem to be missing. */
 
 import { LISTED_AT_ONCE, type ListedObject, type StatResult } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';

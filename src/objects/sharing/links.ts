@@ -1,7 +1,7 @@
 /**
  * The stored form of a public link: `TOKEN[.folder][.EXPIRY_MS]`. The suffixes need feature level 6. They are part of
- * the one value that moves, repairs and backups copy, so no copy can lose them. Earlier versions compare the whole value
- * with the token of a URL, and therefore never serve such a link.
+ * the one value that moves, repairs and backups copy, so no copy can lose them. Earlier versions compare the whole
+ * value with the token of a URL, and therefore never serve such a link.
  */
 
 export interface Link {

@@ -106,8 +106,8 @@ function withReport(
   if (!asJson) warn(report.warnings);
   const rows = review.map(({ kind, name, detail }) => [kind, name, detail]);
   const sections = [
-    `Ended the keys and tokens of all account admins and members, ${plural(ended.temporaryUrlKeys, 'temporary URL key')} ` +
-      `and ${plural(ended.links, 'public link')}.`,
+    'Ended the keys and tokens of all account admins and members, ' +
+      `${plural(ended.temporaryUrlKeys, 'temporary URL key')} and ${plural(ended.links, 'public link')}.`,
     rows.length > 0 &&
       `Review what remains, because the leaked key may have set it:\n${table(['KIND', 'NAME', 'DETAIL'], rows)}`,
     ...unlisted.map((gap) => `Not listed: ${gap}.`),
