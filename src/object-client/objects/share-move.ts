@@ -1,5 +1,5 @@
 /** The requests with which `objects mv` carries shares and links within an account. The gateway decides. */
-import { ArchipelagoError, plural } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, Headers } from '../container.ts';
 import { describeExposures, type Exposure, findExposures, listSharedPaths, type Rename } from '../exposure.ts';
 import { expectStatus, headerOf, jsonOf, unexpectedResponse } from '../session.ts';
@@ -48,8 +48,7 @@ export class ShareMove {
     this.hasBegun = isFolder && (await this.perform('begin')) !== null;
     if (isFolder ? !this.hasBegun : !isSupported) return this.beginWithoutShares(exposures);
     if (exposures.length === 0) return;
-    const hidden = plural(exposures.length, 'object stays', 'objects stay');
-    options.onNotice?.(`${hidden} hidden from the other readers of the destination; see \`archipelago share ls\`.`);
+    options.onNotice?.('What a share hid stays hidden at the destination; see `archipelago share ls`.');
   }
 
   /** Returns whether any share or link was left to move. */
