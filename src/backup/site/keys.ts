@@ -20,6 +20,7 @@ export async function withoutRevokedKeys(
   restoresRemoved: boolean,
   context: TargetContext,
 ): Promise<readonly SiteUser[]> {
+  if (users.length === 0) return users;
   let remaining = users;
   for (const id of laterCatalogIds) {
     const catalog = await readCatalog(id, context).catch((error) => {
