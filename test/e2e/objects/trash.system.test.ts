@@ -1,0 +1,35 @@
+/** The trash of a bucket with real daemons, and with objects that the swift client has written and deleted. */
+import { expect } from 'vitest';
+import { requireTools } from '../../support/tools.ts';
+import { startCluster } from '../support/cluster.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { startReader } from '../support/reader.ts';
+
+requireTools(['swift'])('the trash of a bucket', () => {
+  daemonTest('returns a large object and the copy of a snapshot after garbage collection', async () => {
+    const { type } = startReader(await startCluster({ nodes: 1 }));
+    await type(`
+      eval "$(archipelago account create lab | grep '^export ')"
+      for bucket in box box_segments; do archipelago objects trash object:/lab/$bucket 30d; done
+      seq 400000 > large && truncate -s 3M large
+      archipelago volume import large disk --label archipelago/account=lab
+      archipelago volume snapshot disk monday
+      archipelago objects cp object:/lab/snapshots/monday object:/lab/box/image
+      swift upload --use-slo -S 1M box large
+      before=$(date -u +%FT%T.%3NZ)
+      echo mistake | swift upload box - --object-name image
+      swift delete box large
+      archipelago gc run --now`);
+    const restore = 'archipelago objects restore object:/lab/box -r --at $before';
+    expect(await type(`${restore} # fails`)).toContain('its segment object:/lab/box_segments/large/');
+    expect(await type(`archipelago objects restore object:/lab/box_segments/large -r; ${restore}`)).toBe(
+      'Restored 3 objects.\nRestored 1 object.\n',
+    );
+    await type(`
+      archipelago objects empty-trash object:/lab/box --all-versions --yes
+      archipelago sync object:/lab/box copy
+      cmp large copy/large
+      cmp large copy/image
+      archipelago objects check`);
+  });
+});
