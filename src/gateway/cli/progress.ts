@@ -128,9 +128,13 @@ function bar(title: string, formatAmount: (amount: number) => string): Display {
   let stopped = false;
   const start = async () => {
     // Imported lazily: short operations never show a bar.
-    const { SingleBar, Presets } = (await import('cli-progress')).default;
+    const { Format, SingleBar, Presets } = (await import('cli-progress')).default;
     if (stopped) return;
-    const format = `${title} [{bar}] {percentage}% | {done} of {all} | {rate}/s | {left} left`;
+    const withTotal = `${title} [{bar}] {percentage}% | {done} of {all} | {rate}/s | {left} left`;
+    // Without a total, the bar would always be full.
+    const withoutTotal = `${title} {done} | {rate}/s`;
+    const format: typeof Format.Formatter = (options, state, payload) =>
+      Format.Formatter({ ...options, format: payload.all === '?' ? withoutTotal : withTotal }, state, payload);
     const single = new SingleBar(
       { format, stream: process.stderr, clearOnComplete: true, fps: UPDATES_A_SECOND, hideCursor: true },
       Presets.shades_classic,
