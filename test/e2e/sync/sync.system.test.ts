@@ -23,7 +23,8 @@ requireTools(['swift', 'setpriv'])('sync and share', () => {
     const [demo, other] = [await create('demo'), await create('other')];
     const output = async (env: Record<string, string>, line: string) => {
       const { status, stdout, stderr } = await cli(line.split(' '), { cwd: directory, env });
-      expect([status, stderr]).toEqual([0, '']);
+      // A slow host adds progress notices.
+      expect([status, stderr.replace(/^Waiting for .*\n/gm, '')]).toEqual([0, '']);
       return stdout;
     };
     const tool = (program: string, ...args: string[]) => run(program, args, { directory, environment: demo });
