@@ -86,7 +86,7 @@ export type CommandValues = { readonly [Type in keyof Commands]: Frozen<z.output
 
 export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorResponse };
 
-const hasKeyFields = ({ keys, requestIds }: User) => keys !== undefined || requestIds !== undefined;
+const hasKeyFields = ({ keys, requestIds, addedByTenant }: User) => (keys ?? requestIds ?? addedByTenant) !== undefined;
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {

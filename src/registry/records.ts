@@ -293,6 +293,8 @@ export const userRecord = z.strictObject({
   changedAtMs: counter,
   /** Lets a restored user keep the S3 secret key of another cluster; see `objects/auth/access-keys.ts`. */
   s3KeyMask: z.string().optional(),
+  /** An account admin has chosen this member's name, so the name alone must open nothing. */
+  addedByTenant: z.literal(true).optional(),
   keys: z.array(namedKey).optional(),
   /** The user's last changes of keys and members, oldest first. */
   requestIds: z.array(z.string()).optional(),

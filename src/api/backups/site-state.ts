@@ -36,6 +36,7 @@ const siteUser = (z: Zod) =>
     keyHash: z.string().regex(/^(sha256|scrypt:\d{1,6}:[\w-]{22}):[\w-]{43}$/),
     changedAtMs: wallMs(z),
     s3SecretKey: hex(z, 40).nullable(),
+    addedByTenant: z.literal(true).optional().describe('an account admin has added this member; since 0.6.0'),
     keys: z.array(siteKey(z)).max(MAX_SITE_BATCH).exactOptional().describe('the named keys; since 0.6.0'),
   });
 

@@ -52,11 +52,12 @@ export function isReadableByOthers(
   });
 }
 
-/** An entry is `ACCOUNT`, or `ACCOUNT:USER` where either part may be `*`. */
-export function namesUser(entries: readonly string[], { account, user }: Identity): boolean {
+/** An entry is `ACCOUNT`, or `ACCOUNT:USER` where either part may be `*`. No tenant can create a match of `*:USER`. */
+export function namesUser(entries: readonly string[], { account, user, addedByTenant }: Identity): boolean {
   return entries.some((entry) => {
     const [accounts, users = null] = entry.split(':');
     if (users === null) return accounts === account;
+    if (addedByTenant && accounts === '*') return users === '*';
     return (accounts === '*' || accounts === account) && (users === '*' || users === user);
   });
 }

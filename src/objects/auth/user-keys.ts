@@ -15,9 +15,13 @@ const keyIdOf = (createdAtMs: number, keyHash: string) =>
   hash('sha256', `${createdAtMs} ${keyHash}`, 'base64url').slice(0, KEY_ID_LENGTH);
 
 /** Without a key, the identity has all rights of the user. */
-export function identityFor({ account, name, role, keyHash, changedAtMs }: User, key?: UserKey): Identity {
+export function identityFor(
+  { account, name, role, keyHash, changedAtMs, addedByTenant }: User,
+  key?: UserKey,
+): Identity {
   const keyId = keyIdOf(key?.createdAtMs ?? changedAtMs, key?.keyHash ?? keyHash);
-  const identity = { account, user: name, keyId, isOperator: role === 'operator', isMember: role === 'member' };
+  const roles = { isOperator: role === 'operator', isMember: role === 'member' };
+  const identity = { account, user: name, keyId, ...roles, ...(addedByTenant && { addedByTenant }) };
   if (key === undefined || key.name === DEFAULT_KEY) return identity;
   const { name: keyName, isReadOnly, bucket, expiresAtMs } = key;
   return { ...identity, keyName, ...(isRestrictedKey(key) && { restriction: { isReadOnly, bucket, expiresAtMs } }) };

@@ -20,6 +20,8 @@ export interface Identity {
   readonly isOperator: boolean;
   /** A member has only the rights that container ACLs grant. */
   readonly isMember: boolean;
+  /** Any account admin could have chosen this name. */
+  readonly addedByTenant?: true;
   /** Absent for an unrestricted key. */
   readonly restriction?: KeyRestriction;
 }

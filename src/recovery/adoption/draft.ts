@@ -119,7 +119,7 @@ export class AdoptionDraft {
     for (const { commands, report, needs } of Object.values(rules)) {
       const changes = commands(states);
       if (needs !== undefined && !supports(this.registry.level, needs.feature)) {
-        if (needs.isLost?.(states.newer) ?? changes.length > 0)
+        if (changes.length > 0 || needs.isLost?.(states.newer))
           this.risk(`${needs.loss} unless you run \`archipelago cluster upgrade --finish\` first`);
         continue;
       }

@@ -23,7 +23,7 @@ interface MergeReport {
 export interface MergeRule<Change extends Command> {
   commands(states: States): Change[];
   report?(report: MergeReport, result: CommandValues[Change['type']], command: Change): void;
-  /** Below the level of `feature`, the operator must accept `loss`: if `isLost`, by default if there are commands. */
+  /** Below the level of `feature`, the operator must accept `loss` if there are commands, or if `isLost`. */
   readonly needs?: { readonly feature: Feature; readonly loss: string; isLost?(newer: Registry): boolean };
   /** Without a base nothing is merged, and the report names the subjects that have a difference. */
   readonly subject?: (typeof SUBJECTS)[number];
@@ -44,7 +44,11 @@ const keyRule = (commands: typeof keyChanges) =>
       outcome.keys ??= [];
       outcome.keys.push({ account, name, key, change: type === 'dropKey' ? 'revoked' : 'added' });
     },
-    needs: { feature: 'namedKeys', loss: 'keys were created or revoked after the recovered state, and that is undone' },
+    needs: {
+      feature: 'namedKeys',
+      loss: 'keys were created or revoked after the recovered state, and that is undone',
+      isLost: (newer) => newer.users().some(({ addedByTenant }) => addedByTenant),
+    },
     subject: 'users or keys',
   });
 
@@ -235,6 +239,7 @@ function userChanges(states: States): UserChange[] {
       return [{ type: 'changeKey', account, name, keyHash: wanted.keyHash, changedAtMs: wanted.changedAtMs }];
     const { tokenSecret } = newer;
     assert(tokenSecret !== null, 'a registry with users has a token secret');
+    if (wanted.addedByTenant && !supports(current.level, 'namedKeys')) return now ? [removal] : [];
     const { keys: _keys, requestIds: _requestIds, ...user } = wanted;
     return [...(now ? [removal] : []), { type: 'addUser', user, tokenSecret }];
   });

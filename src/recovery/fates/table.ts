@@ -83,6 +83,7 @@ export const FATES = {
   // Revoking unconfirmed users would lock every tenant out.
   user: ['report', 'merge', 'restore', {
     ...same('account', 'name', 'role', 'keyHash', 'changedAtMs'),
+    addedByTenant: ['keep', 'copy', 'restore'],
     s3KeyMask: ['keep', 'copy', 'translate'],
     // A key that a newer state lacks is revoked.
     keys: ['report', 'merge', 'restore', {

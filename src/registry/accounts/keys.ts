@@ -138,7 +138,7 @@ export function planCredentialChange(
   if (change.kind === 'rekeyMember')
     return { changed: [self, withOnlyKey(memberOf(users, name), keyHash, createdAtMs)] };
   checkNewMember(users, name);
-  return { changed: [self, { account, name, role: 'member', keyHash, changedAtMs: createdAtMs }] };
+  return { changed: [self, { account, name, role: 'member', keyHash, changedAtMs: createdAtMs, addedByTenant: true }] };
 }
 
 function actorOf(users: readonly User[], by: Actor) {

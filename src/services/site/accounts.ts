@@ -55,8 +55,8 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
     },
     async restoreUsers({ body: { name, accountId, secrets, isLast, dryRun } }) {
       await cluster.barrier();
-      if (secrets.users.some(({ keys }) => keys))
-        requireFeature(registry.level, 'namedKeys', 'the restore of named keys');
+      if (secrets.users.some(({ keys, addedByTenant }) => keys || addedByTenant))
+        requireFeature(registry.level, 'namedKeys', 'the restore of named keys and members');
       const results = secrets.users.map((user): RestoredSetting => {
         const state = registry.user(name, user.name) ? 'present' : dryRun ? 'planned' : 'restored';
         return { kind: 'user', name: `${name}:${user.name}`, state, problem: null };

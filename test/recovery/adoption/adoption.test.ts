@@ -770,6 +770,22 @@ it('revokes the NBD grants that a newer backup lacks or has changed, and restore
   expect(lost.here.volume(id).access?.map(({ client }) => client)).toEqual(['kept', 'new']);
 });
 
+it('adds the member that a tenant has added only from level 6, which keeps its mark', async () => {
+  const lost = new Lost();
+  const before = lost.harness.registry;
+  await lost.backUpAsBase();
+  before.do({ type: 'raiseLevel', level: 6 });
+  const user = { account: 'a', name: 'b', role: 'member', keyHash: 'h', changedAtMs: 1, addedByTenant: true } as const;
+  before.do({ type: 'addUser', user, tokenSecret: 'a'.repeat(64) });
+  await lost.copy();
+  lost.recover();
+  await expect(lost.adopt()).rejects.toThrow('keys were created or revoked');
+  lost.here.startNode('z', { version: versionOf(6) });
+  lost.here.do({ type: 'raiseLevel', level: 6 });
+  await lost.adoptAsPlanned();
+  expect(lost.here.registry.users()).toEqual([user]);
+});
+
 it('revokes the tokens that a newer backup lacks, and restores none', async () => {
   const lost = new Lost();
   const before = lost.harness.registry;

@@ -277,6 +277,19 @@ describe('an account admin', () => {
     expect([await carl.works(), await phone.works(), names('carl')]).toEqual([false, false, ['default']]);
   });
 
+  it("cannot enter another account's bucket by the choice of a member's name", async () => {
+    const { anna, addUser, issue, store, request } = await setUp();
+    const [bob, intended] = [await addUser('other:bob'), await addUser('third:backup')];
+    await issue(anna, 'PUT members/backup');
+    const { headers: chosen } = await issue(anna, 'POST members/backup/key');
+    const read = async (acl: string, headers: RequestHeaders) => {
+      await store(bob, { method: 'PUT', path: 'other/box', headers: { 'x-container-read': acl } });
+      return (await request({ method: 'HEAD', path: 'other/box' }, headers)).status;
+    };
+    expect([await read('*:backup', intended), await read('*:backup', chosen)]).toEqual([204, 403]);
+    for (const acl of ['demo:backup', 'demo:*', '*:*']) expect(await read(acl, chosen), acl).toBe(204);
+  });
+
   it("gives a new member none of a namesake's shares", async () => {
     const { anna, addUser, issue, status, store, request } = await setUp();
     const carl = await issue(anna, 'PUT members/carl');
