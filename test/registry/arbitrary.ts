@@ -386,6 +386,7 @@ const TYPES: [Command['type'], number][] = [
   ['removeUser', 2],
   ['changeCredentials', 6],
   ['resetAccountKeys', 1],
+  ['noteAccountChange', 1],
   ['dropKey', 1],
   ['adoptKey', 2],
   ['grantAccess', 4],
@@ -662,6 +663,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       ] as const;
       return { type, account, by, requestId: `${name}${intent.size}`, change: changes[intent.size % 3]! };
     }
+    case 'noteAccountChange':
+      return { type, account: node, change: flag ? 'purged' : 'quotaChanged' };
     case 'changeKey':
       return { type, account: node, name, keyHash: `k${intent.size}`, changedAtMs: intent.size };
     case 'grantAccess':

@@ -78,7 +78,10 @@ it.each([
 it.each<[string, (cluster: ClusterAccess) => unknown]>([
   ['the lookup of a volume', (cluster) => cluster.find('disk')],
   ['the retention of a schedule', (cluster) => currentSchedule(cluster, {} as never)],
-  ['the addition of a user', (cluster) => new AccountRemoval(cluster, vi.fn()).prepareForUser('demo', 'anna', false)],
+  [
+    'the addition of a user',
+    (cluster) => new AccountRemoval(cluster, vi.fn<() => never>()).prepareForUser('demo', 'anna', false),
+  ],
   ['the removal of a user', ({ raft, registry }) => beforeUserRemoval(raft, registry)],
   [
     'the removal of a node',
@@ -157,7 +160,7 @@ it('a running restore confirms a tenant only after a barrier', async () => {
 
 it('a purge passes another barrier after the revocation, because a user may have been added', async () => {
   const { cluster, lag } = newNode();
-  const purge = new AccountRemoval(cluster, vi.fn()).purge('demo', { resume: false });
+  const purge = new AccountRemoval(cluster, vi.fn<() => never>()).purge('demo', { resume: false });
   await nextTurn();
   lag.isBehind = true;
   (cluster.clock as ManualClock).advance(REVOCATION_MS);

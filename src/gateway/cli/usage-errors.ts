@@ -81,6 +81,6 @@ function isMistyped(word: string, name: string): boolean {
   return (
     name.length > 2 &&
     word.length <= name.length + 1 &&
-    !new Set(variantsOf(word)).isDisjointFrom(new Set(variantsOf(name)))
+    variantsOf(word).some((variant) => variantsOf(name).includes(variant))
   );
 }

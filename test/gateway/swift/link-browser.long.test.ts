@@ -27,7 +27,8 @@ const SOUND = Buffer.concat([
 requireTools(['chromium'])('a folder link in Chromium', () => {
   it('opens text, images, PDF, sound and video, downloads the rest, and runs no script', async () => {
     const { store, request, sessionOf } = await startGateway();
-    const page = await (await launchChromium(onTestFinished)).newPage();
+    const browser = await launchChromium((step) => onTestFinished(async () => void (await step())));
+    const page = await browser.newPage();
     page.setDefaultTimeout(120_000);
     await page.setContent('<h1>A page</h1>');
     await store({
