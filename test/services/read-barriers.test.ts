@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { fakeClusterAccess } from '../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn } from '../../src/base/index.ts';
-import { type ClusterAccess } from '../../src/cluster/cluster-access.ts';
+import type { ClusterAccess } from '../../src/cluster/cluster-access.ts';
 import { MemberOperations } from '../../src/cluster/membership/member-operations.ts';
 import { nodeHandlers } from '../../src/cluster/node-handlers.ts';
 import { Gate } from '../../src/gateway/admin/gate.ts';

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { USERS_LOST_LABEL } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
-import { type Command } from '../../src/registry/index.ts';
+import type { Command } from '../../src/registry/index.ts';
 import { definition, NOON } from '../registry/harness.ts';
 import { newAccountCluster } from './accounts/account-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** Observes code that uses `node:fs` directly, until the current test ends. */
 import fs from 'node:fs';
-import { type FileHandle } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';

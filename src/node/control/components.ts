@@ -100,15 +100,8 @@ export class Components {
     this.home = home;
     this.config = config;
     this.log = log;
-    const shared = {
-      node: config.name,
-      version: VERSION,
-      config,
-      home,
-      registry: this.registry,
-      clock: systemClock,
-      log,
-    };
+    const { registry } = this;
+    const shared = { node: config.name, version: VERSION, config, home, registry, clock: systemClock, log };
     this.shared = shared;
     const propose: Propose = (command) => proposeUntilKnown(this.raft, systemClock, command);
     const [raft, links] = [() => this.raft, () => this.links];

@@ -1,5 +1,6 @@
 /** Container ACLs and temporary URL keys. They are stored as metadata, with the names and syntax of Swift's headers. */
 
+import { aclOf } from '../core/headers.ts';
 import type { Identity } from '../core/identity.ts';
 import type { Headers } from '../core/records.ts';
 import type { UserRecord } from './authentication.ts';
@@ -19,9 +20,6 @@ export const grantsAccess = (change: Headers): boolean =>
 export function temporaryUrlKeys(headers: Headers | undefined, level: 'account' | 'container'): string[] {
   return ['', '-2'].flatMap((suffix) => headers?.[`x-${level}-meta-temp-url-key${suffix}`] || []);
 }
-
-export const aclOf = (headers: Headers, action: 'read' | 'write') =>
-  (headers[`x-container-${action}`] ?? '').split(',');
 
 /** Any client can send any referrer. `.r:-*` cancels the referrer rules before it. */
 export const opensToAnyReferrer = (entries: readonly string[]): boolean =>

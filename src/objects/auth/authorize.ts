@@ -3,11 +3,12 @@
  * bucket can overrule it: see `policy/decision.ts`.
  */
 
+import { aclOf } from '../core/headers.ts';
 import type { Identity } from '../core/identity.ts';
 import type { Headers } from '../core/records.ts';
 import type { SharingState } from '../sharing/calls.ts';
 import { accessOf, audiencesOf } from '../sharing/grants.ts';
-import { aclOf, allowsReferrer, namesUser } from './acl.ts';
+import { allowsReferrer, namesUser } from './acl.ts';
 
 export interface Principal {
   /** Null for an anonymous client. */

@@ -1,4 +1,4 @@
-/** The limits on user metadata. They are Swift's defaults, which its clients expect. */
+/** Stored metadata. The limits on user metadata are the defaults of Swift, which its clients expect. */
 import type { Headers } from './records.ts';
 
 export const HEADER_LIMITS = { count: 90, nameBytes: 128, valueBytes: 256, bytes: 4096 } as const;
@@ -43,3 +43,6 @@ export function swiftHeadersProblem(headers: Headers): string | null {
 export function hasGrown(before: Headers, after: Headers): boolean {
   return Buffer.byteLength(JSON.stringify(after)) > Buffer.byteLength(JSON.stringify(before));
 }
+
+export const aclOf = (headers: Headers, action: 'read' | 'write') =>
+  (headers[`x-container-${action}`] ?? '').split(',');

@@ -1,6 +1,7 @@
 /** Operations on the policy and the canned ACL of a bucket. */
-import { aclOf, isPublicEntry, namesAnyAccount, opensToAnyReferrer } from '../auth/acl.ts';
+import { isPublicEntry, namesAnyAccount, opensToAnyReferrer } from '../auth/acl.ts';
 import type { ObjectCalls } from '../calls.ts';
+import { aclOf } from '../core/headers.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
 import { parsePolicy } from '../policy/parse.ts';

@@ -1,5 +1,6 @@
 /** The access rules among a container's metadata, as one setting with the canned ACL of its bucket. */
-import { aclOf, grantsAccess, namesAnyAccount, opensToAnyReferrer, withoutSecrets } from '../auth/acl.ts';
+import { grantsAccess, namesAnyAccount, opensToAnyReferrer, withoutSecrets } from '../auth/acl.ts';
+import { aclOf } from '../core/headers.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER, type CannedAcl } from '../policy/canned-acls.ts';
 import { isPublicPolicy } from '../policy/policy.ts';

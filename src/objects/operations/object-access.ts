@@ -1,6 +1,7 @@
 /** The public access to an object, as S3's ACL shows and changes it. */
-import { aclOf, opensToAnyReferrer } from '../auth/acl.ts';
+import { opensToAnyReferrer } from '../auth/acl.ts';
 import type { Committed } from '../calls.ts';
+import { aclOf } from '../core/headers.ts';
 import type { ContainerRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
 import { changeAttributes } from './attributes.ts';

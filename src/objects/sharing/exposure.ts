@@ -1,6 +1,6 @@
 /** Decides whether a new name would open an object to readers from whom a share hides it. See ADR 57. */
 import { hash } from 'node:crypto';
-import { aclOf } from '../auth/acl.ts';
+import { aclOf } from '../core/headers.ts';
 import type { Headers } from '../core/records.ts';
 import { accessOf, admitsUsers, EVERY_USER, type Grant, NO_GRANT } from './grants.ts';
 import { isFolderLink } from './links.ts';
@@ -9,7 +9,7 @@ import { linkedFoldersOf, nearestShare, pathsAbove, type SharedPath } from './pa
 const RESERVED = `${NO_GRANT.audience}:moving:`;
 const OPEN: Grant = { access: 'read', text: EVERY_USER, audience: EVERY_USER };
 /** Stays at the old path of a moved share. Unlike a user's own `.none`, it yields to a share that moves there. */
-export const VACATED: Grant = { ...NO_GRANT, audience: `${NO_GRANT.audience}:moved` };
+const VACATED: Grant = { ...NO_GRANT, audience: `${NO_GRANT.audience}:moved` };
 
 /** One end of a move. */
 export interface MoveEnd {

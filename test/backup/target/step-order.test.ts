@@ -7,7 +7,7 @@ import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts'
 import { TargetIdentity } from '../../../src/backup/target/identity.ts';
 import { replaceSlots } from '../../../src/backup/target/key-slots.ts';
 import { TARGET_FILE } from '../../../src/backup/target/target-file.ts';
-import { type Transport } from '../../../src/backup/target/transport.ts';
+import type { Transport } from '../../../src/backup/target/transport.ts';
 import { nextTurn } from '../../../src/base/index.ts';
 import { traceFiles } from '../../support/file-trace.ts';
 

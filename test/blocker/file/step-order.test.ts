@@ -6,7 +6,7 @@ import { backupPartsIn } from '../../../src/blocker/file/backup-parts.ts';
 import { restoreBlock } from '../../../src/blocker/file/objects/restore-block.ts';
 import { writeStatusRecord } from '../../../src/blocker/file/status-records.ts';
 import { createStoreDirectory, prepareDirectory, writeIncarnation } from '../../../src/blocker/file/superblock.ts';
-import { type FileSystem } from '../../../src/blocker/file/system/file-system.ts';
+import type { FileSystem } from '../../../src/blocker/file/system/file-system.ts';
 import { STATUS_RECORD_BYTES } from '../../../src/blocker/store.ts';
 import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
 import { FaultySyncs, freshDirectory, openFiles, removeDirectory } from '../support.ts';

@@ -60,7 +60,11 @@ export async function newTrash(headers = {}) {
     /** Runs `interfere` between the next scan and the steps that follow it. */
     afterScan(name: 'restorableVersions' | 'purgeableVersions', interfere: () => Promise<unknown>) {
       const scan = objects[name] as (request: unknown) => Promise<never>;
-      vi.spyOn(objects, name).mockImplementationOnce((request: unknown) => scan(request).finally(interfere));
+      vi.spyOn(objects, name).mockImplementationOnce(async (request: unknown) => {
+        const page = await scan(request);
+        await interfere();
+        return page;
+      });
     },
     deny(Action: string, path = '/*', Condition?: object) {
       const Statement = [{ Effect: 'Deny', Principal: '*', Action, Resource: `arn:aws:s3:::box${path}`, Condition }];

@@ -36,7 +36,7 @@ describe('the retention', () => {
     await put('a', 'text');
     expect(await set('7200')).toBe(200);
     await remove('a');
-    const statuses = [];
+    const statuses: number[] = [];
     for (const value of ['7199', '7200', '9000', 'off', '9000']) statuses.push(await set(value));
     expect(statuses).toEqual([409, 200, 200, 200, 409]);
     await walkAfter(12);

@@ -109,7 +109,7 @@ describe('a named key', () => {
       sendS3(key.s3, 'PUT', '/box/b', { body: bodyOf('', promise) }),
     ];
     expect(await stateOf(Promise.race(uploads))).toBe('pending');
-    if (revocation) await finish(revocation);
+    if (revocation !== null) await finish(revocation);
     else clock.advance(60_000);
     resolve();
     expect(await Promise.all(uploads)).toMatchObject([{ status: 401 }, { status: 403 }]);

@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { HotVolume } from '../../../chaos/fixtures/hot-volume.ts';
 import { BLOCK, Io, SECTOR, share } from '../../../chaos/fixtures/served-volume.ts';
 import { ArchipelagoError, nextTurn } from '../../../src/base/index.ts';
-import { type StoreWaiter } from '../../../src/blocker/index.ts';
+import type { StoreWaiter } from '../../../src/blocker/index.ts';
 import { IO_WRITE, IO_ZERO, type IoKind } from '../../../src/volume/device.ts';
 
 /** Block 0 has data, and its region is hot. */
