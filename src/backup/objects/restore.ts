@@ -3,6 +3,7 @@ import type { ObjectRestore } from '../../api/backups/objects.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
 import type { ChunkHashes } from '../manifest.ts';
+import { LaterLinks } from './later-links.ts';
 import { rangeOf } from './parts.ts';
 import { encodePieces, type RestoreOptions } from './protocol.ts';
 import type { DiskObject, ObjectRestoreRequest } from './requests.ts';
@@ -28,7 +29,9 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
       throw new ArchipelagoError('unsupported-version', 'the node is too old to restore a folder', {
         hint: 'update the node, or restore the whole bucket',
       });
-    await restoreRows(selections, stored, context);
+    const links = new LaterLinks(request.laterParts ?? [], context);
+    const filtered = selections.map(({ scope, rows }) => ({ scope, rows: links.filter(rows) }));
+    await restoreRows(filtered, stored, context);
     const pending = await call('endBatches', {});
     const problems = pending.map(() => 'its snapshot was not restored');
     const disks = pending.map(
@@ -39,7 +42,10 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
       }),
     );
     await request.restoreDisks(disks);
-    return call('finishRestore', { problems });
+    const report = await call('finishRestore', { problems });
+    // The rows of an object or a folder come with all shares of their bucket.
+    if (request.object === undefined) report.omitted.publicLinks += links.ended;
+    return report;
   });
   assert(result !== null, 'a restore has a transfer process');
   return result;

@@ -55,7 +55,7 @@ export function omissionsOfRestore(facts: RestoreFacts): string[] {
     ...(withAccess
       ? omission(
           access,
-          'they name accounts or users that may be others now, are in use, or ended with `account reset`',
+          'they name accounts or users that may be others now, are in use, or ended by a revocation or `account reset`',
         )
       : omission({ user: selection.hasUsers ? users : 0, ...access, 'NBD grant': nbdGrants }, 'add --with-access')),
     ...(selection.hasUsers ? absentFromTarget(facts) : []),

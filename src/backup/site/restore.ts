@@ -25,7 +25,7 @@ import {
   withoutAccount,
 } from './contents.ts';
 import { fullNameOf, keyNamesOf, type SiteUser, withoutRevokedKeys } from './keys.ts';
-import { accountsResetSince } from './later-resets.ts';
+import { readLaterObjects } from './later-objects.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
@@ -219,7 +219,7 @@ class SiteRestorer {
         undelete: scope.kind !== 'site',
         replacedUsers: await this.usersChangedSince(at),
         backupAtMs,
-        resetAccounts: withAccess ? await accountsResetSince(backupAtMs, this.source, this.context) : [],
+        ...(withAccess && (await readLaterObjects(backupAtMs, this.source, this.context))),
         dryRun,
         acceptLoss: request.acceptLoss,
         restoreDisks: (disks) => this.restoreVolumes(disks),
