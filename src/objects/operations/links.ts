@@ -180,6 +180,9 @@ async function confineSegments(
   }
   const dynamic = parseDynamicManifest(manifest.headers[MANIFEST_HEADER] ?? '');
   await enforceReach(dynamic && { container: dynamic.container, name: dynamic.prefix });
+  // The size and the ETag of a dynamic large object depend on all its segments, whichever of them a request reads.
+  if (dynamic?.container === opened.resource.container && (await hidesAny(opened, dynamic.prefix)))
+    throw new SegmentError({ ...opened.resource, name: object.name }, 'has a segment that the link does not reach');
   return {
     ...object,
     async *read(start, end) {
@@ -189,4 +192,23 @@ async function confineSegments(
       }
     },
   };
+}
+
+/** Whether the folder has an object with this prefix that its link does not reach. */
+async function hidesAny(opened: LinkContext, start: string): Promise<boolean> {
+  const { core, resource, link } = opened;
+  const { account, container } = resource;
+  const folder = folderPrefix(resource.name);
+  const prefix = folder.startsWith(start) ? folder : start;
+  if (!prefix.startsWith(folder)) return false;
+  let [marker, isHiding] = ['', false];
+  await readPages(opened, async () => {
+    const query = { prefix, marker, delimiter: '', endMarker: '', reverse: false, limit: LISTED_AT_ONCE };
+    const { names } = await core.index.objects({ account, container, query });
+    const linked = new Set((await core.index.linkedObjects({ ...resource, token: link.token, query }))?.names);
+    isHiding = names.some((name) => !linked.has(name) || !isAllowed(retarget(opened, name), 'read'));
+    marker = names.at(-1) ?? marker;
+    return !isHiding && names.length === LISTED_AT_ONCE;
+  });
+  return isHiding;
 }

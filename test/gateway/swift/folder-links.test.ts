@@ -113,6 +113,15 @@ describe('the link of a folder', () => {
     }
   });
 
+  it.each(['pub/parts/', 'pu'])('does not disclose the size of a hidden segment below %s', async (prefix) => {
+    const { must, share, fetch, url } = await linkedFolder(['pub/parts/1', 'pub/parts/2']);
+    await must(`PUT ${BOX}/pub/dynamic`, { 'x-object-manifest': `box/${prefix}` });
+    const status = async () => (await fetch(`${url}/dynamic`, { method: 'HEAD' })).status;
+    expect(await status()).toBe(200);
+    await share('pub/parts/2', 'read=.none');
+    expect(await status()).toBe(409);
+  });
+
   it('never arises from the link of an object, and outlives its marker', async () => {
     const { must, publish, fetch } = await newSharers(['pub', 'pub/a']);
     const ofObject = await publish('pub');
