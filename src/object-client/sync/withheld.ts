@@ -1,5 +1,5 @@
 /** The renames that an upload leaves out, because they would expose what a share hides. */
-import { basename, dirname } from 'node:path/posix';
+import { basename, dirname, join } from 'node:path/posix';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Container } from '../container.ts';
 import { describeExposures, findExposures, type Rename } from '../exposure.ts';
@@ -32,11 +32,19 @@ export async function findWithheld(run: SyncRun, container: Container, changes: 
   const [remote, local] = [withFolders(changes.remote), withFolders(changes.local)];
   const [sources, targets] = [new Set(renames.map(([from]) => from)), new Set(renames.map(([, to]) => to))];
   const isInOneSidedFolder = (name: string, other: Set<string>) => name.includes('/') && !other.has(dirname(name));
-  const edited = pairNamesakes(
-    extraneous.filter((name) => !sources.has(name) && isInOneSidedFolder(name, local)),
-    uploads.filter((name) => !targets.has(name) && isInOneSidedFolder(name, remote)),
-  );
-  const exposures = await findExposures(container, container, [...renames, ...edited]);
+  const vanished = extraneous.filter((name) => !sources.has(name));
+  const added = uploads.filter((name) => !targets.has(name) && !remote.has(name));
+  // Without `--delete`, a name may have vanished long ago, so a namesake alone shows no rename.
+  const edited = [
+    ...pairNamesakes(
+      vanished.filter((name) => isInOneSidedFolder(name, local)),
+      added.filter((name) => isInOneSidedFolder(name, remote)),
+    ),
+    ...pairNeighbors(renames, new Set(vanished), added),
+    ...(run.options.deletes ? pairNamesakes(vanished, added) : []),
+  ];
+  const distinct = new Map(edited.map((rename) => [rename.join('\0'), rename]));
+  const exposures = await findExposures(container, container, [...renames, ...distinct.values()]);
   if (exposures.length === 0) return null;
   const description = describeExposures(container, container, exposures);
   if (await run.options.confirmExposure?.(description)) return null;
@@ -68,4 +76,16 @@ function pairNamesakes(vanished: readonly string[], added: readonly string[]): R
   const byName = Map.groupBy(vanished, (name) => basename(name));
   const namesakesOf = (to: string) => byName.get(basename(to))?.slice(0, MAX_NAMESAKES) ?? [];
   return added.flatMap((to) => namesakesOf(to).map((from): Rename => [from, to]));
+}
+
+/** A changed file may have moved between the same two folders as an unchanged one. */
+function pairNeighbors(renames: readonly Rename[], vanished: ReadonlySet<string>, added: readonly string[]): Rename[] {
+  const origins = new Map<string, Set<string>>();
+  for (const [from, to] of renames)
+    origins.set(dirname(to), (origins.get(dirname(to)) ?? new Set<string>()).add(dirname(from)));
+  return added.flatMap((to) =>
+    Array.from(origins.get(dirname(to)) ?? [], (folder) => join(folder, basename(to)))
+      .filter((from) => vanished.has(from))
+      .map((from): Rename => [from, to]),
+  );
 }
