@@ -71,6 +71,7 @@ const OBJECT_FIELDS = {
   writtenAtMs: { id: 70, type: 'double' },
   isMoved: { id: 71, type: 'bool' },
   sharedPath: { id: 72, type: 'string' },
+  readers: { id: 73, type: 'string' },
 };
 const TOMBSTONE_FIELDS = {
   epoch: { id: 1, type: 'double' },
@@ -96,7 +97,7 @@ interface StoredSnapshot {
 interface StoredObject
   extends StoredTag,
     VersionFields,
-    Pick<ObjectRecord, 'writtenAtMs' | 'isMoved' | 'sharedPath'>,
+    Pick<ObjectRecord, 'writtenAtMs' | 'isMoved' | 'sharedPath' | 'readers'>,
     Pick<ObjectRecord, 'upload' | 'size' | 'blockBytes' | 'contentType' | 'headers' | 'modifiedAtMs' | 'writer'> {
   readonly deleteAt?: number;
   readonly pausedDeleteAt?: number;
@@ -149,6 +150,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(stored.writtenAtMs && { writtenAtMs: stored.writtenAtMs }),
     ...(stored.isMoved && { isMoved: true }),
     ...(stored.sharedPath && { sharedPath: stored.sharedPath }),
+    ...(stored.readers && { readers: stored.readers }),
     ...(stored.partCount && { partCount: stored.partCount }),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
@@ -183,6 +185,7 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     ...(record.writtenAtMs !== undefined && { writtenAtMs: record.writtenAtMs }),
     ...(record.isMoved && { isMoved: record.isMoved }),
     ...(record.sharedPath !== undefined && { sharedPath: record.sharedPath }),
+    ...(record.readers !== undefined && { readers: record.readers }),
     ...(record.partCount !== undefined && { partCount: record.partCount }),
     ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
     ...(record.checksum !== undefined && { checksum: record.checksum }),

@@ -274,3 +274,40 @@ it('concurrent moves of one folder expose nothing', async () => {
   await Promise.allSettled(['a', 'b', 'a', 'c'].map((name) => mv('box/notes', `attic/open/${name}`)));
   expect(without(await access(), before)).toEqual([]);
 });
+
+it.each([{ shares: { 'box/pics': 'read=other' } }, { shares: {}, links: { 'box/pics/': 'L.folder' } }])(
+  'a hidden file in the trash does not return to the readers of a folder that has taken its path (%#)',
+  async ({ shares, ...links }) => {
+    const { mv, must, request, access, notices } = await startMovers({
+      files: ['box/notes/private/pay', 'box/notes/private/kept', 'box/pics/a'],
+      shares: { 'box/notes': 'read=other', 'box/notes/private': 'read=third', ...shares },
+      ...links,
+    });
+    const restore = async () => JSON.parse(String((await request('POST', 'box?trash=restore')).body));
+    await must('POST', 'box?trash=set&retention=3600');
+    await must('DELETE', 'box/notes/private/pay');
+    await mv(...RENAME);
+    expect(notices.join()).not.toContain('trash');
+    await mv('box/pics', 'box/notes/private');
+    expect(notices.at(-1)).toContain('The trash has objects of the new path');
+    expect(await restore()).toMatchObject({ restored: 0, skipped: [{ reason: 'would-expose' }] });
+    await mv('box/notes/private', 'box/pics');
+    await mv('box/notes/2026', 'box/notes/private');
+    expect(await restore()).toMatchObject({ restored: 1 });
+    expect((await access()).filter((each) => each.endsWith('pay'))).toEqual(['eve box/notes/private/pay']);
+  },
+);
+
+it.each([
+  [true, {}],
+  [false, { 'in/open/kept': 'box/notes/private/kept' }],
+])('sync leaves out an edited hidden file that moves into an existing folder (--delete: %s)', async (deletes, more) => {
+  const { write, sync, paths } = await startMovers({
+    files: ['box/notes/open/x', 'box/notes/private/pay', 'box/notes/private/kept'],
+    shares: { 'box/notes': 'read=other', 'box/notes/private': 'read=.none' },
+  });
+  const before = await paths();
+  write({ 'in/open/x': 'box/notes/open/x', 'in/open/pay': 'edited', ...more });
+  await expect(sync('in', 'object:/demo/box/notes', { deletes })).rejects.toThrow('notes/open/pay');
+  expect(await paths()).toEqual(before);
+});

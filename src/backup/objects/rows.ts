@@ -137,6 +137,7 @@ const SCHEMAS: Record<StoredRow['kind'], z.ZodType> = {
       isMarker: flag,
       isMoved: flag,
       sharedPath: name.optional(),
+      readers: headerValue.optional(),
       writtenAtMs: time.optional(),
       partCount: z.int().min(1).max(10_000).optional(),
       writer: headerValue.optional(),

@@ -1,6 +1,7 @@
 /** `objects cp`, `mv` and `rm`. No content passes through the client. */
 import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/index.ts';
 import { Container, type RemoteObject } from '../container.ts';
+import { listSharedPaths } from '../exposure.ts';
 import { Failures } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
 import { withoutSegments } from '../segments.ts';
@@ -119,6 +120,15 @@ export async function removeObjects(
   }
   // Single requests also work through a share, and their errors have a cause.
   return forEachName(remaining, 'deleted', options, deleteOne, deleted);
+}
+
+/** Returns the paths at or below the location that have a public link. That of a folder outlives its objects. */
+export async function findLinkedPaths(session: ClientSession, location: ObjectLocation): Promise<string[]> {
+  if (session.info.sharing === undefined) return [];
+  const container = new Container(session, location.account, location.container);
+  return ((await listSharedPaths(container, location.name)) ?? [])
+    .filter((row) => row.x_object_public && `${row.name}/`.startsWith(prefixOf(location)))
+    .map(({ name }) => container.describe(name));
 }
 
 /** Without `isRecursive`, a name means its object if there is one. `takesFolder` then allows a folder otherwise. */

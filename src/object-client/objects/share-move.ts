@@ -3,6 +3,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, Headers } from '../container.ts';
 import { describeExposures, type Exposure, findExposures, listSharedPaths, type Rename } from '../exposure.ts';
 import { expectStatus, headerOf, jsonOf, unexpectedResponse } from '../session.ts';
+import { Trash } from './trash.ts';
 
 /** A request makes no progress while another client changes the shares of the bucket. */
 const MAX_REQUESTS = 200;
@@ -54,8 +55,18 @@ export class ShareMove {
   /** Returns whether any share or link was left to move. */
   async finish(): Promise<boolean> {
     const paths = await this.perform('finish');
-    if (paths) this.options.onNotice?.('The shares and links have moved along.');
-    return Boolean(paths);
+    if (!paths) return false;
+    this.options.onNotice?.('The shares and links have moved along.');
+    if (await this.hasDeletedAtTarget())
+      this.options.onNotice?.('The trash has objects of the new path. If you restore them, they get the same access.');
+    return true;
+  }
+
+  private async hasDeletedAtTarget(): Promise<boolean> {
+    const { session, account, name: container } = this.to.container;
+    const trash = new Trash(session, { account, container, name: this.to.name, isFolder: true });
+    // The move has succeeded, even if a policy hides the trash.
+    return (await trash.list(true).catch(() => [])).length > 0;
   }
 
   private async beginWithoutShares(exposures: readonly Exposure[]): Promise<void> {

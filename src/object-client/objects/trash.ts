@@ -81,6 +81,16 @@ export class Trash {
     return this.resultOf(await this.send('GET', { trash: '' }));
   }
 
+  /** Returns the path of the bucket with the data of Swift's large objects, if it keeps them for less time. */
+  async findUnprotectedSegments(retentionSeconds: number): Promise<string | null> {
+    const segments = new Trash(this.session, { ...this.location, container: `${this.location.container}_segments` });
+    // That bucket may be missing, or out of this key's reach.
+    const status = await segments.status().catch(() => null);
+    if (status === null) return null;
+    const kept = status.retentionSeconds ?? (status.versioning === 'on' ? Number.POSITIVE_INFINITY : 0);
+    return kept < retentionSeconds ? segments.container.describe() : null;
+  }
+
   /** Null turns the trash off. Returns false, and changes nothing, if the retention needs confirmation. */
   async setRetention(seconds: number | null, isConfirmed: boolean): Promise<boolean> {
     const query = { trash: 'set', retention: String(seconds ?? 'off'), confirm: String(isConfirmed) };
@@ -224,13 +234,13 @@ function skipError(location: ObjectLocation, { name, reason, path = '' }: Skippe
     'over-quota': ['no-space', 'a copy of the old version would exceed the quota', 'see `archipelago objects usage`'],
     'would-expose': [
       'conflict',
-      `the share of '${path}' that hid it is gone, so a share or link above would open it`,
-      'share that path again with `archipelago share`, or pass --expose',
+      `the share of '${path}' that hid it is gone or has changed, so it would gain readers`,
+      'share that path as before with `archipelago share`, or pass --expose',
     ],
     'missing-segment': [
       'conflict',
       `its segment object:/${location.account}/${path} is missing or has changed`,
-      'restore the segments first; their bucket needs a trash too',
+      'restore the segments first, with --recursive; their bucket needs a trash too',
     ],
     'other-writer': [
       'conflict',

@@ -108,6 +108,8 @@ export interface DeletionFields {
   readonly isMoved?: true;
   /** The path of the share that decided who had access to the object. */
   readonly sharedPath?: string;
+  /** If that share hid the object: the digests of its audiences and links. See `hiddenReaders`. */
+  readonly readers?: string;
 }
 
 /** A checksum that the uploading client has asked for. */

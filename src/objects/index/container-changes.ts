@@ -15,6 +15,7 @@ import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
 import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
+import { inheritRetention } from './trash/steps.ts';
 
 export function changeAccount(
   step: Step,
@@ -79,6 +80,7 @@ export function changeContainer(
     isBucket || headers['x-container-read'] || headers['x-container-write'] || headers[CANNED_ACL_HEADER];
   step.put(containerEntry(key, wantsClaim ? claimName(step, place, after) : after));
   if (isNew) countContainer(step, clock, account, 1);
+  if (isNew && isVersioning === undefined) inheritRetention(step, place);
   return { isNew };
 }
 

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { aclOf } from '../core/headers.ts';
 import type { Headers } from '../core/records.ts';
 import { accessOf, admitsUsers, EVERY_USER, type Grant, NO_GRANT } from './grants.ts';
-import { isFolderLink } from './links.ts';
+import { isFolderLink, parseLink } from './links.ts';
 import { linkedFoldersOf, nearestShare, pathsAbove, type SharedPath } from './paths.ts';
 
 const RESERVED = `${NO_GRANT.audience}:moving:`;
@@ -71,6 +71,25 @@ function isHidden(end: MoveEnd): boolean {
   return above
     .flatMap((name) => end.find(name) ?? [])
     .some(({ grants, link }) => addsReaders(grants, share.grants) || (isFolderLink(link) && !links.includes(link)));
+}
+
+const digestOf = (reader: string): string => hash('sha256', reader, 'base64url').slice(0, 8);
+
+const tokensAt = (end: MoveEnd): string[] => linksAt(end).map((link) => parseLink(link)?.token ?? link);
+
+/** Returns who reaches a hidden object, or undefined for any other. Digests keep tokens out of plain backups. */
+export function hiddenReaders(end: MoveEnd): string | undefined {
+  if (!isHidden(end)) return undefined;
+  return [...grantsAt(end).map(({ audience }) => audience), ...tokensAt(end)].map(digestOf).join();
+}
+
+/** Whether a user or a link reaches the name that `readers`, a result of `hiddenReaders`, lacks. */
+export function gainsReaders(readers: string, end: MoveEnd): boolean {
+  const isNew = (reader: string) => !readers.includes(digestOf(reader));
+  const isAdded = ({ audience }: Grant) => [audience, audience.split(':')[0]!, EVERY_USER].every(isNew);
+  // A reservation stands for the share that is about to arrive.
+  const opens = (grant: Grant) => (admitsUsers(grant) || isReservation(grant)) && isAdded(grant);
+  return grantsAt(end).some(opens) || tokensAt(end).some(isNew);
 }
 
 /** Returns the entries that must stay at a path whose share leaves, for its old versions and late uploads. */

@@ -46,7 +46,9 @@ function addRetentionCommand(objects: Command, session: CliSession): void {
           await trash.setRetention(seconds, true);
         }
         const { horizon: _, ...status } = await trash.status();
-        return { json: { path, ...status }, text: describeStatus(visible(path), status) };
+        const warnings = await segmentWarnings(trash, status.retentionSeconds);
+        const text = [describeStatus(visible(path), status), ...warnings].join('\n');
+        return { json: { path, ...status, warnings }, text };
       });
     },
   });
@@ -173,6 +175,13 @@ function parseRetention(text: string): number | null {
   throw new ArchipelagoError('invalid-argument', `'${text}' is not a retention`, {
     hint: 'give a duration such as 30d, or off; `archipelago objects empty-trash` empties the trash',
   });
+}
+
+async function segmentWarnings(trash: Trash, seconds: number | null): Promise<string[]> {
+  const path = seconds && (await trash.findUnprotectedSegments(seconds));
+  if (!seconds || !path) return [];
+  const command = `archipelago objects trash ${visible(path)} ${formatRetention(seconds * 1000)}`;
+  return [`Swift's large objects have their data in another bucket. To keep it as long, run \`${command}\`.`];
 }
 
 /** A restore cannot report the versions that no longer exist. */

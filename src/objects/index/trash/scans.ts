@@ -75,8 +75,8 @@ async function selectVersion(
   if (version.isMarker || (current !== null && isDeepStrictEqual(stateOf(version), stateOf(current)))) return null;
   const history = versions.length < entries.length ? historyOf(entries[0]!) : null;
   const isOnlyDeleted = history?.marker === numberOf(newest) && newer.every(({ isMarker }) => isMarker);
-  const { sharedPath } = newer.findLast((each) => each.sharedPath !== undefined) ?? newest;
-  const shares = sharedPath === undefined ? [] : await Promise.all(shareKeysOf(key).map((each) => table.get(each)));
+  const deletion = newer.findLast((each) => each.sharedPath !== undefined) ?? newest;
+  const shares = deletion.sharedPath ? await Promise.all(shareKeysOf(key).map((each) => table.get(each))) : [];
   return {
     ...candidateOf(key.name, version),
     version: numberOf(version),
@@ -88,7 +88,7 @@ async function selectVersion(
     newest: numberOf(newest),
     current: current && { etag: current.etag, modifiedAtMs: current.modifiedAtMs },
     isManifest: isManifest(version),
-    lostShare: lostShare(sharedPath, shares),
+    lostShare: lostShare(key, deletion, shares),
   };
 }
 

@@ -36,6 +36,16 @@ export function changeRetention(
   });
 }
 
+/** Swift clients create `BUCKET_segments` unasked, and delete the data of a large object there. */
+export function inheritRetention(step: Step, place: ContainerName): void {
+  const container = /^(.+)_segments$/s.exec(place.container)?.[1];
+  const retentionMs = container === undefined ? null : retentionOf(step, { ...place, container });
+  if (retentionMs === null) return;
+  const key = containerKey(place.account, place.container);
+  step.put(containerEntry(key, { ...containerOf(step.get(key))!, versioning: 'enabled' }));
+  changeConfiguration(step, { ...place, kind: 'lifecycleTrash', text: encodeRetention(retentionMs) });
+}
+
 function retentionOf(step: Step, place: ContainerName): number | null {
   try {
     const stored = readConfiguration(step, { ...place, kind: 'lifecycleTrash' });
@@ -61,11 +71,11 @@ export function undelete(
       const [record, { history }] = [old.get(version), old];
       if (before !== null || record === null) return false;
       if (history.marker !== markers[0] || (history.insertions ?? 0) !== insertions) return false;
-      const sharedPath = mayExpose ? undefined : old.get(history.marker)?.sharedPath;
-      const shareKeys = sharedPath === undefined ? [] : shareKeysOf(key);
+      const deletion = mayExpose ? null : old.get(history.marker);
+      const shareKeys = deletion?.sharedPath === undefined ? [] : shareKeysOf(key);
       step.need(shareKeys);
       const shares = shareKeys.map((each) => step.get(each));
-      if (lostShare(sharedPath, shares) !== null) return false;
+      if (lostShare(key, deletion ?? {}, shares) !== null) return false;
       for (const each of [...markers.flatMap((number) => old.get(number) ?? []), record]) old.take(each);
       // Like a copy of the version, the object is not public and does not expire.
       const { attributes, pausedDeleteAt: _, ...rest } = record;

@@ -71,7 +71,7 @@ async function checkOrCopy(bucket: ContainerContext, row: RestorableVersion, res
   if (row.newest > restore.horizon) return { reason: 'changed' };
   if (row.lostShare !== null && !restore.mayExpose) return { reason: 'would-expose', path: row.lostShare };
   if (row.lostShare !== null) enforceEffect(context, 'grant-access');
-  const segment = row.isManifest ? await missingSegment(context) : null;
+  const segment = row.isManifest ? await missingSegment(context, row.replacedAtMs) : null;
   if (segment !== null) return { reason: 'missing-segment', path: segment };
   // With its original time, the object would soon be deleted by the same lifecycle rule again.
   const expiry = currentExpiry(restore.rules, row, row.modifiedAtMs);

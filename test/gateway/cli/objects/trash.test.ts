@@ -75,3 +75,24 @@ it('reports a gateway that ignores the parameters', async () => {
   for (const line of ['trash @ 1d', 'ls @ --deleted', 'restore @/a', 'empty-trash @ --yes', 'usage'])
     expect(await output(line)).toMatch(/^failed.*the gateway has no trash/);
 });
+
+it('keeps the segments that a Swift client deletes, and restores no part of a dynamic large object', async () => {
+  const { output, request } = await start({ a: '1' });
+  await request('PUT', 'box_segments');
+  for (const part of '12') await request('PUT', `box_segments/large/${part}`, part);
+  await request('PUT', 'box/large', '', { 'x-object-manifest': 'box_segments/large/' });
+  for (const path of ['box/large', 'box_segments/large/2']) await request('DELETE', path);
+  expect(await output('restore @/large')).toMatch(/^failed.*box_segments\/large\/2/);
+  await output('restore @_segments/large -r');
+  await output('restore @/large');
+  expect(String((await request('GET', 'box/large')).body)).toBe('12');
+  expect(await output('trash @')).not.toContain('box_segments');
+  expect(await output('trash @ 60d')).toContain('objects trash object:/demo/box_segments 60d');
+});
+
+it('names the links that outlive a deleted folder', async () => {
+  const { output, request } = await start({ 'a/x': '1', 'ab/x': '2' });
+  await request('POST', 'box/ab?update', '', { 'x-object-public': 'folder' });
+  expect(await output('rm @/a -r')).toBe('Deleted 1 object.');
+  expect(await output('rm @/ab -r')).toMatch(/link of object:\/demo\/box\/ab stays.*--revoke/s);
+});
