@@ -99,6 +99,20 @@ describe('rm', () => {
     });
   });
 
+  it('removes users in parallel, so that their waits for the gateways overlap', async () => {
+    const lastStarted = Promise.withResolvers<void>();
+    overrides = {
+      listUsers: async () => usersOfDemo('a', 'b', 'c'),
+      async removeUser({ user }: { user: string }) {
+        if (user === 'c') lastStarted.resolve();
+        await lastStarted.promise;
+        return user === 'b' ? outage() : { account: 'demo', user };
+      },
+    };
+    const { status, stdout } = await run('account rm a b c x --json');
+    expect([status, JSON.parse(stdout)]).toEqual([5, usersOfDemo('a', 'c')]);
+  });
+
   it.each(['demo x', 'demo x --purge'])('a warning leaves the JSON error of `account rm %s` intact', async (names) => {
     const removed = { done: true, warnings: ['not backed up'] };
     overrides = {

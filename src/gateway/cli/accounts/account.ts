@@ -11,7 +11,7 @@ import { displayTime } from '../../../terminal/times.ts';
 import { keySheet, keyTable, NO_GATEWAY, s3Rows, s3Settings } from '../key-sheets.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { progressOf } from '../progress.ts';
-import { removeEach } from '../removals.ts';
+import { removeEach, revokeEach } from '../removals.ts';
 import { addQuotaCommand, describeQuota } from './quota.ts';
 import { addResetCommand } from './reset.ts';
 
@@ -117,7 +117,7 @@ function addRemoveCommand(account: Command, session: CliSession): void {
       }
       // One list serves all names, so that a removal cannot make a later, ambiguous name match another user.
       const users = await api('listUsers');
-      return removeEach(call, async (name) => {
+      return revokeEach(call, async (name) => {
         const view = await api('removeUser', findUser(users, name, options.user, null));
         // A later name may fail, and standard error must then have only the JSON error.
         if (!call.asJson) warn(view.warnings);

@@ -7,7 +7,7 @@ import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { keySheet, keyTable, restrictionRows } from '../key-sheets.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
 import { parseDuration } from '../options/durations.ts';
-import { removeEach } from '../removals.ts';
+import { revokeEach } from '../removals.ts';
 import { CREDENTIALS, connected } from './session.ts';
 
 const ROLE_NAMES = { owner: 'account admin', operator: 'superuser', member: 'restricted user' } as const;
@@ -67,14 +67,14 @@ export function addKeyCommands(program: Command, cli: CliSession): void {
     local: true,
     run: (call) =>
       withClient(call.clock, (client, session) => {
-        // The key of the session goes last, because the other revocations need it.
-        const rest = call.rest.toSorted((a, b) => Number(a === session.keyName) - Number(b === session.keyName));
-        return removeEach({ ...call, rest }, async (name) => {
+        const revoke = async (name: string) => {
           const view = await client.revokeKey(session, name);
           if (!call.asJson) warn(view.warnings);
           const advice = name === session.keyName ? ' It was in use here: export another key, or log in with one.' : '';
           return { json: view, text: `Revoked key '${name}'.${advice}` };
-        });
+        };
+        // The key of the session goes last, because the other revocations need it.
+        return revokeEach(call, revoke, session.keyName);
       }),
   });
   addMemberCommands(addGroup(program, 'member', 'Manage the restricted users of your account'), cli);
@@ -128,7 +128,7 @@ function addMemberCommands(member: Command, cli: CliSession): void {
     local: true,
     run: (call) =>
       withClient(call.clock, (client, session) =>
-        removeEach(call, async (name) => {
+        revokeEach(call, async (name) => {
           const view = await client.removeMember(session, name);
           if (!call.asJson) warn(view.warnings);
           return { json: view, text: `Removed member '${name}'.` };
