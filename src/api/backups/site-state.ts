@@ -162,9 +162,11 @@ export const siteStateOperations = {
           tokenSecret: hex(z, 64).nullable().describe('applies only if the cluster has none'),
         }),
         isLast: z.boolean().describe('ends the reservation of the account'),
+        backupAt: z.iso.datetime().optional().describe('the keys do not return if the account has been reset since'),
         dryRun: dryRun(z),
       }),
-    response: restoredSettings,
+    response: (z) =>
+      z.array(restoredSetting(z).extend({ isReset: z.boolean().optional().describe('a reset has ended the keys') })),
   },
   restoreTokens: {
     route: 'POST /v1/site/tokens',

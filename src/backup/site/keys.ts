@@ -38,6 +38,9 @@ export async function withoutRevokedKeys(
   return remaining;
 }
 
+/** Returns a user as `account reset` leaves it. */
+export const afterReset = (user: SiteUser): SiteUser => (user.role === 'operator' ? user : withKeysOf(user, undefined));
+
 function withKeysOf({ keys = [], ...user }: SiteUser, later: SiteUser | undefined): SiteUser {
   const kept = keys.filter((key) => later?.keys?.some(({ keyHash }) => keyHash === key.keyHash));
   return {

@@ -5,7 +5,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts';
 import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
-import { ArchipelagoError, batchesOf, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import { isFuture } from '../history/order-doubts.ts';
 import { runIdOf } from '../history/timeline.ts';
@@ -24,7 +24,7 @@ import {
   type SiteVolume,
   withoutAccount,
 } from './contents.ts';
-import { fullNameOf, keyNamesOf, type SiteUser, withoutRevokedKeys } from './keys.ts';
+import { afterReset, fullNameOf, keyNamesOf, type SiteUser, withoutRevokedKeys } from './keys.ts';
 import { readLaterObjects } from './later-objects.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
@@ -118,7 +118,7 @@ class SiteRestorer {
       run,
       ...result,
       omitted: omissionsOfRestore({ scope, contents, selection, withAccess: this.withAccess, ...result }),
-      warnings: [...source.warnings, ...unfinished],
+      warnings: [...new Set(source.warnings), ...unfinished],
       needsConfirmation: isSite || (result.objects?.pausedBuckets ?? 0) > 0,
     };
   }
@@ -208,7 +208,7 @@ class SiteRestorer {
     // A name that is free now could be taken by any tenant later.
     const others = withAccess ? [...valid].filter((name) => !this.tenants.has(name)) : [];
     for await (const { name, state } of this.claim(others, true)) if (state === 'present') trusted.add(name);
-    const backupAtMs = isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at);
+    const backupAtMs = this.trustedTimeOf(at);
     this.result.objects = await restoreObjects(
       {
         parts,
@@ -286,19 +286,20 @@ class SiteRestorer {
   /** A user that an open account lacks has been removed, and returns only on request. */
   private async restoreUsers(): Promise<void> {
     const { client, signal } = this.context;
-    const { accounts = [], secrets } = this.contents.site?.catalog ?? {};
-    if (!secrets) return;
+    const { accounts = [], secrets, at } = this.contents.site?.catalog ?? {};
+    if (!secrets || at === undefined) return;
+    const { level } = await client.request('clusterStatus', {}, { signal });
     const backedUp = new Map(secrets.users.map((user) => [fullNameOf(user), user]));
     const vetted = await withoutRevokedKeys(secrets.users, this.source, this.request.withAccess === true, this.context);
     const hasKeys = vetted.some(({ account, keys }) => keys && this.tenants.has(account));
     // A node of version 0.5.0 would drop them silently.
-    if (hasKeys)
-      requireFeature(
-        (await client.request('clusterStatus', {}, { signal })).level,
-        'namedKeys',
-        'the restore of named keys',
-      );
-    const usersOf = Map.groupBy(vetted, ({ account }) => account);
+    if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
+    const backupAtMs = this.trustedTimeOf(at);
+    const { resetAccounts } = await readLaterObjects(backupAtMs, this.source, this.context);
+    const remaining = vetted.map((user) => (resetAccounts.includes(user.account) ? afterReset(user) : user));
+    const usersOf = Map.groupBy(remaining, ({ account }) => account);
+    // A node of version 0.5.0 refuses the field.
+    const resetCheck = supports(level, 'namedKeys') ? { backupAt: new Date(backupAtMs).toISOString() } : {};
     for (const { name, accountId } of accounts) {
       const tenant = this.tenants.get(name);
       if (tenant === undefined || this.contents.accounts.get(name) !== accountId) continue;
@@ -310,11 +311,13 @@ class SiteRestorer {
           accountId: tenant.accountId ?? accountId,
           secrets: { users, tokenSecret: this.scope.kind === 'site' ? secrets.tokenSecret : null },
           isLast: users === batches.at(-1),
+          ...resetCheck,
           dryRun: this.dryRun || !isWanted,
         };
-        for (const [place, user] of (await client.request('restoreUsers', { body }, { signal })).entries()) {
+        const results = await client.request('restoreUsers', { body }, { signal });
+        for (const [place, { isReset, ...user }] of results.entries()) {
           if (isWanted && user.state !== 'present')
-            this.reportKeys(backedUp.get(fullNameOf(users[place]!))!, users[place]!);
+            this.reportKeys(backedUp.get(fullNameOf(users[place]!))!, users[place]!, isReset);
           const problem = 'the account is in use without this user; --with-access restores it';
           this.result.settings.push(
             isWanted || user.state === 'present' ? user : { ...user, state: 'skipped', problem },
@@ -324,8 +327,13 @@ class SiteRestorer {
     }
   }
 
-  private reportKeys(backedUp: SiteUser, restored: SiteUser): void {
-    const unconfirmed = keyNamesOf(restored);
+  /** A backup from the future counts as older than every reset. */
+  private trustedTimeOf(at: string): number {
+    return isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at);
+  }
+
+  private reportKeys(backedUp: SiteUser, restored: SiteUser, isReset = false): void {
+    const unconfirmed = isReset ? [] : keyNamesOf(restored);
     const revoked = keyNamesOf(backedUp).filter((name) => !unconfirmed.includes(name));
     this.result.keys ??= [];
     this.result.keys.push({ user: fullNameOf(restored), unconfirmed, revoked });

@@ -3,7 +3,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { RestoredSetting } from '../../api/backups/site-state.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { requireFeature } from '../../base/index.ts';
+import { REVOKED_HASH, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { s3KeyMaskFor } from '../../objects/index.ts';
 import { commandBatches, type User } from '../../registry/index.ts';
@@ -44,6 +44,12 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
     const problem = `the name may belong to another tenant now; if it is the same one, add --reuse ${name}`;
     return { ...result, state: 'conflict', problem };
   }
+  async function wasResetSince(account: string, time: string | undefined): Promise<boolean> {
+    // A request would create the index.
+    if (time === undefined || registry.table() === null) return false;
+    const found = await files('look', { account, container: null, name: null });
+    return (found.account?.accessResetAtMs ?? -1) >= Date.parse(time);
+  }
   return {
     async restoreAccounts({ body: { accounts, dryRun } }) {
       await cluster.barrier();
@@ -53,17 +59,25 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       await cluster.barrier();
       return results;
     },
-    async restoreUsers({ body: { name, accountId, secrets, isLast, dryRun } }) {
+    async restoreUsers({ body: { name, accountId, secrets, isLast, backupAt, dryRun } }) {
       await cluster.barrier();
       if (secrets.users.some(({ keys, addedByTenant }) => keys || addedByTenant))
         requireFeature(registry.level, 'namedKeys', 'the restore of named keys and members');
-      const results = secrets.users.map((user): RestoredSetting => {
+      const wasReset = await wasResetSince(name, backupAt);
+      const losesKeys = ({ role }: SiteUser) => wasReset && role !== 'operator';
+      const results = secrets.users.map((user): RestoredSetting & { isReset?: boolean } => {
         const state = registry.user(name, user.name) ? 'present' : dryRun ? 'planned' : 'restored';
-        return { kind: 'user', name: `${name}:${user.name}`, state, problem: null };
+        return {
+          kind: 'user',
+          name: `${name}:${user.name}`,
+          state,
+          problem: null,
+          ...(losesKeys(user) && { isReset: true }),
+        };
       });
       if (dryRun) return results;
       const s3Secret = await ensureS3Secret(cluster);
-      const users = secrets.users.map((user) => withS3Masks(user, s3Secret));
+      const users = secrets.users.map((user) => (losesKeys(user) ? withoutKeys(user) : withS3Masks(user, s3Secret)));
       const tokenSecret = secrets.tokenSecret ?? newSecret();
       // Even without users, the command checks that the name has not passed to another tenant.
       const batches = users.length === 0 ? [[]] : commandBatches(users);
@@ -75,6 +89,10 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       return results;
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+function withoutKeys({ s3SecretKey: _secret, keys: _keys, ...user }: SiteUser): User {
+  return { ...user, keyHash: REVOKED_HASH };
 }
 
 /** Returns the record with which each key of a user keeps its S3 secret key in this cluster. */

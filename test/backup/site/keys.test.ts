@@ -6,8 +6,9 @@ import { REVOKED_HASH } from '../../../src/base/index.ts';
 import { siteRestoreReport } from '../../../src/gateway/cli/backup/site-report.ts';
 import { hashGeneratedKey, s3KeysOf } from '../../../src/objects/index.ts';
 import { keysOf, LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { newAccountCluster } from '../../services/accounts/account-cluster.ts';
 import { newSlowCluster } from '../../services/slow-cluster.ts';
-import { idOf, siteTarget } from './support.ts';
+import { at, idOf, siteTarget } from './support.ts';
 
 const s3SecretKey = 'c'.repeat(40);
 const RESTRICTION = { isReadOnly: true, bucket: 'box', expiresAtMs: 5 };
@@ -58,4 +59,32 @@ test.each([false, true])('an earlier run revives no revoked key; --with-access: 
   expect(keysOf(anna)).toMatchObject([{ name: 'kept', ...RESTRICTION }]);
   expect(s3KeysOf(registry.s3Secret!, anna, anna.keys![0]).secretKey).toBe(s3SecretKey);
   expect(siteRestoreReport(result, undefined)).toMatch(/demo:anna +kept +default, leaked/);
+});
+
+test.each([
+  ['the object index', 3, []],
+  ['the object index', 1, ['default', 'spare']],
+  ['a later run', 3, []],
+  ['a later run', 1, ['default', 'spare']],
+])('if %s records a reset at hour %d, a removed member of hour 2 returns with %j', async (record, hour, keys) => {
+  const { admin, addUser, registry, objects, clock } = await newAccountCluster();
+  await addUser('demo:anna');
+  const accounts = [{ name: 'demo', accountId: 'a'.repeat(16) }];
+  const site = siteTarget();
+  vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
+  const users = [user('carl', { role: 'member', keys: [key('spare')] }), user('root', { role: 'operator' })];
+  await site.run(2, { accounts, secrets: { users, tokens: [], tokenSecret: null } });
+  vi.spyOn(clock, 'wallMs').mockReturnValue(Date.parse(at(hour)));
+  const resets = [{ account: 'demo', at: at(hour) }];
+  if (record === 'a later run') await site.run(4, { accounts, objects: { at: at(4), parts: [], accounts, resets } });
+  else await objects.markAccessReset({ account: 'demo' });
+  const request = async (name: string, input: never) =>
+    name === 'clusterStatus' || name === 'whoAmI'
+      ? { level: LATEST_LEVEL, clusterId: 'c' }
+      : admin.request(name as 'restoreUsers', input);
+  const context = { ...site.context, client: { request } } as never;
+  const result = await restoreSite({ account: 'demo', reuse: ['demo'], run: idOf(2), withAccess: true }, context);
+  const stored = users.map(({ name }) => keysOf(registry.user('demo', name)!).map((each) => each.name));
+  expect(stored).toEqual([keys, ['default']]);
+  expect(result.keys!.map(({ unconfirmed }) => unconfirmed)).toEqual(stored);
 });
