@@ -291,7 +291,7 @@ class SiteRestorer {
     const { level } = await client.request('clusterStatus', {}, { signal });
     const backedUp = new Map(secrets.users.map((user) => [fullNameOf(user), user]));
     const vetted = await withoutRevokedKeys(secrets.users, this.source, this.request.withAccess === true, this.context);
-    const hasKeys = vetted.some(({ account, keys }) => keys && this.tenants.has(account));
+    const hasKeys = vetted.some((user) => (user.keys || user.addedByTenant) && this.tenants.has(user.account));
     // A node of version 0.5.0 would drop them silently.
     if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
     const backupAtMs = this.trustedTimeOf(at);
