@@ -1,5 +1,5 @@
 /** `objects mv` carries shares and links, and exposes nothing that a share hides. */
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { json } from '../../src/gateway/object-http/exchange.ts';
 import { Step } from '../../src/objects/index/step.ts';
 import { SHARING_LIMITS } from '../../src/objects/sharing/grants.ts';
@@ -84,7 +84,8 @@ it('an upload during the move keeps the shares at the source, and finishing need
   await expect(mv(...RENAME)).rejects.toThrow('notes/private/: It still has objects');
   intercept();
   await interrupt(...RENAME, 1);
-  using grow = vi.spyOn(Step.prototype, 'grow');
+  const grow = vi.spyOn(Step.prototype, 'grow');
+  onTestFinished(() => grow.mockRestore());
   await mv(...RENAME);
   expect(grow).not.toHaveBeenCalled();
   expect(await access()).toEqual([...before, 'eve box/notes/private/late'].sort());
@@ -170,7 +171,8 @@ it('a bucket at the limit of shared paths renames them in several steps, but gai
   const nested = Array.from({ length: 24 }, (_, number) => [`box/a/${number}`, 'read=third']);
   const layout = { files: ['box/a/9/x'], shares: { 'box/a': 'read=other', ...Object.fromEntries(nested) } };
   const { mv, shares, interrupt, access, share } = await startMovers(layout);
-  using _limit = vi.spyOn(SHARING_LIMITS, 'paths', 'get').mockReturnValue(25 as never);
+  const limit = vi.spyOn(SHARING_LIMITS, 'paths', 'get').mockReturnValue(25 as never);
+  onTestFinished(() => limit.mockRestore());
   await expect(mv('box/a/9', 'box/a/new')).rejects.toThrow('limits');
   await interrupt('box/a', 'box/b', 1);
   await share('box/a/1', 'read=.none');

@@ -18,8 +18,6 @@ const MANIFESTS_AT_ONCE = 8;
 
 type PageQuery = Pick<ListQuery, 'prefix' | 'delimiter' | 'marker' | 'limit'>;
 
-type Lister = (query: ListQuery) => Promise<readonly (ListedObject | Subdirectory)[]>;
-
 export interface ListingPage<Row> {
   readonly rows: readonly (Row | Subdirectory)[];
   /** The row after which the next page starts, or null for the last page. It is not in `rows` if it has expired. */
@@ -28,37 +26,11 @@ export interface ListingPage<Row> {
 
 /** A client that has only shares in the container sees the objects that they cover. */
 export async function listObjectPage(context: ContainerContext, query: PageQuery): Promise<ListingPage<ListedObject>> {
-  const list: Lister = isFiltered(context)
-    ? (page) => listSharedObjects(context, page)
-    : (await getContainer(context)).list;
-  const extended = withLookahead(query);
-  const found = await list(extended);
-  const implied = await findImpliedMarkers(found, extended, list);
-  return pageOf(context, found, query.limit, (row) => hasExpired(context, row) || implied.has(row));
+  const found = isFiltered(context)
+    ? await listSharedObjects(context, withLookahead(query))
+    : await (await getContainer(context)).list(withLookahead(query));
+  return pageOf(context, found, query.limit, (row) => hasExpired(context, row));
 }
-
-/** Swift clients mark the folder `a` with an object `a`. An S3 client would create a file, and then fail on `a/x`. */
-async function findImpliedMarkers(rows: Awaited<ReturnType<Lister>>, query: ListQuery, list: Lister) {
-  const implied = new Set<ListedObject>();
-  const markers = rows.filter(isSwiftMarker);
-  if (markers.length === 0) return implied;
-  const names = rows.map(nameOf);
-  await forEachBounded(markers, MANIFESTS_AT_ONCE, async (row) => {
-    const prefix = `${row.name}/`;
-    const isWithin = (name: string) => name.startsWith(prefix);
-    const last = names.at(-1)!;
-    const mayFollow = rows.length === query.limit && last.startsWith(row.name) && last < prefix;
-    // The query keeps its prefix and delimiter, on which a policy can depend. `.` is the character before `/`.
-    const following = mayFollow ? await list({ ...query, marker: `${row.name}.\u{10ffff}`, limit: 1 }) : [];
-    if (names.some(isWithin) || following.map(nameOf).some(isWithin)) implied.add(row);
-  });
-  return implied;
-}
-
-const nameOf = (row: ListedObject | Subdirectory): string => ('subdir' in row ? row.subdir : row.name);
-
-const isSwiftMarker = (row: ListedObject | Subdirectory): row is ListedObject =>
-  'name' in row && row.bytes === 0 && row.contentType === 'application/directory' && !row.name.endsWith('/');
 
 /** With `versionMarker`, the page starts after that version of the query's marker. */
 export async function listVersionPage(
