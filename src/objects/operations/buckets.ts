@@ -1,10 +1,10 @@
 /** Operations on bucket names. All accounts share them, whereas each account has its own container names. */
 
-import { confinedBucket } from '../auth/restrictions.ts';
 import type { ContainerChange } from '../calls.ts';
 import type { Identity } from '../core/identity.ts';
 import { RESERVED_BUCKETS } from '../index/buckets/bucket-steps.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
+import { confinedBucket } from '../policy/restrictions.ts';
 import { type ContainerContext, checkContainerName } from './containers.ts';
 import { enforce, type ObjectCore, requireObjectFeature } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';

@@ -1,8 +1,8 @@
 /** Deletes many objects and containers of one account for an owner. */
 
 import { batchesOf, forEachBounded } from '../../base/index.ts';
-import { keyAllows } from '../auth/restrictions.ts';
 import type { DeleteTarget, Refusal, Refused } from '../calls.ts';
+import { keyAllows } from '../policy/restrictions.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
 import { runBulkChange } from './pacing.ts';
 import { hasPolicy } from './policy-lookups.ts';

@@ -2,12 +2,12 @@
 
 import { withoutSecrets } from '../auth/acl.ts';
 import { allows, type Resource } from '../auth/authorize.ts';
-import { confinedBucket } from '../auth/restrictions.ts';
 import { LISTED_AT_ONCE, type ListedContainer } from '../calls.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
 import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
+import { confinedBucket } from '../policy/restrictions.ts';
 import { GROUP_HEADER, groupsOf } from '../sharing/grants.ts';
 import { fenceOfHeaders } from './access-fence.ts';
 import { enforceAccessChange, visibleHeaders, withCannedAcl } from './container-access.ts';

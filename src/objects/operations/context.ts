@@ -11,7 +11,6 @@ import { type Authentication, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, allows, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
 import type { CredentialService } from '../auth/credential-service.ts';
 import type { AccountRateLimiter } from '../auth/rate-limit.ts';
-import { isRestricted, keyAllows } from '../auth/restrictions.ts';
 import type { CallOrigin, IndexCaller, ObjectCalls, StatResult } from '../calls.ts';
 import type { Identity } from '../core/identity.ts';
 import type { ListQuery } from '../core/listing.ts';
@@ -27,6 +26,7 @@ import {
   permissionFor,
   reachesOldVersions,
 } from '../policy/permissions.ts';
+import { isRestricted, keyAllows } from '../policy/restrictions.ts';
 import { requestCalls } from '../request-calls.ts';
 import type { SharingChange } from '../sharing/calls.ts';
 import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';

@@ -1,10 +1,10 @@
 /** Decides whether a hashmap may take blocks from all objects of the client's account. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { confinedBucket } from '../auth/restrictions.ts';
 import { LISTED_AT_ONCE } from '../calls.ts';
 import type { ContainerRecord } from '../core/records.ts';
 import { containerRecordsIn } from '../packed-list.ts';
 import { forPrefix } from '../policy/prefixes.ts';
+import { confinedBucket } from '../policy/restrictions.ts';
 import type { RequestContext } from './context.ts';
 import { allowsEffect } from './effects.ts';
 import { withPolicy } from './policy-lookups.ts';

@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto';
 import { isReadableByOthers } from '../auth/acl.ts';
 import type { UserRecord } from '../auth/authentication.ts';
-import { confinedBucket } from '../auth/restrictions.ts';
 import type { IndexCaller, ListedContainer } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Identity } from '../core/identity.ts';
@@ -12,6 +11,7 @@ import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts'
 import { MAX_NAME_BYTES } from '../core/records.ts';
 import { objectsIn } from '../packed-list.ts';
 import { ANYONE, readersOf } from '../policy/policy.ts';
+import { confinedBucket } from '../policy/restrictions.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
 import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
 import { formatLink, type Link, parseLink } from '../sharing/links.ts';

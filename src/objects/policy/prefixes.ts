@@ -1,11 +1,11 @@
 /** Decisions about all names with one prefix, including those that have no object yet. */
 import { allows, authorize } from '../auth/authorize.ts';
-import { keyAllows } from '../auth/restrictions.ts';
 import { accessOf, audiencesOf } from '../sharing/grants.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { type Condition, type ConditionValues, TAG_KEY } from './conditions.ts';
 import { type AccessRequest, decide } from './decision.ts';
 import { ANYONE, type Statement } from './policy.ts';
+import { keyAllows } from './restrictions.ts';
 
 const isOnTag = ({ key }: Condition): boolean => key.startsWith(TAG_KEY);
 

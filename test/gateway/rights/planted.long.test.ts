@@ -1,7 +1,6 @@
 /** The rights matrix detects mistakes in the authorization. */
 import { afterEach, expect, it, vi } from 'vitest';
 import * as acl from '../../../src/objects/auth/acl.ts';
-import * as restrictions from '../../../src/objects/auth/restrictions.ts';
 import * as userKeys from '../../../src/objects/auth/user-keys.ts';
 import * as context from '../../../src/objects/operations/context.ts';
 import * as effects from '../../../src/objects/operations/effects.ts';
@@ -9,6 +8,7 @@ import * as hashes from '../../../src/objects/operations/hash-access.ts';
 import * as reach from '../../../src/objects/operations/large/reach.ts';
 import { unlessRefused } from '../../../src/objects/operations/types.ts';
 import * as versions from '../../../src/objects/operations/versions.ts';
+import * as restrictions from '../../../src/objects/policy/restrictions.ts';
 import { KINDS, runKeyMatrix } from './key-matrix.ts';
 import { CLIENTS, runMatrix } from './matrix.ts';
 

@@ -2,9 +2,10 @@
  * The limits of a restricted key. They precede every role, ACL, share and policy, and never add a right. The lists name
  * what such a key may do, so a new permission, or an action without one, is refused until it is added here.
  */
+
+import type { Action, Resource } from '../auth/authorize.ts';
 import type { Identity } from '../core/identity.ts';
-import type { Permission } from '../policy/permissions.ts';
-import type { Action, Resource } from './authorize.ts';
+import type { Permission } from './permissions.ts';
 
 /** ACLs and policies are absent: they show who has access, and may hold secrets. */
 const READING: ReadonlySet<Permission> = new Set([
