@@ -3,11 +3,11 @@ import { type Command, Option } from 'commander';
 import type { Input } from '../../../api/handlers.ts';
 import { parseRowLimit } from '../../../api/text/arguments.ts';
 import { COVERAGE_GAPS, VOLUME_KINDS, VOLUME_STATES } from '../../../api/volumes/queries.ts';
-import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
 import { listFiltered } from '../filtered-lists.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { splitLabel } from '../options/labels.ts';
 import { repeatable } from '../options/repeated-options.ts';
+import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { volumeTable } from '../views.ts';
 import { listInPages, PAGE_VOLUMES } from './pages.ts';
 

@@ -6,12 +6,12 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
-import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
 import { listFiltered } from '../filtered-lists.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { splitLabel } from '../options/labels.ts';
 import { repeatable } from '../options/repeated-options.ts';
+import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName } from '../options/volume-names.ts';
 
 /** Further requests of one command use the newest scan: that of the first request, or a later one. */

@@ -8,12 +8,12 @@ import { ACCOUNT_LABEL, ArchipelagoError, requireFeature } from '../../../base/i
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
 import { appearance, visible } from '../../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../../nbd/attaching.ts';
-import { warnOfUnknownAccounts } from '../accounts/unknown-accounts.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { ensureLabels, labelChange, labelOption, parseLabels } from '../options/labels.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { blockSizeOption, parseBlockSize, parseSize, sizeField, sizeOption } from '../options/sizes.ts';
+import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
 import { removeEach } from '../removals.ts';
 import {
