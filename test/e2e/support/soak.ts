@@ -18,6 +18,9 @@ export async function runSoak(run: Run, minutes: number, seed = SEED): Promise<{
     note: (line) => void notes.push(line),
     atEnd: atTestEnd,
     signal: new AbortController().signal,
+  }).catch((error: unknown) => {
+    console.error(notes.join('\n'));
+    throw error;
   });
   return { counts, log: notes.join('\n') };
 }
