@@ -61,8 +61,7 @@ const handlers: CliHandlers = {
       const config = await loadAsNodeUser(configFile);
       checkTokenFile(config.http, openLog(config, 'control'));
       if (config.nbd.tls !== null) checkMutualTls('nbd', config.nbd.tls);
-      const { recordManualStart } = await import('../setup/local/manual-start.ts');
-      await runControlProcess(config, options, (log) => recordManualStart(configFile, log));
+      await runControlProcess(config, options);
     } catch (error) {
       hasFailedToStart = true;
       throw error;

@@ -3,7 +3,7 @@
  * starts and stops its components in order.
  */
 
-import { type Log, withTimeout } from '../../base/index.ts';
+import { withTimeout } from '../../base/index.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { becomeDaemonProcess, saveCompiledModules } from '../../daemon/daemon-process.ts';
@@ -31,11 +31,7 @@ const STOP_STEP_TIMEOUT_MS = 5000;
 type StartOptions = Parameters<CliHandlers['start']>[1];
 
 /** Runs one daemon until SIGTERM or SIGINT, then drains and stops it. Rejects if it cannot start. */
-export async function runControlProcess(
-  config: NodeConfig,
-  options: StartOptions,
-  onStarted: (log: Log) => void,
-): Promise<void> {
+export async function runControlProcess(config: NodeConfig, options: StartOptions): Promise<void> {
   refuseRemoved(config);
   refuseWithoutLog(config);
   const log = openLog(config, 'control');
@@ -50,7 +46,6 @@ export async function runControlProcess(
     await abandonStart(node);
     throw error;
   }
-  onStarted(log);
   process.on('SIGHUP', () => reload(node));
   void notifyWhenReady(node.isReady, systemClock, log);
   await raiseDiskPriority(log);

@@ -181,8 +181,6 @@ export async function stopDaemons(
       const stopped = await waitUntil(clock, timeoutMs, isGone);
       if (!stopped) {
         note(`node ${name} has not stopped within ${timeoutMs / 1000} s; killing it`);
-        // After a manual start, the node may lead no process group.
-        if (processes.isRunning(identity)) processes.signalProcess(identity.pid, 'SIGKILL');
         for (const pid of members()) processes.signalProcess(pid, 'SIGKILL');
         await waitUntil(clock, LEFTOVER_MS, isGone);
       }
