@@ -2,10 +2,12 @@
  * Classifies system errors, by number. Node takes an error's `code` from libuv, which has no name for EDQUOT, ESTALE
  * and others, so a comparison with `code` can be false for the very error that it names.
  */
-import { constants } from 'node:os';
+
+/** Browsers load this file for `ArchipelagoError`. They have no `process`, and no system errors. */
+const PLATFORM_ERRNO = globalThis.process?.getBuiltinModule('node:os').constants.errno;
 
 /** The numbers of this platform. Node has no constants for the two added ones, which are Linux's. */
-export const ERRNO = { ...constants.errno, ESHUTDOWN: 108, EHOSTDOWN: 112 } as const;
+export const ERRNO = { ...PLATFORM_ERRNO, ESHUTDOWN: 108, EHOSTDOWN: 112 } as const;
 
 type SystemErrorName = keyof typeof ERRNO;
 

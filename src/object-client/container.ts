@@ -1,18 +1,9 @@
 /** The requests for one container and its objects. */
-import { hash } from 'node:crypto';
-import { ArchipelagoError, SerialQueue } from '../base/index.ts';
-import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock } from './hashmap.ts';
-import type { Response } from './http.ts';
+import { ArchipelagoError, SerialQueue } from '../base/portable.ts';
+import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap } from './blocks.ts';
 import { formatLocation } from './location.ts';
-import {
-  ACCOUNT_PREFIX,
-  type ClientSession,
-  expectStatus,
-  headerOf,
-  jsonOf,
-  type StorageRequest,
-  unexpectedResponse,
-} from './session.ts';
+import { ACCOUNT_PREFIX, listPages, type Response, type Session, type StorageRequest, utf8 } from './protocol.ts';
+import { expectStatus, headerOf, jsonOf, unexpectedResponse } from './responses.ts';
 
 const FOLDER_TYPE = 'application/directory';
 /** The content types with which Swift clients mark a folder. */
@@ -59,11 +50,11 @@ interface CopySource {
 
 export class Container {
   readonly name: string;
-  readonly session: ClientSession;
+  readonly session: Session;
   readonly account: string;
   private readonly largeHashmaps = new SerialQueue();
 
-  constructor(session: ClientSession, account: string, name: string) {
+  constructor(session: Session, account: string, name: string) {
     this.session = session;
     this.account = account;
     this.name = name;
@@ -98,7 +89,7 @@ export class Container {
     const objects: RemoteObject[] = [];
     let isFiltered = false;
     const subject = this.describe(prefix);
-    for await (const page of this.session.list<ListingRow>(subject, [this.account, this.name], { prefix })) {
+    for await (const page of listPages<ListingRow>(this.session, subject, [this.account, this.name], { prefix })) {
       isFiltered ||= page.isFiltered;
       for (const { name, bytes, hash: etag, content_type: type, x_object_hash: merkleHash } of page.rows) {
         if (!name.startsWith(prefix) || !Number.isSafeInteger(bytes)) throw unexpectedResponse(subject);
@@ -124,14 +115,14 @@ export class Container {
   }
 
   /** Returns null if the object is longer than `maxBodyBytes`. */
-  async get(name: string, maxBodyBytes: number): Promise<{ object: RemoteObject; content: Buffer } | null> {
+  async get(name: string, maxBodyBytes: number): Promise<{ object: RemoteObject; content: Uint8Array } | null> {
     const response = await this.expect(name, { method: 'GET', maxBodyBytes }, 200);
     const { body: content } = response;
     return content && { object: objectOf(name, response, content.byteLength), content };
   }
 
   async put(name: string, body: Uint8Array, headers: Headers): Promise<void> {
-    await this.expect(name, { method: 'PUT', body, headers: { ...headers, etag: hash('md5', body) } }, 201);
+    await this.expect(name, { method: 'PUT', body, headers }, 201);
   }
 
   /** Does nothing if the folder has this marker. Without the slash, S3 clients would take it for a file. */
@@ -140,7 +131,7 @@ export class Container {
     await this.expect(`${name}/`, { method: 'PUT', headers }, 201, 412);
   }
 
-  /** Copies an object on the server. Conditions among the headers apply to the source. */
+  /** Copies an object on the server. `If-None-Match: *` applies to the target, and other conditions to the source. */
   async copy(source: CopySource, name: string, headers: Headers = {}): Promise<void> {
     const { container, versionId, isMove } = source;
     const header = isMove ? 'x-move-from' : 'x-copy-from';
@@ -159,7 +150,7 @@ export class Container {
   }
 
   postMove(phase: 'check' | 'begin' | 'finish', fields: object): Promise<Response> {
-    const [headers, body] = [{ 'content-type': 'application/json' }, Buffer.from(JSON.stringify(fields))];
+    const [headers, body] = [{ 'content-type': 'application/json' }, utf8(JSON.stringify(fields))];
     return this.send('', { method: 'POST', query: { move: phase }, headers, body });
   }
 
@@ -175,7 +166,7 @@ export class Container {
       method: 'POST',
       resource: [this.account],
       query: { 'bulk-delete': '', format: 'json' },
-      body: Buffer.from(lines.join('\n')),
+      body: utf8(lines.join('\n')),
     });
     if (response.status === 403) return names;
     const subject = this.describe();
@@ -236,7 +227,7 @@ export class Container {
     verifies: boolean,
   ): Promise<string[] | null> {
     const query = { ...HASHMAP, ...(verifies && { verify: '' }) };
-    const body = Buffer.from(JSON.stringify({ bytes, hashes }));
+    const body = utf8(JSON.stringify({ bytes, hashes }));
     // Interim responses keep the connection from timing out while the server verifies its blocks.
     const request = { method: 'PUT', query, body, headers: { ...headers, prefer: 'processing' } } as const;
     const put = () => this.expect(name, request, 201, 409);
@@ -269,7 +260,11 @@ export class Container {
   }
 
   /** Reads and verifies one block of exactly this version of the object. */
-  async getBlock({ name, bytes, etag }: RemoteObject, index: number, expectedHash: string): Promise<Buffer> {
+  async getBlock(
+    { name, bytes, etag }: RemoteObject,
+    index: number,
+    isIntact: (block: Uint8Array) => boolean,
+  ): Promise<Uint8Array> {
     const [start, length] = [index * BLOCK_BYTES, blockLength(bytes, index)];
     const headers = { 'if-match': `"${etag}"`, range: `bytes=${start}-${start + length - 1}` };
     const { status, body } = await this.expect(name, { method: 'GET', headers, maxBodyBytes: length }, 206, 412);
@@ -277,7 +272,7 @@ export class Container {
       throw new ArchipelagoError('conflict', `${this.describe(name)} was replaced during its download`, {
         hint: 'run the command again',
       });
-    if (body?.byteLength === length && hashBlock(body) === expectedHash) return body;
+    if (body?.byteLength === length && isIntact(body)) return body;
     throw new ArchipelagoError('corrupt', `${this.describe(name)}: the block at byte ${start} fails its SHA-256`, {
       hint: 'run the command again; if the error remains, ask the operator to run `archipelago scrub run`',
     });

@@ -1,7 +1,8 @@
 /** Finds the renames that would open an object to readers from whom a share hides it. */
-import { ArchipelagoError, plural } from '../base/index.ts';
+import { ArchipelagoError, plural } from '../base/portable.ts';
 import type { Container } from './container.ts';
-import { expectStatus, headerOf, jsonOf, unexpectedResponse } from './session.ts';
+import { listPages, utf8 } from './protocol.ts';
+import { expectStatus, headerOf, jsonOf, unexpectedResponse } from './responses.ts';
 
 /** Within the limits of the gateway, also after one more pair of the longest names. */
 const RENAMES_A_REQUEST = 500;
@@ -49,7 +50,7 @@ function* inRequests(renames: readonly Rename[]): Generator<Rename[]> {
   const batch: Rename[] = [];
   let bytes = 0;
   for (const rename of renames) {
-    bytes += Buffer.byteLength(JSON.stringify(rename));
+    bytes += utf8(JSON.stringify(rename)).byteLength;
     if (batch.push(rename) < RENAMES_A_REQUEST && bytes < BYTES_A_REQUEST) continue;
     yield batch.splice(0);
     bytes = 0;
@@ -78,7 +79,10 @@ export async function listSharedPaths(container: Container, prefix: string): Pro
   const { session, account, name } = container;
   const rows: ShareRow[] = [];
   try {
-    for await (const page of session.list<ShareRow>(container.describe(), [account, name], { shared: '', prefix }))
+    for await (const page of listPages<ShareRow>(session, container.describe(), [account, name], {
+      shared: '',
+      prefix,
+    }))
       rows.push(...page.rows);
     return rows;
   } catch (error) {

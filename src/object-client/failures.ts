@@ -1,6 +1,6 @@
 /** The failures of a command that works on many paths, and continues after a failure of one. */
-import { ArchipelagoError, type ErrorCode } from '../base/index.ts';
-import { QuotaError } from './session.ts';
+import { ArchipelagoError, type ErrorCode } from '../base/portable.ts';
+import { QuotaError } from './responses.ts';
 
 const MAX_LISTED = 20;
 const FATAL: readonly ErrorCode[] = ['unavailable', 'no-space', 'unsupported-version', 'read-only', 'internal'];
@@ -14,6 +14,14 @@ export function isFatal(error: unknown): boolean {
 export function ignoreUnlessFatal(error: unknown): null {
   if (isFatal(error)) throw error;
   return null;
+}
+
+/** Returns a handler that turns the expected refusals into null, and throws every other error. */
+export function ignoreCodes(...codes: readonly ErrorCode[]): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof ArchipelagoError && codes.includes(error.code)) return null;
+    throw error;
+  };
 }
 
 export class Failures {

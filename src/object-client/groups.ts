@@ -1,6 +1,7 @@
 /** The groups of an account, and the names by which shares and groups refer to users. */
-import { ArchipelagoError } from '../base/index.ts';
-import { ACCOUNT_PREFIX, type ClientSession, expectStatus, fromHeader, toHeader } from './session.ts';
+import { ArchipelagoError } from '../base/portable.ts';
+import { ACCOUNT_PREFIX, fromHeader, type Session, toHeader } from './protocol.ts';
+import { expectStatus } from './responses.ts';
 
 const GROUP_HEADER = 'x-account-group-';
 
@@ -10,7 +11,7 @@ export interface Group {
 }
 
 /** Fails unless the user is an owner of the account. */
-export async function listGroups(session: ClientSession, account = session.account): Promise<Group[]> {
+export async function listGroups(session: Session, account = session.account): Promise<Group[]> {
   const response = await session.send({ method: 'HEAD', resource: [account] });
   if (response.status === 403 || response.headers['x-listing-filtered'] === 'true')
     throw new ArchipelagoError('forbidden', `only an owner of the account '${account}' manages its shares and groups`);
@@ -24,7 +25,7 @@ export async function listGroups(session: ClientSession, account = session.accou
 
 /** Adds members or removes them. Revoking without members removes all, and a group without members ceases to exist. */
 export async function changeGroup(
-  session: ClientSession,
+  session: Session,
   givenName: string,
   given: readonly string[],
   revokes: boolean,

@@ -1,8 +1,9 @@
 /** HTTP and HTTPS requests over persistent connections, with retries after transient failures. */
 import { setMaxListeners } from 'node:events';
-import { Agent, type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http';
+import { Agent, type IncomingMessage, request as startRequest } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
 import { ArchipelagoError, type Clock, EMPTY, isSystemError, pause } from '../base/index.ts';
+import type { Response, RouteRequest } from './protocol.ts';
 import { hostnameOf, ProxyRefusal, TunnelAgent, throughProxy, timeoutError } from './proxy.ts';
 import { type Wait, WaitMonitor } from './waits.ts';
 
@@ -29,27 +30,10 @@ const TRANSIENT_ERRORS = [
   'ETIMEDOUT',
 ] as const;
 
-export interface Request {
-  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+export interface Request extends RouteRequest {
   readonly origin: URL;
   /** Percent-encoded, with the query. It is sent as it is, because `..` is an ordinary part of an object name. */
   readonly path: string;
-  /** Each character of a value is one byte. */
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array;
-  readonly maxBodyBytes?: number;
-  /** Fewer retries than by default. */
-  readonly retries?: number;
-  readonly idleTimeoutMs?: number;
-}
-
-export interface Response {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  /** Null if it is longer than `maxBodyBytes`. */
-  readonly body: Buffer | null;
-  /** An earlier attempt may have taken effect. */
-  readonly isRetry?: boolean;
 }
 
 export interface HttpOptions {

@@ -1,5 +1,4 @@
 /** A user's keys, and the members of an account. */
-import { randomUUID } from 'node:crypto';
 import {
   ArchipelagoError,
   type CallerDescription,
@@ -7,9 +6,9 @@ import {
   type KeyDescription,
   type MemberDescription,
   type Revocation,
-} from '../base/index.ts';
-import type { Request, Response } from './http.ts';
-import { type ClientSession, expectStatus, headerOf, jsonOf } from './session.ts';
+} from '../base/portable.ts';
+import { type Response, type RouteRequest, type Session, utf8 } from './protocol.ts';
+import { expectStatus, headerOf, jsonOf } from './responses.ts';
 
 interface KeyOptions {
   readonly readOnly: boolean;
@@ -20,16 +19,15 @@ interface KeyOptions {
 const NAME = /^[A-Za-z0-9][\w.-]{0,63}$/;
 const UNCONFIRMED = 'the key no longer works at this gateway, but the confirmation for all nodes was lost';
 
-export const describeCaller = (session: ClientSession) =>
+export const describeCaller = (session: Session) =>
   call<CallerDescription>(session, 'cannot describe the key', 'GET', 'whoami');
 
-export const listKeys = (session: ClientSession) =>
-  call<KeyDescription[]>(session, 'cannot list the keys', 'GET', 'keys');
+export const listKeys = (session: Session) => call<KeyDescription[]>(session, 'cannot list the keys', 'GET', 'keys');
 
-export const createKey = (session: ClientSession, name: string, options: KeyOptions) =>
+export const createKey = (session: Session, name: string, options: KeyOptions) =>
   call<IssuedKey>(session, 'cannot create the key', 'PUT', `keys/${checked(name)}`, options);
 
-export async function revokeKey(session: ClientSession, name: string): Promise<Revocation> {
+export async function revokeKey(session: Session, name: string): Promise<Revocation> {
   const response = await send(session, 'DELETE', `keys/${checked(name)}`);
   // A key that has revoked itself cannot repeat the request.
   const isRejected = response.status === 401 || headerOf(response, 'x-error-code') === 'forbidden';
@@ -37,16 +35,16 @@ export async function revokeKey(session: ClientSession, name: string): Promise<R
   return resultOf('cannot revoke the key', response);
 }
 
-export const listMembers = (session: ClientSession) =>
+export const listMembers = (session: Session) =>
   call<MemberDescription[]>(session, 'cannot list the members', 'GET', 'members');
 
-export const addMember = (session: ClientSession, name: string) =>
+export const addMember = (session: Session, name: string) =>
   call<IssuedKey>(session, 'cannot add the member', 'PUT', `members/${checked(name)}`);
 
-export const rekeyMember = (session: ClientSession, name: string) =>
+export const rekeyMember = (session: Session, name: string) =>
   call<IssuedKey>(session, "cannot replace the member's keys", 'POST', `members/${checked(name)}/key`);
 
-export const removeMember = (session: ClientSession, name: string) =>
+export const removeMember = (session: Session, name: string) =>
   call<Revocation>(session, 'cannot remove the member', 'DELETE', `members/${checked(name)}`);
 
 function checked(name: string): string {
@@ -57,26 +55,24 @@ function checked(name: string): string {
 }
 
 async function call<Result>(
-  session: ClientSession,
+  session: Session,
   subject: string,
-  method: Request['method'],
+  method: RouteRequest['method'],
   route: string,
   body?: object,
 ): Promise<Result> {
   return resultOf(subject, await send(session, method, route, body));
 }
 
-function send(session: ClientSession, method: Request['method'], route: string, body?: object): Promise<Response> {
+function send(session: Session, method: RouteRequest['method'], route: string, body?: object): Promise<Response> {
   if (session.info.keys === undefined)
-    throw new ArchipelagoError(
-      'unsupported-version',
-      `the gateway at ${session.authUrl.origin} cannot manage keys or members`,
-      {
-        hint: 'ask the operator to upgrade all nodes to 0.6.0, and to run `archipelago cluster upgrade --finish`',
-      },
-    );
-  const headers = { 'idempotency-key': randomUUID(), ...(body && { 'content-type': 'application/json' }) };
-  return session.sendToRoute(route, { method, headers, ...(body && { body: Buffer.from(JSON.stringify(body)) }) });
+    throw new ArchipelagoError('unsupported-version', 'the gateway cannot manage keys or members', {
+      hint: 'ask the operator to upgrade all nodes to 0.6.0, and to run `archipelago cluster upgrade --finish`',
+    });
+  // A page that is served over plain HTTP has no `randomUUID`.
+  const id = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, '0'));
+  const headers = { 'idempotency-key': id.join(''), ...(body && { 'content-type': 'application/json' }) };
+  return session.sendToRoute(route, { method, headers, ...(body && { body: utf8(JSON.stringify(body)) }) });
 }
 
 function resultOf<Result>(subject: string, response: Response): Result {
@@ -84,7 +80,7 @@ function resultOf<Result>(subject: string, response: Response): Result {
     return jsonOf(subject, expectStatus(subject, response, 200, 201)) as Result;
   } catch (error) {
     throw headerOf(response, 'x-error-code') === 'exists'
-      ? new ArchipelagoError('exists', (error as Error).message)
+      ? new ArchipelagoError('exists', (error as Error).message, { cause: error })
       : error;
   }
 }

@@ -1,5 +1,5 @@
 /** The command-line syntax for objects, folders and buckets: `object:/ACCOUNT/BUCKET[/NAME]`. */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError } from '../base/portable.ts';
 
 export interface ObjectLocation {
   readonly account: string;

@@ -1,7 +1,8 @@
 /** Resets the user's account after a leak. The client chooses the new key, because the response may get lost. */
 import { type AccountReset, ArchipelagoError } from '../base/index.ts';
 import { credentialsOf } from './credentials.ts';
-import { type ClientSession, expectStatus, jsonOf, type SessionOptions, withSession } from './session.ts';
+import { expectStatus, jsonOf } from './responses.ts';
+import { type ClientSession, type SessionOptions, withSession } from './session.ts';
 
 const SUBJECT = 'cannot reset the account';
 /** The gateway sends these only before it changes anything. */

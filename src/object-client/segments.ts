@@ -1,8 +1,7 @@
 /** The segments of large objects (DLO, SLO) have no local counterpart, but deleting them would destroy the objects. */
-import { unescape as decodeLeniently } from 'node:querystring';
-import { ArchipelagoError, forEachBounded } from '../base/index.ts';
+import { ArchipelagoError, forEachBounded } from '../base/portable.ts';
 import type { Container, RemoteObject } from './container.ts';
-import { fromHeader } from './session.ts';
+import { fromHeader } from './protocol.ts';
 
 const PARALLEL_REQUESTS = 16;
 
@@ -37,8 +36,12 @@ async function segmentPaths(container: Container, name: string, known: ReadonlyM
     });
   const { 'x-object-manifest': dynamic, 'x-static-large-object': isStatic } = object.headers ?? {};
   if (typeof dynamic === 'string') {
-    const prefix = decodeLeniently(fromHeader(dynamic));
+    const prefix = fromHeader(unescapeBytes(dynamic));
     return [...known.keys()].filter((path) => path.startsWith(prefix));
   }
   return isStatic === undefined ? [] : (await container.getSegments(name)).map((path) => path.replace(/^\//, ''));
 }
+
+/** Like the gateway, this keeps a `%` that starts no escape. */
+const unescapeBytes = (header: string): string =>
+  header.replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));

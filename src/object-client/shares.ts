@@ -1,9 +1,10 @@
 /** Changes and lists the shares and public links of objects and folders. */
-import { ArchipelagoError, forEachBounded } from '../base/index.ts';
+import { ArchipelagoError, forEachBounded } from '../base/portable.ts';
 import { Container } from './container.ts';
 import { checkGrantees, type Group, listGroups, parseGrantees, withGrantees, withoutGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
-import { ACCOUNT_PREFIX, type ClientSession, expectStatus, headerOf, toHeader } from './session.ts';
+import { ACCOUNT_PREFIX, listPages, type Session, toHeader } from './protocol.ts';
+import { expectStatus, headerOf } from './responses.ts';
 
 const PARALLEL_LISTINGS = 16;
 
@@ -61,7 +62,7 @@ const hasGrantees = ({ read, write }: Pick<Share, 'read' | 'write'>): boolean =>
 
 /** A change that names nothing and revokes nothing only returns the share. */
 export async function changeShare(
-  session: ClientSession,
+  session: Session,
   location: ObjectLocation,
   given: ShareChange,
 ): Promise<ShareResult> {
@@ -99,7 +100,7 @@ export async function changeShare(
 }
 
 /** Returns the shares of the user's own account, and those of any account that name the user. */
-export async function listShares(session: ClientSession): Promise<ShareListing> {
+export async function listShares(session: Session): Promise<ShareListing> {
   const [sharers, groups] = await Promise.all([listRows(session, []), listGroups(session).catch(ignoreUnshared)]);
   const accounts = new Set([session.account, ...sharers.map(({ name }) => name.replace(ACCOUNT_PREFIX, ''))]);
   const containers = await listEach(
@@ -122,7 +123,7 @@ export async function listShares(session: ClientSession): Promise<ShareListing> 
 }
 
 /** Lists several accounts or containers concurrently, and returns their rows in order. */
-async function listEach(session: ClientSession, parents: readonly (readonly string[])[]) {
+async function listEach(session: Session, parents: readonly (readonly string[])[]) {
   const listings: ShareRow[][] = [];
   await forEachBounded(parents.entries(), PARALLEL_LISTINGS, async ([index, parent]) => {
     listings[index] = await listRows(session, parent).catch(ignoreUnshared);
@@ -131,7 +132,7 @@ async function listEach(session: ClientSession, parents: readonly (readonly stri
 }
 
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
-async function resolveGroups(session: ClientSession, account: string, change: ShareChange): Promise<ShareChange> {
+async function resolveGroups(session: Session, account: string, change: ShareChange): Promise<ShareChange> {
   const [read, write] = [checkGrantees(change.read), checkGrantees(change.write)];
   // This also rejects a user who is no owner, to whom every path would seem unshared.
   const groups = await listGroups(session, account);
@@ -148,7 +149,7 @@ function isGroupOf(account: string, name: string, grantees: readonly string[]): 
   return withoutGrantees([`${account}:${name.toLowerCase()}`], grantees).length === 0;
 }
 
-async function grant(session: ClientSession, path: Path, change: ShareChange): Promise<void> {
+async function grant(session: Session, path: Path, change: ShareChange): Promise<void> {
   const { read, write } = await getShare(session, path);
   const grants =
     hasGrantees(change) && sharingHeader(withGrantees(read, change.read), withGrantees(write, change.write));
@@ -173,7 +174,7 @@ const otherSpelling = ({ name, ...path }: Path): Path => ({
 });
 
 /** A name of both a file and a folder means the file, unless it ends with a slash or has a folder link. */
-async function isFolder(session: ClientSession, path: Path): Promise<boolean> {
+async function isFolder(session: Session, path: Path): Promise<boolean> {
   if ((await getShare(session, path)).isFolderLink) return true;
   const name = path.name.replace(/\/$/, '');
   const container = new Container(session, path.account, path.container);
@@ -186,7 +187,7 @@ async function isFolder(session: ClientSession, path: Path): Promise<boolean> {
   });
 }
 
-async function revoke(session: ClientSession, path: Path, share: Share, change: ShareChange): Promise<void> {
+async function revoke(session: Session, path: Path, share: Share, change: ShareChange): Promise<void> {
   const removed = hasGrantees(change) || change.isPublic ? change : { ...share, isPublic: true };
   const [read, write] = [withoutGrantees(share.read, removed.read), withoutGrantees(share.write, removed.write)];
   const headers = {
@@ -201,22 +202,22 @@ function sharingHeader(read: readonly string[], write: readonly string[]) {
   return { 'x-object-sharing': toHeader(lists.map(([right, list]) => `${right}=${list.join(',')}`).join(';')) };
 }
 
-async function update(session: ClientSession, path: Path, headers: Record<string, string>): Promise<void> {
+async function update(session: Session, path: Path, headers: Record<string, string>): Promise<void> {
   const resource = [path.account, path.container, path.name];
   const response = await session.send({ method: 'POST', resource, query: { update: '' }, headers });
   expectStatus(formatLocation(path), response, 202);
 }
 
 /** A name sorts before all others that it is a prefix of, so the first row decides. */
-async function getShare(session: ClientSession, path: Path): Promise<Share> {
+async function getShare(session: Session, path: Path): Promise<Share> {
   const query = { shared: '', prefix: path.name, limit: '1' };
-  const page = await session.list<ShareRow>(formatLocation(path), [path.account, path.container], query).next();
+  const page = await listPages<ShareRow>(session, formatLocation(path), [path.account, path.container], query).next();
   const row: ShareRow | undefined = page.value?.rows[0];
   return shareOf(path, row?.name === path.name ? row : { name: path.name });
 }
 
 /** Like `getShare`, but also finds an object that S3's ACL has made public, which no listing shows. */
-async function getAccess(session: ClientSession, path: Path): Promise<Share> {
+async function getAccess(session: Session, path: Path): Promise<Share> {
   const share = await getShare(session, path);
   if (share.publicUrl !== null) return share;
   const resource = [path.account, path.container, path.name];
@@ -226,7 +227,7 @@ async function getAccess(session: ClientSession, path: Path): Promise<Share> {
 }
 
 /** Returns the nearest share above the path, and the folders up to it that have a link. */
-async function findAbove(session: ClientSession, path: Path) {
+async function findAbove(session: Session, path: Path) {
   const linkedFolders: Share[] = [];
   const above = Array.from(path.name.matchAll(/\//g), ({ index }) => [index, index + 1]).flat();
   for (const length of above.filter((each) => each > 0 && each < path.name.length).reverse()) {
@@ -238,7 +239,7 @@ async function findAbove(session: ClientSession, path: Path) {
   return { parent: null, linkedFolders };
 }
 
-async function exists(session: ClientSession, { account, container, name }: Path): Promise<boolean> {
+async function exists(session: Session, { account, container, name }: Path): Promise<boolean> {
   const bucket = new Container(session, account, container);
   return (await bucket.stat(name)) !== 'missing' || bucket.hasObjects(`${name}/`);
 }
@@ -257,10 +258,10 @@ function shareOf(path: Path, { x_object_sharing: sharing = '', x_object_public: 
 }
 
 /** Lists the accounts, containers or paths that have shares. */
-async function listRows(session: ClientSession, resource: readonly string[]): Promise<ShareRow[]> {
+async function listRows(session: Session, resource: readonly string[]): Promise<ShareRow[]> {
   const query = resource.length > 0 ? { shared: '' } : {};
   const rows: ShareRow[] = [];
-  for await (const page of session.list<ShareRow>(`object:/${resource.join('/')}`, resource, query))
+  for await (const page of listPages<ShareRow>(session, `object:/${resource.join('/')}`, resource, query))
     rows.push(...page.rows);
   return rows;
 }

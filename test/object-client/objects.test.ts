@@ -161,3 +161,14 @@ it('a move whose response is lost is reported, and stops no other', async () => 
   });
   expect(await ls('box')).toEqual(['b/x', 'b/y']);
 });
+
+it('keepsExisting merges folders, but replaces no file', async () => {
+  const { cp, rm, names, content } = await start({ 'a/': '', 'a/x': '1', 'a/y': '1', 'b/': '', 'b/y': '2' });
+  const options = { isMove: true, keepsExisting: true };
+  for (const name of ['', '/y'])
+    await expect(cp(`box/a${name}`, `box/b${name}`, options)).rejects.toMatchObject({ code: 'exists' });
+  expect([await content('box/a/x'), await content('box/b/y')]).toEqual(['1', '2']);
+  await rm('box/a/y');
+  await cp('box/a', 'box/b', options);
+  expect(await names()).toEqual(['b/', 'b/x', 'b/y']);
+});

@@ -7,7 +7,7 @@ import { type Clock, silentLog } from '../../src/base/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import type { HttpRequest, HttpResponse } from '../../src/gateway/object-http/exchange.ts';
 import { startObjectServer } from '../../src/gateway/object-http/server.ts';
-import { BLOCK_BYTES } from '../../src/object-client/hashmap.ts';
+import { BLOCK_BYTES } from '../../src/object-client/blocks.ts';
 import type { SyncOptions } from '../../src/object-client/sync/run.ts';
 import { sync } from '../../src/object-client/sync/sync.ts';
 import { type RequestHeaders, send } from '../gateway/swift/client.ts';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { silentLog } from '../../src/base/index.ts';
 import { type HttpResponse, json, text } from '../../src/gateway/object-http/exchange.ts';
 import { startObjectServer } from '../../src/gateway/object-http/server.ts';
-import { BLOCK_BYTES } from '../../src/object-client/hashmap.ts';
+import { BLOCK_BYTES } from '../../src/object-client/blocks.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { partialPathOf } from '../../src/object-client/sync/partial-file.ts';
 import { selfSignedCertificate } from '../sockets/certificate.ts';

@@ -1,11 +1,12 @@
 /** `objects cp`, `mv` and `rm`. No content passes through the client. */
-import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/portable.ts';
 import { Container, type RemoteObject } from '../container.ts';
 import { listSharedPaths } from '../exposure.ts';
-import { Failures } from '../failures.ts';
+import { Failures, ignoreCodes } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
+import type { Session } from '../protocol.ts';
+import { GatewayError } from '../responses.ts';
 import { withoutSegments } from '../segments.ts';
-import type { ClientSession } from '../session.ts';
 import { missingError } from './list.ts';
 import { type MoveOptions, ShareMove } from './share-move.ts';
 
@@ -16,6 +17,12 @@ export interface ChangeOptions {
   readonly isRecursive?: boolean;
   readonly versionId?: string | undefined;
   onProgress?(done: number, total: number): void;
+}
+
+interface CopyOptions extends ChangeOptions, MoveOptions {
+  readonly isMove?: boolean;
+  /** Fails with `exists` instead of replacing a file. Folders still merge. */
+  readonly keepsExisting?: boolean;
 }
 
 /** What a path stands for. */
@@ -31,10 +38,10 @@ const prefixOf = ({ name }: ObjectLocation): string => name && `${name}/`;
 
 /** Returns the number of copied or moved objects. */
 export async function copyObjects(
-  session: ClientSession,
+  session: Session,
   from: ObjectLocation,
   to: ObjectLocation,
-  options: ChangeOptions & MoveOptions & { readonly isMove?: boolean },
+  options: CopyOptions,
 ): Promise<number> {
   const { versionId, isMove = false } = options;
   const source = new Container(session, from.account, from.container);
@@ -68,6 +75,12 @@ export async function copyObjects(
   if (await target.isCreatable()) await target.create();
   const markers = new Set(selection.below.filter((each) => each.isFolderMarker).map((each) => each.name));
   const renames = [...targets].filter(([, newName]) => newName !== '');
+  const isMarker = (name: string) => markers.has(name) || (name === from.name && found.own === 'folder');
+  const guarded = new Set(
+    options.keepsExisting ? renames.flatMap(([name, newName]) => (isMarker(name) ? [] : newName)) : [],
+  );
+  // The gateway decides for each file. This check only avoids a half-moved folder.
+  if (guarded.size > 0 && selection.below.length > 0) await refuseExisting(target, to, guarded);
   await shares?.begin(renames, from.isFolder || found.own === 'folder' || found.below.length > 0);
   const count = await forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
     const newName = targets.get(name)!;
@@ -76,7 +89,11 @@ export async function copyObjects(
     for (const each of markers.has(name) ? new Set([newName, newName.replace(/(.)\/$/s, '$1')]) : [])
       if ((await target.probe(each)) === 'object' && each !== targets.get(name.slice(0, -1)))
         throw notFolderError(target, each);
-    await target.copy({ container: source, name, versionId, isMove }, newName, shares?.headers);
+    const headers = { ...shares?.headers, ...(guarded.has(newName) && { 'if-none-match': '*' }) };
+    await target.copy({ container: source, name, versionId, isMove }, newName, headers).catch((error) => {
+      const isTaken = guarded.has(newName) && error instanceof GatewayError && error.status === 412;
+      throw isTaken ? existsError(target, newName) : error;
+    });
   }).catch((error) => Promise.reject(shares?.hasBegun ? unfinishedError(error) : error));
   if (shares?.hasBegun) await shares.finish();
   return count;
@@ -100,7 +117,7 @@ function unfinishedError(error: unknown): unknown {
 
 /** Returns the number of deleted objects or versions. */
 export async function removeObjects(
-  session: ClientSession,
+  session: Session,
   location: ObjectLocation,
   options: ChangeOptions,
 ): Promise<number> {
@@ -123,7 +140,7 @@ export async function removeObjects(
 }
 
 /** Returns the paths at or below the location that have a public link. That of a folder outlives its objects. */
-export async function findLinkedPaths(session: ClientSession, location: ObjectLocation): Promise<string[]> {
+export async function findLinkedPaths(session: Session, location: ObjectLocation): Promise<string[]> {
   if (session.info.sharing === undefined) return [];
   const container = new Container(session, location.account, location.container);
   return ((await listSharedPaths(container, location.name)) ?? [])
@@ -204,6 +221,15 @@ function notFolderError(container: Container, name: string): ArchipelagoError {
   return new ArchipelagoError('conflict', `${container.describe(name)} is not a folder`, {
     hint: 'remove that object, or choose another destination',
   });
+}
+
+const existsError = (container: Container, name: string) =>
+  new ArchipelagoError('exists', `${container.describe(name)} already exists`, { hint: 'choose another name' });
+
+async function refuseExisting(target: Container, to: ObjectLocation, names: ReadonlySet<string>): Promise<void> {
+  const listing = await target.list(prefixOf(to)).catch(ignoreCodes('forbidden'));
+  const taken = listing?.objects.find(({ name }) => names.has(name));
+  if (taken !== undefined) throw existsError(target, taken.name);
 }
 
 /** An object that is both a source and a target could be overwritten before it is read. */

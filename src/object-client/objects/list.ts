@@ -1,8 +1,8 @@
 /** `objects ls`: the containers of an account, and the objects or versions at or below a path. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/portable.ts';
 import { marksFolder } from '../container.ts';
 import { formatLocation, type ObjectLocation } from '../location.ts';
-import type { ClientSession } from '../session.ts';
+import { listPages, type Session } from '../protocol.ts';
 
 const DELETE_MARKER_TYPE = 'application/x-deleted;swift_versions_deleted=1';
 
@@ -45,16 +45,16 @@ interface Row {
   is_latest?: boolean;
 }
 
-export async function listContainers(session: ClientSession, account: string): Promise<ContainerView[]> {
+export async function listContainers(session: Session, account: string): Promise<ContainerView[]> {
   const views: ContainerView[] = [];
-  for await (const { rows } of session.list<Required<Row>>(`object:/${account}`, [account]))
+  for await (const { rows } of listPages<Required<Row>>(session, `object:/${account}`, [account]))
     for (const { name, count: objects, bytes } of rows)
       views.push({ name, path: formatLocation({ account, container: name, name: '' }), objects, bytes });
   return views;
 }
 
 /** The versions of a name are listed newest first. */
-export async function listObjects(session: ClientSession, location: ObjectLocation, options: ListOptions = {}) {
+export async function listObjects(session: Session, location: ObjectLocation, options: ListOptions = {}) {
   const { account, container, name, isFolder } = location;
   const subject = formatLocation(location);
   const common = { ...(options.hasVersions && { versions: '' }), ...(options.isShallow && { delimiter: '/' }) };
@@ -62,7 +62,7 @@ export async function listObjects(session: ClientSession, location: ObjectLocati
   const exact = isFolder ? [] : [{ prefix: name, end_marker: `${name}\x01` }];
   const views: ObjectView[] = [];
   for (const range of [...exact, { prefix: name && `${name}/` }])
-    for await (const { rows } of session.list<Row>(subject, [account, container], { ...common, ...range }))
+    for await (const { rows } of listPages<Row>(session, subject, [account, container], { ...common, ...range }))
       for (const row of rows) views.push(viewOf(location, row));
   if (views.length > 0 || name === '') return views;
   throw missingError(subject, options.hasVersions);

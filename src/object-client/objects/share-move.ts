@@ -1,8 +1,8 @@
 /** The requests with which `objects mv` carries shares and links within an account. The gateway decides. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/portable.ts';
 import type { Container, Headers } from '../container.ts';
 import { describeExposures, type Exposure, findExposures, listSharedPaths, type Rename } from '../exposure.ts';
-import { expectStatus, headerOf, jsonOf, unexpectedResponse } from '../session.ts';
+import { expectStatus, GatewayError, headerOf, jsonOf, unexpectedResponse } from '../responses.ts';
 import { Trash } from './trash.ts';
 
 /** A request makes no progress while another client changes the shares of the bucket. */
@@ -82,7 +82,8 @@ export class ShareMove {
 
   private refuse(exposures: readonly Exposure[], reason: string): void {
     if (exposures.length === 0) return;
-    throw new ArchipelagoError('conflict', describeExposures(this.from.container, this.to.container, exposures), {
+    throw new GatewayError('conflict', describeExposures(this.from.container, this.to.container, exposures), {
+      gatewayCode: 'move-exposes',
       hint: `nothing was moved: ${reason}; pass --expose to move anyway`,
     });
   }

@@ -1,10 +1,10 @@
 /** `objects trash`, `ls --deleted`, `restore`, `empty-trash` and `usage`. Each request handles one page. */
-import { ArchipelagoError, type ErrorCode, plural } from '../../base/index.ts';
+import { ArchipelagoError, type ErrorCode, plural } from '../../base/portable.ts';
 import { Container } from '../container.ts';
-import { Failures } from '../failures.ts';
-import type { Response } from '../http.ts';
+import { Failures, ignoreCodes } from '../failures.ts';
 import { formatLocation, type ObjectLocation } from '../location.ts';
-import { type ClientSession, expectStatus, headerOf, jsonOf, QuotaError, unexpectedResponse } from '../session.ts';
+import type { Response, Session } from '../protocol.ts';
+import { expectStatus, GatewayError, headerOf, jsonOf, QuotaError, unexpectedResponse } from '../responses.ts';
 
 type Query = Readonly<Record<string, string>>;
 
@@ -67,11 +67,11 @@ interface RestoreOptions {
 }
 
 export class Trash {
-  private readonly session: ClientSession;
+  private readonly session: Session;
   private readonly location: ObjectLocation;
   readonly container: Container;
 
-  constructor(session: ClientSession, location: ObjectLocation) {
+  constructor(session: Session, location: ObjectLocation) {
     this.session = session;
     this.location = location;
     this.container = new Container(session, location.account, location.container);
@@ -85,7 +85,7 @@ export class Trash {
   async findUnprotectedSegments(retentionSeconds: number): Promise<string | null> {
     const segments = new Trash(this.session, { ...this.location, container: `${this.location.container}_segments` });
     // That bucket may be missing, or out of this key's reach.
-    const status = await segments.status().catch(() => null);
+    const status = await segments.status().catch(ignoreCodes('not-found', 'forbidden'));
     if (status === null) return null;
     const kept = status.retentionSeconds ?? (status.versioning === 'on' ? Number.POSITIVE_INFINITY : 0);
     return kept < retentionSeconds ? segments.container.describe() : null;
@@ -201,7 +201,7 @@ export class Trash {
   }
 }
 
-export async function accountUsage(session: ClientSession, account: string): Promise<AccountUsage> {
+export async function accountUsage(session: Session, account: string): Promise<AccountUsage> {
   const subject = `object:/${account}`;
   const buckets: AccountUsage['buckets'] = [];
   for (let cursor = ''; ; ) {
@@ -255,5 +255,8 @@ function skipError(location: ObjectLocation, { name, reason, path = '' }: Skippe
   };
   const [code, problem, hint] = problems[reason] ?? ['conflict', `the gateway has refused it (${reason})`];
   const message = `${formatLocation({ ...location, name })}: ${problem}`;
-  return new (code === 'no-space' ? QuotaError : ArchipelagoError)(code, message, hint === undefined ? {} : { hint });
+  return new (code === 'no-space' ? QuotaError : GatewayError)(code, message, {
+    gatewayCode: reason,
+    ...(hint && { hint }),
+  });
 }

@@ -2,9 +2,10 @@
 import { constants, linkSync, lstatSync, renameSync, unlinkSync } from 'node:fs';
 import { copyFile, lutimes } from 'node:fs/promises';
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { blockLength, type Hashmap, indexBlocks, trimZeros, ZERO_HASH } from '../blocks.ts';
 import type { Container, RemoteObject } from '../container.ts';
 import { ignoreUnlessFatal } from '../failures.ts';
-import { blockLength, type Hashmap, hashBlock, indexBlocks, merkleHash, trimZeros, ZERO_HASH } from '../hashmap.ts';
+import { hashBlock, merkleHash } from '../hashmap.ts';
 import { checkExamined, hasContent, LocalFile, versionOf } from './local-file.ts';
 import { entryOf, type LocalEntry } from './local-tree.ts';
 import { hasMd5Etag } from './metadata.ts';
@@ -228,7 +229,7 @@ export class FileDownload implements Content {
   }
 
   private async fetchBlock(object: RemoteObject, index: number, hash: string): Promise<Uint8Array> {
-    const block = await this.container.getBlock(object, index, hash);
+    const block = await this.container.getBlock(object, index, (data) => hashBlock(data) === hash);
     this.run.result.transferredBytes += block.byteLength;
     return trimZeros(block);
   }

@@ -6,8 +6,9 @@ import { createHash, hash } from 'node:crypto';
 import { closeSync, constants, fstatSync, lstatSync, openSync, read, readSync, type Stats } from 'node:fs';
 import { promisify } from 'node:util';
 import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/index.ts';
+import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap } from '../blocks.ts';
 import type { RemoteObject } from '../container.ts';
-import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, hashBlock } from '../hashmap.ts';
+import { hashBlock } from '../hashmap.ts';
 import { type Advance, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
 
 /** One block is read while the previous one is hashed. */
@@ -150,7 +151,7 @@ export class LocalFile {
 }
 
 /** Returns whether a checksum of the object proves that it has this content, of at most one block. */
-export function hasContent(object: RemoteObject, content: Buffer): boolean {
+export function hasContent(object: RemoteObject, content: Uint8Array): boolean {
   if (object.bytes !== content.byteLength) return false;
   if (object.merkleHash === null) return object.etag === hash('md5', content);
   return object.merkleHash === hashBlock(content);

@@ -9,7 +9,7 @@ import { type FileHandle, lstat, open, stat, unlink } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { ArchipelagoError, isSystemError, isZero } from '../../base/index.ts';
-import { BLOCK_BYTES, PAGE_BYTES } from '../hashmap.ts';
+import { BLOCK_BYTES, PAGE_BYTES } from '../blocks.ts';
 import { checkExamined, type FileVersion, LocalFile, SAFE_OPEN, unlessMissing } from './local-file.ts';
 
 const PERMISSIONS = 0o777;

@@ -1,7 +1,7 @@
 /** The state that the transfers of one `sync` share: options, buffers, progress, totals and failures. */
 import { ArchipelagoError, type Clock, forEachBounded, isOutOfSpace, nextTurn, plural } from '../../base/index.ts';
+import { BLOCK_BYTES } from '../blocks.ts';
 import { Failures } from '../failures.ts';
-import { BLOCK_BYTES } from '../hashmap.ts';
 import { compileExclusions, type IsExcluded } from './exclusions.ts';
 
 /** Up to this size a file is transferred in one request, because a hashmap would cost more than it can save. */

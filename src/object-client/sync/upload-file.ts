@@ -1,9 +1,10 @@
 /** The upload of one file: in one request if it is small, and otherwise as a hashmap and the missing blocks. */
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { blockLength, type Hashmap, indexBlocks, trimZeros } from '../blocks.ts';
 import type { Container, Headers, RemoteObject } from '../container.ts';
 import { isFatal } from '../failures.ts';
-import { blockLength, type Hashmap, hashBlock, indexBlocks, isSameContent, merkleHash, trimZeros } from '../hashmap.ts';
-import { unexpectedResponse } from '../session.ts';
+import { hashBlock, isSameContent, md5Of, merkleHash } from '../hashmap.ts';
+import { unexpectedResponse } from '../responses.ts';
 import { type FileVersion, hasContent, isSameVersion, LocalFile, versionOf } from './local-file.ts';
 import { hasMd5, md5Metadata, metadataAfterChange, metadataAfterRename, metadataOf } from './metadata.ts';
 import type { Content } from './renames.ts';
@@ -137,7 +138,8 @@ export class FileUpload implements Content {
   private async sendWhole(file: LocalFile): Promise<void> {
     const content = await file.readAll(this.run);
     file.checkUnchanged();
-    if (!this.run.options.isDryRun) await this.container.put(this.name, content, await this.headersOf(file));
+    if (!this.run.options.isDryRun)
+      await this.container.put(this.name, content, { ...(await this.headersOf(file)), etag: md5Of(content) });
     this.run.result.transferredBytes += content.byteLength;
   }
 

@@ -4,7 +4,7 @@ import type { Container, Headers, RemoteObject } from '../container.ts';
 import { findExposures } from '../exposure.ts';
 import { ignoreUnlessFatal, isFatal } from '../failures.ts';
 import { merkleHash } from '../hashmap.ts';
-import { QuotaError } from '../session.ts';
+import { QuotaError } from '../responses.ts';
 import { type Content, temporaryName } from './renames.ts';
 import type { SyncRun } from './run.ts';
 import type { FileUpload } from './upload-file.ts';

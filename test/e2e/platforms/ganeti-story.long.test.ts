@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { resumingBootSector } from '../../../chaos/process/qemu/guest.ts';
-import { BLOCK_BYTES } from '../../../src/object-client/hashmap.ts';
+import { BLOCK_BYTES } from '../../../src/object-client/blocks.ts';
 import { requireTools } from '../../support/tools.ts';
 import { GANETI_TOOLS, GanetiCloud } from '../support/ganeti/cloud.ts';
 import { countWrites, Guest } from '../support/ganeti/guest.ts';

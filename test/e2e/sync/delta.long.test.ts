@@ -5,7 +5,7 @@ import { closeSync, openSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { NbdClient } from '../../../src/nbd/client.ts';
-import { BLOCK_BYTES } from '../../../src/object-client/hashmap.ts';
+import { BLOCK_BYTES } from '../../../src/object-client/blocks.ts';
 import { PARALLEL_BLOCKS } from '../../../src/object-client/sync/run.ts';
 import { cli } from '../../gateway/cli/run.ts';
 import { startCluster } from '../support/cluster.ts';

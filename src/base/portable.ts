@@ -1,0 +1,6 @@
+/** The part of base that also runs in browsers. */
+export { batchesOf, forEachBounded, SerialQueue } from './concurrency.ts';
+export { ArchipelagoError, type ErrorCode } from './errors.ts';
+export { Semaphore } from './semaphore.ts';
+export { abbreviate, plural } from './text.ts';
+export type { CallerDescription, IssuedKey, KeyDescription, MemberDescription, Revocation } from './user-keys.ts';
