@@ -2,6 +2,7 @@
 import { ArchipelagoError } from '../../base/portable.ts';
 import type { Container, Headers } from '../container.ts';
 import { describeExposures, type Exposure, findExposures, listSharedPaths, type Rename } from '../exposure.ts';
+import { ignoreCodes, warningFor } from '../failures.ts';
 import { expectStatus, GatewayError, headerOf, jsonOf, unexpectedResponse } from '../responses.ts';
 import { Trash } from './trash.ts';
 
@@ -57,16 +58,19 @@ export class ShareMove {
     const paths = await this.perform('finish');
     if (!paths) return false;
     this.options.onNotice?.('The shares and links have moved along.');
-    if (await this.hasDeletedAtTarget())
-      this.options.onNotice?.('The trash has objects of the new path. If you restore them, they get the same access.');
+    const notice = await this.describeTrashAtTarget().catch(warningFor('the trash of the new path'));
+    if (notice !== null) this.options.onNotice?.(notice);
     return true;
   }
 
-  private async hasDeletedAtTarget(): Promise<boolean> {
+  private async describeTrashAtTarget(): Promise<string | null> {
     const { session, account, name: container } = this.to.container;
     const trash = new Trash(session, { account, container, name: this.to.name, isFolder: true });
-    // The move has succeeded, even if a policy hides the trash.
-    return (await trash.list(true).catch(() => [])).length > 0;
+    // A policy may hide the trash.
+    const deleted = await trash.list(true).catch(ignoreCodes('forbidden'));
+    return deleted?.length
+      ? 'The trash has objects of the new path. If you restore them, they get the same access.'
+      : null;
   }
 
   private async beginWithoutShares(exposures: readonly Exposure[]): Promise<void> {

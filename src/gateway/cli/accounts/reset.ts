@@ -63,7 +63,7 @@ async function resetAsTenant(call: Call): Promise<Result> {
         throw new ArchipelagoError('forbidden', `${session.user} cannot reset another account, or for another user`, {
           hint: 'omit the account and --user',
         });
-      requireReset(session);
+      await requireReset(session);
       await requireConfirmation(call, session.account);
       const key = randomBytes(KEY_BYTES).toString('hex');
       if (!asJson) printDiagnostic(`Resetting. If this is interrupted, your key may already be ${key}`, 'warn');

@@ -1,6 +1,7 @@
 /** The `archipelago objects` commands for the trash of a bucket. Their implementations are imported lazily. */
 import { type Command, Option } from 'commander';
 import { ArchipelagoError, type Clock, plural } from '../../../base/index.ts';
+import { ignoreCodes, warningFor } from '../../../object-client/failures.ts';
 import { formatLocation, type ObjectLocation, parseLocation } from '../../../object-client/location.ts';
 import type { Trash, TrashStatus } from '../../../object-client/objects/trash.ts';
 import { type Result, table } from '../../../terminal/output.ts';
@@ -46,7 +47,9 @@ function addRetentionCommand(objects: Command, session: CliSession): void {
           await trash.setRetention(seconds, true);
         }
         const { horizon: _, ...status } = await trash.status();
-        const warnings = await segmentWarnings(trash, status.retentionSeconds);
+        const warnings = await segmentWarnings(trash, status.retentionSeconds).catch(
+          unchecked('the trash of the segments'),
+        );
         const text = [describeStatus(visible(path), status), ...warnings].join('\n');
         return { json: { path, ...status, warnings }, text };
       });
@@ -80,7 +83,7 @@ function addRestoreCommand(objects: Command, session: CliSession): void {
         const { restored, changed } = await counting('Restoring', call, (onProgress) =>
           trash.restore({ ...flags, onProgress }),
         );
-        const warnings = await restoreWarnings(trash, at, clock);
+        const warnings = await restoreWarnings(trash, at, clock).catch(unchecked('the retention'));
         const summary = restored === 0 ? 'Nothing to restore.' : `Restored ${plural(restored, 'object')}.`;
         const lines = [summary, ...listed('Changed during the restore, and left alone:', changed), ...warnings];
         return { json: { restored, changed, warnings }, text: lines.join('\n') };
@@ -177,6 +180,8 @@ function parseRetention(text: string): number | null {
   });
 }
 
+const unchecked = (subject: string) => (error: unknown) => [visible(warningFor(subject)(error))];
+
 async function segmentWarnings(trash: Trash, seconds: number | null): Promise<string[]> {
   const path = seconds && (await trash.findUnprotectedSegments(seconds));
   if (!seconds || !path) return [];
@@ -187,7 +192,7 @@ async function segmentWarnings(trash: Trash, seconds: number | null): Promise<st
 /** A restore cannot report the versions that no longer exist. */
 async function restoreWarnings(trash: Trash, at: string | undefined, clock: Clock): Promise<string[]> {
   // The restore has succeeded, even if a policy hides the retention.
-  const status = await trash.status().catch(() => null);
+  const status = await trash.status().catch(ignoreCodes('forbidden'));
   if (status?.versioning === 'off') return ['The bucket has no trash. `archipelago objects trash` turns it on.'];
   if (at === undefined || !status?.retentionSeconds) return [];
   const isCovered = Date.parse(at) >= clock.wallMs() - status.retentionSeconds * 1000;

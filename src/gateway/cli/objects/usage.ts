@@ -1,6 +1,7 @@
 /** `archipelago objects usage`. */
 import type { Command } from 'commander';
 import { ArchipelagoError, plural } from '../../../base/index.ts';
+import { ignoreCodes, warningFor } from '../../../object-client/failures.ts';
 import { formatLocation, parseLocation } from '../../../object-client/location.ts';
 import type { AccountUsage, Usage } from '../../../object-client/objects/trash.ts';
 import type { ClientSession } from '../../../object-client/session.ts';
@@ -40,7 +41,10 @@ export function addUsageCommand(objects: Command, session: CliSession): void {
 export async function usageFooter(gateway: ClientSession, account: string): Promise<string> {
   const { accountUsage } = await import('../../../object-client/objects/trash.ts');
   // Recipients of shares and confined keys may list buckets, but not read the usage. Version 0.5.0 reports none.
-  const usage = await accountUsage(gateway, account).catch(() => null);
+  const usage = await accountUsage(gateway, account)
+    .catch(ignoreCodes('forbidden', 'unsupported-version'))
+    .catch(warningFor('the quota'));
+  if (typeof usage === 'string') return `\n\n${visible(usage)}`;
   if (usage === null || (usage.trashBytes === 0 && (usage.quotaBytes ?? usage.quotaObjects) === null)) return '';
   return `\n\n${describeUsage(`object:/${account}`, usage)}`;
 }
