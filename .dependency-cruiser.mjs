@@ -24,11 +24,13 @@ const COMPONENTS = {
   integrations: ['base', 'terminal', 'api', 'nbd', 'sockets'],
   'object-client': ['base'],
   'gateway/nbd': ['base', 'volume', 'nbd', 'sockets'],
-  'gateway/dashboard': ['base', 'terminal', 'api', 'sockets'],
+  'gateway/web': ['base'],
+  'gateway/dashboard': ['base', 'terminal', 'api', 'sockets', 'gateway/web'],
   'gateway/admin': ['base', 'api', 'sockets', 'gateway/dashboard'],
   'gateway/object-http': ['base', 'api', 'objects', 'sockets'],
   'gateway/s3': ['base', 'objects', 'gateway/object-http'],
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
+  'gateway/files': ['base', 'api', 'objects', 'sockets', 'object-client', 'gateway/(web|object-http|swift)'],
   'gateway/cli': [...CLIENTS, 'base', 'terminal', 'api', 'nbd', 'gateway/nbd', 'gateway/dashboard'],
 };
 
@@ -51,7 +53,7 @@ const LAYERS = { ...COMPONENTS, ...NODE_LAYERS, node: Object.keys({ ...COMPONENT
  */
 const LIBRARIES = [...STORAGE, 'rpc'];
 
-const WEB = 'src/gateway/dashboard/web/';
+const WEB = 'src/gateway/(web/(?!bundling/)|dashboard/web/|files/web/)';
 /** The only file of base that browsers load. */
 const LABELS = '^src/base/labels\\.ts$';
 
@@ -135,13 +137,26 @@ export default {
     },
     {
       name: 'browser-stands-alone',
-      comment: 'Browser code imports its libraries, any type, and those files of api that need nothing of Node.',
+      comment:
+        'Browser code imports its libraries, any type, and those files of the clients that need nothing of Node.',
       severity: 'error',
       from: { path: `^${WEB}` },
       to: {
-        pathNot: [`^${WEB}`, '^src/api/', LABELS, '(^|/)node_modules/(preact|@preact|uplot|eventsource-parser)/'],
+        pathNot: [
+          `^${WEB}`,
+          '^src/(api|object-client)/',
+          LABELS,
+          '(^|/)node_modules/(preact|@preact|uplot|eventsource-parser)/',
+        ],
         dependencyTypesNot: ['type-only'],
       },
+    },
+    {
+      name: 'files-page-has-no-admin-api',
+      comment: 'The files page uses only the public object API.',
+      severity: 'error',
+      from: { path: '^src/gateway/files/web/' },
+      to: { path: '^src/api/', pathNot: '^src/api/text/' },
     },
     {
       name: 'no-browser-code',

@@ -6,7 +6,7 @@ const SOURCES = ['src', 'test', 'bench', 'chaos', 'scripts'].filter((folder) => 
 
 const STEPS: readonly { name: string; command: string; args: readonly string[] }[] = [
   { name: 'types (tsc)', command: 'tsc', args: ['-p', 'tsconfig.json'] },
-  { name: 'types of the browser code (tsc)', command: 'tsc', args: ['-p', 'src/gateway/dashboard/web'] },
+  { name: 'types of the browser code (tsc)', command: 'tsc', args: ['-p', 'src/gateway/web'] },
   { name: 'lint and format (biome)', command: 'biome', args: ['check', '--error-on-warnings'] },
   {
     name: 'import rules (dependency-cruiser)',

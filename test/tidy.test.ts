@@ -18,7 +18,7 @@ type Permission = 'time' | 'timers' | 'turns' | 'randomness';
  */
 const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; readonly because: string }>> = {
   'src/daemon/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which is injected everywhere else' },
-  'src/gateway/dashboard/web/clock.ts': { may: ['time', 'timers'], because: "the browser's clock" },
+  'src/gateway/web/clock.ts': { may: ['time', 'timers'], because: "the browser's clock" },
   'src/gateway/object-http/server.ts': {
     may: ['timers'],
     because: "restarts the idle timeout of a socket, which Node's HTTP server runs",

@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Principal } from '../../api/roles.ts';
 import { SESSION_OPERATIONS } from '../../api/sessions.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { findAsset } from '../dashboard/assets.ts';
+import { ASSETS } from '../dashboard/assets.ts';
 import type { Sessions } from '../dashboard/sessions.ts';
 
 export function addDashboardRoutes(
@@ -13,7 +13,7 @@ export function addDashboardRoutes(
 ): void {
   for (const path of ['/', '/assets/*']) {
     app.get(path, { config: { role: 'public' } }, async (request, reply) => {
-      const { headers, body } = await findAsset(request.raw, 'token');
+      const { headers, body } = await ASSETS.token.find(request.raw);
       return reply.headers(headers).send(body);
     });
   }

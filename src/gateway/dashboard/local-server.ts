@@ -11,7 +11,7 @@ import { SESSION_OPERATIONS } from '../../api/sessions.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { limitConnections } from '../../sockets/connection-limit.ts';
 import { listenAt } from '../../sockets/listeners.ts';
-import { findAsset, loadBundle } from './assets.ts';
+import { ASSETS } from './assets.ts';
 import { LinkCodes } from './links.ts';
 import { requireLoopbackHost, requireSameOrigin } from './origin.ts';
 import { peerUserId } from './peer-user.ts';
@@ -67,7 +67,7 @@ export class LocalDashboard {
   /** Rejects if no node responds, or if the node refuses this command's token. */
   async listen(): Promise<void> {
     const { port } = this.#options;
-    await Promise.all([this.#identify(), loadBundle('link')]);
+    await Promise.all([this.#identify(), ASSETS.link.load()]);
     const bound = await listenAt(this.#server, { host: HOST, port }, '--port').catch((cause: ArchipelagoError) => {
       const hint = 'choose another port with --port, or omit the option to use a free one';
       throw new ArchipelagoError(cause.code, cause.message, { cause, hint });
@@ -104,7 +104,7 @@ export class LocalDashboard {
     requireLoopbackHost(headers);
     const route = `${method} ${pathOf(request)}`;
     if (/^(GET|HEAD) \/(assets\/.*)?$/.test(route)) {
-      const asset = await findAsset(request, 'link');
+      const asset = await ASSETS.link.find(request);
       response.writeHead(200, asset.headers).end(asset.body);
     } else if (route === 'GET /open') {
       response.writeHead(303, { location: (await this.#isOpener(request)) ? `/#code=${this.#openerCode}` : '/' }).end();

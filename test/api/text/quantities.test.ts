@@ -10,7 +10,7 @@ import {
   parseSize,
   parseVolumeSize,
 } from '../../../src/api/text/quantities.ts';
-import * as web from '../../../src/gateway/dashboard/web/format.ts';
+import * as web from '../../../src/gateway/web/format.ts';
 import { formatSize } from '../../../src/terminal/sizes.ts';
 import { formatRetention } from '../../../src/terminal/times.ts';
 

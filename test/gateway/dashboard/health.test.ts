@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest';
 import type { NodeView, SummaryView } from '../../../src/api/admin.ts';
 import type { HealthFinding, HealthView } from '../../../src/api/health/health.ts';
 import { DOUBT_LABEL } from '../../../src/base/index.ts';
-import * as format from '../../../src/gateway/dashboard/web/format.ts';
 import {
   type HealthInput,
   pageOfAffected,
   summarizeHealth,
   titleOf,
 } from '../../../src/gateway/dashboard/web/health.ts';
+import * as format from '../../../src/gateway/web/format.ts';
 import { summarize } from '../../../src/services/volumes/summary.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
 

@@ -1,6 +1,5 @@
 /** How a page stays current: the stream's reconnects, the refreshes of loaded data, and the bounded histories. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { nowMs, setTimer } from '../../../src/gateway/dashboard/web/clock.ts';
 import { follow, SILENCE_MS } from '../../../src/gateway/dashboard/web/follow.ts';
 import {
   addSample,
@@ -12,7 +11,8 @@ import {
   type Sample,
   stepOf,
 } from '../../../src/gateway/dashboard/web/history.ts';
-import { PAUSE_MS, RETRY_MS, Refresher } from '../../../src/gateway/dashboard/web/refresher.ts';
+import { nowMs, setTimer } from '../../../src/gateway/web/clock.ts';
+import { PAUSE_MS, RETRY_MS, Refresher } from '../../../src/gateway/web/refresher.ts';
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());

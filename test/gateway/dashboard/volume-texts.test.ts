@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseSize } from '../../../src/api/text/quantities.ts';
-import { exactSize } from '../../../src/gateway/dashboard/web/format.ts';
-import { labelChanges, labelLines, parseLabels, shellWord } from '../../../src/gateway/dashboard/web/texts.ts';
+import { exactSize } from '../../../src/gateway/web/format.ts';
+import { labelChanges, labelLines, parseLabels, shellWord } from '../../../src/gateway/web/texts.ts';
 
 test('a size in a form is exact, so that submitting it unchanged resizes nothing', () => {
   const sizes = [512, 1024, 1536, 10 * 2 ** 30, 10 * 2 ** 30 + 512, 2 ** 52];

@@ -1,106 +1,32 @@
 /** What surrounds every page: the navigation, the session, and the state of the connection. */
-import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
+import { formatClock } from '../../web/format.ts';
+import { matchPath, path } from '../../web/router.ts';
+import { Shell } from '../../web/shell.tsx';
 import { WithCommands } from './components/finding.tsx';
-import { formatClock } from './format.ts';
 import { needsAttention, titleOf } from './health.ts';
 import { ApiError } from './http.ts';
 import { health, watchHealth } from './live-health.ts';
 import { PAGES, type PageEntry } from './pages.ts';
-import { matchPath, path } from './router.ts';
 import { can, session, signOut } from './session.ts';
 import { connection, lastCut } from './stream.ts';
-import { isDark, switchTheme } from './theme.ts';
-import {
-  Button,
-  Card,
-  clearToasts,
-  closeDialog,
-  DialogHost,
-  Empty,
-  ErrorNotice,
-  ErrorText,
-  Icon,
-  Logo,
-  Name,
-  Notice,
-  Page,
-  Toasts,
-} from './ui.ts';
+import { Button, Card, Empty, ErrorText, Notice, Page } from './ui.ts';
 
 const isAllowed = ({ needs }: PageEntry) => needs === undefined || can(needs);
 
 export function Frame() {
-  const main = useRef<HTMLElement>(null);
-  const isFirstPage = useRef(true);
-  useLayoutEffect(() => {
-    // A new page starts at its top, for the eye and for the keyboard. After a load, the skip link comes first.
-    if (!isFirstPage.current) main.current!.focus({ preventScroll: true });
-    isFirstPage.current = false;
-    scrollTo(0, 0);
-    return closeDialog;
-  }, [path.value]);
-  useLayoutEffect(() => clearToasts, []);
   useLayoutEffect(watchHealth, []);
-  const skip = (event: Event) => {
-    event.preventDefault();
-    main.current!.focus();
-  };
   return (
-    <div class="frame">
-      <header class="sidebar">
-        {/* biome-ignore lint/a11y/useValidAnchor: it is a link, but the router would take its fragment for a page. */}
-        <a class="skip-link button primary" href="#main" onClick={skip}>
-          Skip to content
-        </a>
-        <a class="brand" href="#/">
-          <Logo />
-          Archipelago
-        </a>
-        <Navigation />
-        <SessionBox />
-      </header>
-      <main id="main" ref={main} tabindex={-1} aria-label="Content">
-        <ConnectionNotice />
-        {path.value !== '/' && <HealthNotice />}
-        <CurrentPage key={path.value} />
-        <Toasts />
-      </main>
-      <DialogHost />
-    </div>
-  );
-}
-
-function Navigation() {
-  const section = `/${path.value.split('/')[1]}`;
-  return (
-    <nav aria-label="Main">
-      {PAGES.filter(isAllowed).map(
-        ({ path, link }) =>
-          link && (
-            <a href={`#${path}`} aria-current={path === section ? 'page' : undefined}>
-              <Icon name={link.icon} />
-              {link.text}
-            </a>
-          ),
-      )}
-    </nav>
-  );
-}
-
-function SessionBox() {
-  return (
-    <div class="session">
-      <p class="grow">
-        <Name text={session.value?.name ?? ''} /> <span class="role">{session.value?.role}</span>
-      </p>
-      <Button
-        kind="quiet"
-        icon={isDark.value ? 'sun' : 'moon'}
-        onClick={switchTheme}
-        label={`Switch to the ${isDark.value ? 'light' : 'dark'} theme`}
-      />
-      <Button kind="quiet" icon="leave" label="Sign out" onClick={signOut} />
-    </div>
+    <Shell
+      pages={PAGES.filter(isAllowed)}
+      section={`/${path.value.split('/')[1]}`}
+      user={session.value?.name ?? ''}
+      role={session.value?.role ?? ''}
+      onSignOut={signOut}
+      notices={[<ConnectionNotice />, path.value !== '/' && <HealthNotice />]}
+    >
+      <CurrentPage />
+    </Shell>
   );
 }
 
@@ -143,13 +69,6 @@ function HealthNotice() {
 }
 
 function CurrentPage() {
-  const [error, retry] = useErrorBoundary((thrown) => reportError(thrown));
-  if (error)
-    return (
-      <Page title="This page has failed">
-        <ErrorNotice error={error} retry={retry} />
-      </Page>
-    );
   for (const page of PAGES) {
     const parameters = matchPath(page.path, path.value);
     if (parameters === null) continue;

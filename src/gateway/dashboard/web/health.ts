@@ -3,7 +3,7 @@
 import type { ClusterView } from '../../../api/admin.ts';
 import { HEALTH_CODES, isHealthCode } from '../../../api/health/codes.ts';
 import { type HealthFinding, type HealthView, votersOf } from '../../../api/health/health.ts';
-import { plural } from './format.ts';
+import { plural } from '../../web/format.ts';
 
 export interface HealthInput {
   connection: 'connecting' | 'live' | 'cut';

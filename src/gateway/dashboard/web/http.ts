@@ -1,5 +1,5 @@
 /** Requests to the admin API, and their errors. */
-import { setTimer } from './clock.ts';
+import { setTimer } from '../../web/clock.ts';
 
 export class ApiError extends Error {
   /** The API's error code; `unreachable` if no response arrived. */

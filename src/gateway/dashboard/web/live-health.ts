@@ -1,9 +1,9 @@
 /** The health that all pages show. It arrives with the cluster status, and expires unless the node renews it. */
 import { computed, effect, signal } from '@preact/signals';
-import { setTimer } from './clock.ts';
+import { setTimer } from '../../web/clock.ts';
+import { isVisible } from '../../web/visibility.ts';
 import { summarizeHealth } from './health.ts';
 import { cluster, connection, isLagging, load } from './stream.ts';
-import { isVisible } from './visibility.ts';
 
 const STALE_MS = 15_000;
 

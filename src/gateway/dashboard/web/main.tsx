@@ -16,16 +16,6 @@ function App() {
   return session.value === null ? <SignInPage /> : <Frame key={session.value.secret} />;
 }
 
-function focusSearch(event: KeyboardEvent): void {
-  if (event.key !== '/' || event.ctrlKey || event.metaKey) return;
-  if ((event.target as Element).closest('input:not([type=checkbox]), textarea, select, dialog')) return;
-  const search = document.querySelector<HTMLElement>('input[type=search]');
-  if (search === null) return;
-  event.preventDefault();
-  search.focus();
-}
-
-addEventListener('keydown', focusSearch);
 addEventListener('hashchange', () => void redeemLink());
 void redeemLink().then(startStream);
 render(<App />, document.getElementById('app')!);

@@ -2,7 +2,7 @@
 
 import type { FunctionComponent } from 'preact';
 import type { OperationId } from '../../../api/admin.ts';
-import type { IconName } from './components/icon.tsx';
+import type { IconName } from '../../web/components/icon.tsx';
 import { BucketsPage } from './pages/accounts/buckets.tsx';
 import { AccountsPage } from './pages/accounts/list.tsx';
 import { BackupsPage } from './pages/backups/list.tsx';

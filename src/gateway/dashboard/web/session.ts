@@ -2,9 +2,9 @@
 import { computed, signal } from '@preact/signals';
 import type { OperationId } from '../../../api/admin.ts';
 import type { Role } from '../../../api/roles.ts';
+import { storedSignal } from '../../web/storage.ts';
 import { ApiError, requestJson } from './http.ts';
 import { OPERATIONS } from './operations.ts';
-import { storedSignal } from './storage.ts';
 
 const ROLES: readonly Role[] = ['reader', 'operator', 'admin'];
 const SESSION_TIMEOUT_MS = 15_000;

@@ -1,15 +1,15 @@
 /** The tab's one event stream, and the live state that it feeds. A hidden tab has no stream. */
 import { batch, effect, signal } from '@preact/signals';
 import type { EventSourceMessage } from 'eventsource-parser';
+import { nowMs, setTimer } from '../../web/clock.ts';
+import { isVisible } from '../../web/visibility.ts';
 import { api } from './api.ts';
-import { nowMs, setTimer } from './clock.ts';
 import { follow } from './follow.ts';
 import { addSample, MAX_EVENTS, mergeEvents, type Sample } from './history.ts';
 import { errorOf, relative } from './http.ts';
 import { OPERATIONS } from './operations.ts';
 import { endSession, session, sessionHeaders } from './session.ts';
 import type { ClusterView, EventView, JobList, LoadView, Rates } from './views.ts';
-import { isVisible } from './visibility.ts';
 
 /** Events are published in batches, so that a burst causes few renders. */
 const EVENT_BATCH_MS = 100;

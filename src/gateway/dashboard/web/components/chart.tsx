@@ -3,13 +3,13 @@ import { signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type UPlot from 'uplot';
-import { formatClock } from '../format.ts';
+import { Button } from '../../../web/components/button.tsx';
+import { Dialog, showDialog } from '../../../web/components/dialog.tsx';
+import { Card } from '../../../web/components/layout.tsx';
+import { type Column, Table } from '../../../web/components/table.tsx';
+import { formatClock } from '../../../web/format.ts';
+import { isDark } from '../../../web/theme.ts';
 import { groupSamples, type Sample, stepOf } from '../history.ts';
-import { isDark } from '../theme.ts';
-import { Button } from './button.tsx';
-import { Dialog, showDialog } from './dialog.tsx';
-import { Card } from './layout.tsx';
-import { type Column, Table } from './table.tsx';
 
 const HEIGHT_PX = 140;
 /** The time axis grows from this span to `MAX_SPAN_MS`, so that the first samples are readable. */

@@ -4,16 +4,16 @@ import type { HealthCode } from '../../../../api/health/codes.ts';
 import type { HealthFinding } from '../../../../api/health/health.ts';
 import { parseDuration } from '../../../../api/text/quantities.ts';
 import type { FEATURES } from '../../../../base/index.ts';
+import { Button } from '../../../web/components/button.tsx';
+import { FormDialog, type FormValues, showDialog } from '../../../web/components/dialog.tsx';
+import { Field } from '../../../web/components/form.tsx';
+import { Badge, Name, Status, Time } from '../../../web/components/text.tsx';
+import { toast } from '../../../web/components/toast.tsx';
+import { formatCount, formatDateTime, plainText } from '../../../web/format.ts';
 import { api } from '../api.ts';
-import { formatCount, formatDateTime, plainText } from '../format.ts';
 import { pageOfAffected, titleOf } from '../health.ts';
 import { can } from '../session.ts';
 import { cluster } from '../stream.ts';
-import { Button } from './button.tsx';
-import { FormDialog, type FormValues, showDialog } from './dialog.tsx';
-import { Field } from './form.tsx';
-import { Badge, Name, Status, Time } from './text.tsx';
-import { toast } from './toast.tsx';
 
 /** A browser cannot load `base`. */
 const MUTE_LEVEL: typeof FEATURES.healthMutes = 5;

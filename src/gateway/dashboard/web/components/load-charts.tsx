@@ -1,7 +1,7 @@
 /** The charts of IOPS, throughput and latency, of the cluster or of one volume. */
+import { nowMs } from '../../../web/clock.ts';
+import { formatClock, formatLatency, formatRate, formatThroughput } from '../../../web/format.ts';
 import { ApiError, api } from '../api.ts';
-import { nowMs } from '../clock.ts';
-import { formatClock, formatLatency, formatRate, formatThroughput } from '../format.ts';
 import { fillSamples, LIVE_MS, type Sample } from '../history.ts';
 import { useResource } from '../resource.ts';
 import type { Rates } from '../views.ts';

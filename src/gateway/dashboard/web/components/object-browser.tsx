@@ -3,17 +3,17 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
 import type { BucketView, ObjectEntryView } from '../../../../api/buckets.ts';
+import { Button } from '../../../web/components/button.tsx';
+import { Search } from '../../../web/components/form.tsx';
+import { Icon } from '../../../web/components/icon.tsx';
+import { CursorPager, showFirstRow } from '../../../web/components/pager.tsx';
+import { Empty, Loaded, Loading } from '../../../web/components/states.tsx';
+import { type Column, Table } from '../../../web/components/table.tsx';
+import { Name, Time } from '../../../web/components/text.tsx';
+import { formatBytes, formatCount } from '../../../web/format.ts';
 import { api } from '../api.ts';
-import { formatBytes, formatCount } from '../format.ts';
 import { useResource } from '../resource.ts';
-import { Button } from './button.tsx';
-import { Search } from './form.tsx';
-import { Icon } from './icon.tsx';
-import { CursorPager, showFirstRow } from './pager.tsx';
 import { PublicBadge } from './public-badge.tsx';
-import { Empty, Loaded, Loading } from './states.tsx';
-import { type Column, Table } from './table.tsx';
-import { Name, Time } from './text.tsx';
 
 export interface ObjectLocation {
   account: string;

@@ -1,5 +1,5 @@
 /** Marks a bucket or an object that is public, or may be. */
-import { Badge } from './text.tsx';
+import { Badge } from '../../../web/components/text.tsx';
 
 /** A node before 0.6.0 sends no flag. */
 export function PublicBadge({ flag }: { flag: boolean | null | undefined }) {

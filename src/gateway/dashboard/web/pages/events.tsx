@@ -1,5 +1,5 @@
 /** What has changed in the cluster and, for admins, who has requested it. */
-import { query, setQuery } from '../router.ts';
+import { query, setQuery } from '../../../web/router.ts';
 import { can } from '../session.ts';
 import { Page, Segments } from '../ui.ts';
 import { AuditLog } from './events/audit-log.tsx';

@@ -1,8 +1,8 @@
 /** The running and the finished jobs of all nodes. */
 import { useSignal } from '@preact/signals';
 import { DEFAULT_LISTED_JOBS, MAX_LISTED_JOBS } from '../../../../api/jobs/limits.ts';
+import { formatCount, formatList } from '../../../web/format.ts';
 import { api } from '../api.ts';
-import { formatCount, formatList } from '../format.ts';
 import { useResource } from '../resource.ts';
 import { connection, jobs } from '../stream.ts';
 import {

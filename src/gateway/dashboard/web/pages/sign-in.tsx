@@ -2,8 +2,8 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { replaceFragment } from '../../../web/router.ts';
 import { ApiError } from '../http.ts';
-import { replaceFragment } from '../router.ts';
 import { hasSessionEnded, signIn } from '../session.ts';
 import { ErrorNotice, Field, Logo, Notice, Snippet } from '../ui.ts';
 

@@ -2,10 +2,10 @@
 import { useSignal } from '@preact/signals';
 import { useRef } from 'preact/hooks';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../../../api/admin.ts';
+import { formatBytes, formatCount, formatPercent, sentence } from '../../../web/format.ts';
+import { query, setQuery } from '../../../web/router.ts';
 import { api } from '../api.ts';
-import { formatBytes, formatCount, formatPercent, sentence } from '../format.ts';
 import { useResource } from '../resource.ts';
-import { query, setQuery } from '../router.ts';
 import { can } from '../session.ts';
 import { jobs } from '../stream.ts';
 import {

@@ -2,8 +2,8 @@
 import type { Role } from '../../../../api/roles.ts';
 import { DAY_MS } from '../../../../api/text/quantities.ts';
 import type { TokenView } from '../../../../api/tokens.ts';
+import { formatDateTime } from '../../../web/format.ts';
 import { api } from '../api.ts';
-import { formatDateTime } from '../format.ts';
 import { useResource } from '../resource.ts';
 import { session } from '../session.ts';
 import {

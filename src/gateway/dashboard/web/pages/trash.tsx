@@ -1,9 +1,9 @@
 /** The trash: restoring and purging removed volumes and snapshots, and the retention. */
 import { useSignal } from '@preact/signals';
 import type { TrashEntryView, TrashView } from '../../../../api/admin.ts';
+import { CursorPager } from '../../../web/components/pager.tsx';
+import { formatBytes, formatCount, formatDateTime, formatDuration, plural } from '../../../web/format.ts';
 import { api } from '../api.ts';
-import { CursorPager } from '../components/pager.tsx';
-import { formatBytes, formatCount, formatDateTime, formatDuration, plural } from '../format.ts';
 import { useResource } from '../resource.ts';
 import { can } from '../session.ts';
 import {

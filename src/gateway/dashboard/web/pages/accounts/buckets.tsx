@@ -1,6 +1,6 @@
 /** The buckets and objects of one account. The location is part of the URL. */
+import { navigate, query } from '../../../../web/router.ts';
 import { ObjectBrowser, type ObjectLocation } from '../../components/object-browser.tsx';
-import { navigate, query } from '../../router.ts';
 import { Card, Page } from '../../ui.ts';
 import { cloneImage } from '../volumes/creating.tsx';
 

@@ -1,8 +1,8 @@
 /** The dialogs that change accounts and their users. `changed` reloads the page's data. */
 import type { AccountView, KeyView, S3KeysView, UserView } from '../../../../../api/admin.ts';
 import { isNoLimit, parseCount, parseSize } from '../../../../../api/text/quantities.ts';
+import { exactSize, formatBytes, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { exactSize, formatBytes, plural } from '../../format.ts';
 import {
   Checkbox,
   confirmAction,

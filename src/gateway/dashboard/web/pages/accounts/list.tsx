@@ -1,9 +1,9 @@
 /** The accounts of the object store, with their usage, quotas and users. */
 import type { AccountView, UserView } from '../../../../../api/admin.ts';
+import { formatBytes, formatCount, formatPercent } from '../../../../web/format.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { useResource } from '../../resource.ts';
-import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import {
   Badge,

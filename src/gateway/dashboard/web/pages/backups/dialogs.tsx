@@ -1,8 +1,8 @@
 /** The actions on backups. Each starts a job, and shows its progress and result. */
 import type { BackupList, BackupView } from '../../../../../api/backups/views.ts';
+import { formatDateTime, plainText } from '../../../../web/format.ts';
+import { setQuery } from '../../../../web/router.ts';
 import { startJob } from '../../api.ts';
-import { formatDateTime, plainText } from '../../format.ts';
-import { setQuery } from '../../router.ts';
 import { Button, confirmAction, Field, FormDialog, type FormValues, Name, Notice, showDialog } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { JobDetails } from '../jobs/details.tsx';

@@ -1,10 +1,10 @@
 /** The backups in one target, as the dashboard's node sees it. */
 import { useSignal } from '@preact/signals';
 import type { BackupList, BackupView } from '../../../../../api/backups/views.ts';
+import { formatBytes, plural } from '../../../../web/format.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
-import { formatBytes, plural } from '../../format.ts';
 import { health } from '../../live-health.ts';
-import { query, setQuery } from '../../router.ts';
 import {
   Button,
   Card,

@@ -2,12 +2,12 @@
 import { signal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
 import type { BackedUpEntry, ObjectListing } from '../../../../../api/backups/backed-up-objects.ts';
+import { CursorPager, showFirstRow } from '../../../../web/components/pager.tsx';
+import { formatBytes, formatDateTime, plainText } from '../../../../web/format.ts';
+import { navigate, query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
 import { Opener } from '../../components/object-browser.tsx';
-import { CursorPager, showFirstRow } from '../../components/pager.tsx';
-import { formatBytes, formatDateTime, plainText } from '../../format.ts';
 import { useResource } from '../../resource.ts';
-import { navigate, query, setQuery } from '../../router.ts';
 import { Button, Checkbox, type Column, Empty, Field, Icon, Loaded, Name, Notice, Table, Time } from '../../ui.ts';
 import type { Source } from './dialogs.tsx';
 import { showEntryRestore } from './restore-dialogs.tsx';

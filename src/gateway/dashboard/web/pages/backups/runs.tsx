@@ -1,8 +1,8 @@
 /** The runs in one target. Accounts, buckets and objects are restored from them. */
 import type { Output } from '../../../../../api/admin.ts';
 import type { RunView } from '../../../../../api/backups/site.ts';
+import { formatCount } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatCount } from '../../format.ts';
 import { Button, type Column, Empty, Loaded, Name, Status, Table, Time } from '../../ui.ts';
 import { type Source, unreadableNotice } from './dialogs.tsx';
 import { MAX_ROWS, useListing } from './listing.ts';

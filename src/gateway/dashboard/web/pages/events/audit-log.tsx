@@ -1,8 +1,8 @@
 /** The recent changes and refusals of the admin API, with their callers. */
 import { useSignal } from '@preact/signals';
 import type { AuditEntry, AuditView } from '../../../../../api/admin.ts';
+import { formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatList, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { Card, type Column, Empty, Loaded, Name, Notice, Status, StrongName, Table, Time } from '../../ui.ts';
 import { DownloadButton, Footer, NoMatch, PAGE_ROWS, readFilter, Toolbar } from './log-parts.tsx';

@@ -1,10 +1,10 @@
 /** The changes in the cluster: the node's history, continued by the stream. */
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { plainText } from '../../../../web/format.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
-import { plainText } from '../../format.ts';
 import { useResource } from '../../resource.ts';
-import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import { onEvent } from '../../stream.ts';
 import { Badge, Button, Card, Checkbox, type Column, Empty, Loaded, Table, Time, type Tone } from '../../ui.ts';

@@ -1,8 +1,8 @@
 /** The filter and the paging that the event log and the audit log share. The filter is part of the URL. */
 
 import type { ComponentChildren } from 'preact';
-import { formatCount } from '../../format.ts';
-import { query, setQuery } from '../../router.ts';
+import { formatCount } from '../../../../web/format.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { Button, download, Empty, Field, Search } from '../../ui.ts';
 
 export const PAGE_ROWS = 100;

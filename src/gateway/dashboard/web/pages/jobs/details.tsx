@@ -1,8 +1,8 @@
 /** The dialog with the facts and the result of one job. */
 
 import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
+import { formatBytes, formatCount, formatDuration, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount, formatDuration, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { hasRole } from '../../session.ts';
 import { jobs } from '../../stream.ts';

@@ -1,7 +1,7 @@
 /** The state of garbage collection and of the scrub, with the buttons that start them. */
 import type { GcView, ScrubView } from '../../../../../api/admin.ts';
+import { formatBytes, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatBytes, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { Button, Card, describeError, Facts, Loaded, Status, Time, toast } from '../../ui.ts';

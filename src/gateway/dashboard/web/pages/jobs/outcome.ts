@@ -1,6 +1,6 @@
 /** The form in which the details of a job show its result. */
 import type { ComponentChildren } from 'preact';
-import { plainText } from '../../format.ts';
+import { plainText } from '../../../../web/format.ts';
 import type { Fact } from '../../ui.ts';
 
 export interface Outcome {

@@ -1,6 +1,6 @@
 /** The name, state, progress and cancellation of a job, for the jobs page and the overview. */
+import { formatBytes, formatCount, formatPercent } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { can, hasRole } from '../../session.ts';
 import { Button, confirmAction, describeError, Meter, Name, Status, StrongName, toast } from '../../ui.ts';
 import type { JobView } from '../../views.ts';

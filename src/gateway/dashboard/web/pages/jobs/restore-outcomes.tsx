@@ -2,8 +2,8 @@
 import type { ObjectCounts } from '../../../../../api/backups/objects.ts';
 import type { RestoredVolume } from '../../../../../api/backups/restore-views.ts';
 import type { SiteRestore } from '../../../../../api/backups/site.ts';
+import { formatBytes, formatList, plainText, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatList, plainText, plural } from '../../format.ts';
 import { Button, confirmAction, type Fact, Facts, Name, Notice, Time, toast } from '../../ui.ts';
 import { type Outcome, warningFact } from './outcome.ts';
 

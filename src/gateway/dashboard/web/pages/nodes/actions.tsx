@@ -1,7 +1,7 @@
 /** The dialogs that change the membership or move work between nodes. */
 import type { NodeView } from '../../../../../api/admin.ts';
+import { plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { plural } from '../../format.ts';
 import { Checkbox, confirmAction, FormDialog, type FormValues, Notice, showDialog, toast } from '../../ui.ts';
 
 /** A node that is down can only enter maintenance. */

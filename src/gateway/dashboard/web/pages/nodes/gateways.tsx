@@ -1,7 +1,7 @@
 /** The object gateways of the nodes, and the object index behind them. */
 import type { NodeView } from '../../../../../api/admin.ts';
 import type { GatewayProbe, IndexProbe } from '../../../../../api/probes.ts';
-import { formatRate, sentence } from '../../format.ts';
+import { formatRate, sentence } from '../../../../web/format.ts';
 import { isStatusCurrent } from '../../live-health.ts';
 import { cluster } from '../../stream.ts';
 import { Card, type Column, Name, Status, Table, type Tone } from '../../ui.ts';

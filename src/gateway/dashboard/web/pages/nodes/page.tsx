@@ -1,8 +1,8 @@
 /** The members of the cluster: their state, their load and response times, and the invitations for new ones. */
 import type { ClusterView } from '../../../../../api/admin.ts';
-import { formatCount, plural } from '../../format.ts';
+import { formatCount, plural } from '../../../../web/format.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { isStatusCurrent } from '../../live-health.ts';
-import { query, setQuery } from '../../router.ts';
 import { can } from '../../session.ts';
 import { cluster } from '../../stream.ts';
 import { Button, Empty, Loading, Notice, Page, Search } from '../../ui.ts';

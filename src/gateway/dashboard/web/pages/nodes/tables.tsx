@@ -1,8 +1,8 @@
 /** The tables of the nodes. Only `Performance` is rendered again with each load sample. */
 import type { ClusterView, NodeDiagnostics, NodeView, Rates } from '../../../../../api/admin.ts';
 import type { FEATURES } from '../../../../../base/index.ts';
+import { formatCount, formatLatency, formatList, formatRate, formatThroughput } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatCount, formatLatency, formatList, formatRate, formatThroughput } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { connection, load } from '../../stream.ts';

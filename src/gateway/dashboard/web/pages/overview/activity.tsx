@@ -1,7 +1,7 @@
 /** What happens now, and what happened last. */
 
-import { nowMs } from '../../clock.ts';
-import { formatList, plainText, plural } from '../../format.ts';
+import { nowMs } from '../../../../web/clock.ts';
+import { formatList, plainText, plural } from '../../../../web/format.ts';
 import { connection, events, jobs, load } from '../../stream.ts';
 import { Badge, Button, Card, Icon, Loading, Name, Time } from '../../ui.ts';
 import type { EventView } from '../../views.ts';

@@ -1,8 +1,8 @@
 /** The cards of the object traffic, with the busiest accounts and buckets. */
 import type { ObjectLoadView, ObjectRates } from '../../../../../api/admin.ts';
+import { formatLatency, formatList, formatRate, formatThroughput } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { PublicBadge } from '../../components/public-badge.tsx';
-import { formatLatency, formatList, formatRate, formatThroughput } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { cluster, connection } from '../../stream.ts';
 import { Button, Card, type Column, Empty, Name, Table } from '../../ui.ts';

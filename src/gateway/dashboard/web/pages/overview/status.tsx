@@ -2,8 +2,8 @@
 
 import type { ScrubView, SummaryView } from '../../../../../api/admin.ts';
 import { isStoreScarce } from '../../../../../api/health/health.ts';
+import { formatBytes, formatCount, formatPercent } from '../../../../web/format.ts';
 import { Finding } from '../../components/finding.tsx';
-import { formatBytes, formatCount, formatPercent } from '../../format.ts';
 import { health, isStatusCurrent } from '../../live-health.ts';
 import { cluster } from '../../stream.ts';
 import { Card, Icon, Meter, Snippet, Stats, Time } from '../../ui.ts';

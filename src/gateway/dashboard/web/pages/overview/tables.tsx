@@ -1,6 +1,13 @@
 /** The cards of the busiest volumes, the nodes and their gateways. */
 import type { NodeView, Rates, VolumeRates } from '../../../../../api/admin.ts';
-import { formatCount, formatLatency, formatList, formatRate, formatThroughput, plural } from '../../format.ts';
+import {
+  formatCount,
+  formatLatency,
+  formatList,
+  formatRate,
+  formatThroughput,
+  plural,
+} from '../../../../web/format.ts';
 import { cluster, connection, load } from '../../stream.ts';
 import { Badge, Button, Card, type Column, Empty, meanLatencyMs, Name, Table } from '../../ui.ts';
 import { Gateways } from '../nodes/gateways.tsx';

@@ -1,8 +1,8 @@
 /** The dialog with all settings of a schedule, its next runs and the span that it keeps. */
 import type { ScheduleDetails } from '../../../../../api/admin.ts';
 import { describeInterval, describeRetention, describeSpan } from '../../../../../api/text/schedules.ts';
-import { formatBytes, formatThroughput, plural } from '../../format.ts';
-import { labelLines } from '../../texts.ts';
+import { formatBytes, formatThroughput, plural } from '../../../../web/format.ts';
+import { labelLines } from '../../../../web/texts.ts';
 import { Dialog, type Fact, Facts, Name, Notice, showDialog, Time } from '../../ui.ts';
 
 export function selectionText({ all, labels, groupBy }: ScheduleDetails): string {

@@ -7,8 +7,8 @@ import {
   KEEP_RULES,
   nounOf,
 } from '../../../../../api/text/schedules.ts';
+import { formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatList, plural } from '../../format.ts';
 import {
   Checkbox,
   confirmAction,

@@ -1,6 +1,6 @@
 /** The fields that the dialogs for creating and editing a schedule share. */
 import { useSignal } from '@preact/signals';
-import { exactSize } from '../../format.ts';
+import { exactSize } from '../../../../web/format.ts';
 import { can } from '../../session.ts';
 import { Field, type FieldOption, type FormValues } from '../../ui.ts';
 

@@ -1,8 +1,8 @@
 /** Converts between the settings of a schedule and the values of its form. It needs no browser. */
 import type { ScheduleUpdate, ScheduleView } from '../../../../../api/admin.ts';
 import { isNoLimit, parseBandwidth, parseSize } from '../../../../../api/text/quantities.ts';
-import { exactSize } from '../../format.ts';
-import { labelLines, parseLabels } from '../../texts.ts';
+import { exactSize } from '../../../../web/format.ts';
+import { labelLines, parseLabels } from '../../../../web/texts.ts';
 
 type Values = Readonly<Record<string, string>>;
 

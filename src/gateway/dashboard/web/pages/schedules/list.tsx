@@ -1,8 +1,8 @@
 /** The schedules for snapshots and backups, with the errors of their last runs. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
 import { describeRetention, stateOf } from '../../../../../api/text/schedules.ts';
+import { formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { formatList, plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { can, hasRole } from '../../session.ts';
 import {

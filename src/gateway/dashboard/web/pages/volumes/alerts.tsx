@@ -3,11 +3,11 @@
 import type { VolumeInfoView } from '../../../../../api/admin.ts';
 import { formerNameText } from '../../../../../api/text/former-names.ts';
 import { DOUBT_LABEL } from '../../../../../base/labels.ts';
-import { formatBytes, formatList, plainText, sentence } from '../../format.ts';
+import { formatBytes, formatList, plainText, sentence } from '../../../../web/format.ts';
+import { tick } from '../../../../web/visibility.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
 import { Button, Notice, Time } from '../../ui.ts';
-import { tick } from '../../visibility.ts';
 import { checkVolume, migrations } from './changing.tsx';
 import { acceptVolume } from './destroying.tsx';
 

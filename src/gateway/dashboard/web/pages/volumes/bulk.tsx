@@ -2,9 +2,9 @@
 import { type Signal, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { formatCount, formatList, plainText, plural, sentence } from '../../../../web/format.ts';
+import { parseLabels } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
-import { formatCount, formatList, plainText, plural, sentence } from '../../format.ts';
-import { parseLabels } from '../../texts.ts';
 import {
   Button,
   Checkbox,

@@ -9,12 +9,12 @@ import type {
   VolumeInfoView,
 } from '../../../../../api/admin.ts';
 import { ACCOUNT_LABEL } from '../../../../../base/labels.ts';
+import { formatBytes, formatCount, formatList, plural, sentence } from '../../../../web/format.ts';
+import { labelLines } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
-import { formatBytes, formatCount, formatList, plural, sentence } from '../../format.ts';
 import type { Resource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { events } from '../../stream.ts';
-import { labelLines } from '../../texts.ts';
 import {
   Button,
   Card,

@@ -3,10 +3,10 @@ import { signal } from '@preact/signals';
 import type { Output, VolumeView } from '../../../../../api/admin.ts';
 import { parseNewSize } from '../../../../../api/text/quantities.ts';
 import { DOUBT_LABEL, labelPolicy } from '../../../../../base/labels.ts';
+import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../../../web/format.ts';
+import { labelChanges, labelLines } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
-import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../format.ts';
 import { can } from '../../session.ts';
-import { labelChanges, labelLines } from '../../texts.ts';
 import {
   confirmAction,
   Dialog,

@@ -1,6 +1,6 @@
 /** The client count of a volume, which is only a lower bound while a node does not respond. */
 import type { ClientView, VolumeView } from '../../../../../api/admin.ts';
-import { formatList, plural } from '../../format.ts';
+import { formatList, plural } from '../../../../web/format.ts';
 
 export type ClientCount = Pick<VolumeView, 'clients' | 'unresponsiveNodes'>;
 

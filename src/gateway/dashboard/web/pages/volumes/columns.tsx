@@ -1,8 +1,8 @@
 /** The columns of the volume list. They depend on the kind of its rows. */
 import type { VolumeOrder } from '../../../../../api/admin.ts';
 import { CLAIM_LABEL } from '../../../../../base/labels.ts';
-import { formatBytes, formatCount, plainText, plural } from '../../format.ts';
-import { labelLines } from '../../texts.ts';
+import { formatBytes, formatCount, plainText, plural } from '../../../../web/format.ts';
+import { labelLines } from '../../../../web/texts.ts';
 import { type Column, Icon, Name, Time } from '../../ui.ts';
 import { stateBadges } from './badges.tsx';
 import { schedulesSummary } from './coverage.tsx';

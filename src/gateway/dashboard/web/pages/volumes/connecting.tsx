@@ -1,9 +1,9 @@
 /** The snippets that attach a volume to QEMU, to libvirt or to a host, or export it. */
 import { useSignal } from '@preact/signals';
+import { isSnippetName, shellWord } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { cluster } from '../../stream.ts';
-import { isSnippetName, shellWord } from '../../texts.ts';
 import { Card, Checkbox, Field, Loaded, Segments, Snippet } from '../../ui.ts';
 import { ofVolume, type Target } from './target.ts';
 

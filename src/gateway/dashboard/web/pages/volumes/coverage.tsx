@@ -1,7 +1,7 @@
 /** The schedules that cover a volume, and its last snapshot and backup. */
 import type { CoverageView, ScheduleView, VolumeRow } from '../../../../../api/admin.ts';
+import { plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { plural } from '../../format.ts';
 import { useResource } from '../../resource.ts';
 import { jobs } from '../../stream.ts';
 import {

@@ -1,10 +1,10 @@
 /** The dialogs that create a volume, a clone or a snapshot. */
 import type { CloneView, VolumeView } from '../../../../../api/admin.ts';
+import { nowMs } from '../../../../web/clock.ts';
+import { formatBytes, formatDateTime } from '../../../../web/format.ts';
+import { navigate, path } from '../../../../web/router.ts';
+import { labelChanges } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
-import { nowMs } from '../../clock.ts';
-import { formatBytes, formatDateTime } from '../../format.ts';
-import { navigate, path } from '../../router.ts';
-import { labelChanges } from '../../texts.ts';
 import {
   Checkbox,
   Field,

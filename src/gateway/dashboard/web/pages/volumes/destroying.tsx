@@ -1,8 +1,8 @@
 /** The dialogs that destroy data or cut off clients. Each loads the current state, and says what will be lost. */
 import type { ClientView, VolumeInfoView } from '../../../../../api/admin.ts';
+import { formatBytes, formatDateTime, formatList, plural } from '../../../../web/format.ts';
+import { navigate, path } from '../../../../web/router.ts';
 import { ApiError, api } from '../../api.ts';
-import { formatBytes, formatDateTime, formatList, plural } from '../../format.ts';
-import { navigate, path } from '../../router.ts';
 import {
   confirmAction,
   Field,

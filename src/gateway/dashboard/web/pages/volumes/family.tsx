@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import type { FamilyMember, FamilyView } from '../../../../../api/admin.ts';
-import { formatBytes, formatCount, plural } from '../../format.ts';
+import { formatBytes, formatCount, plural } from '../../../../web/format.ts';
 import { type Resource, useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { Badge, Button, Card, Icon, Loaded, Name, Page, Time } from '../../ui.ts';

@@ -1,7 +1,7 @@
 /** The search and the filters of the list. They are kept in the URL, under the names that the API uses. */
 import type { CoverageGap, VolumeState } from '../../../../../api/admin.ts';
 import type { Input } from '../../../../../api/handlers.ts';
-import { query, setQuery } from '../../router.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { hasRole } from '../../session.ts';
 import { cluster } from '../../stream.ts';
 import { Button, Field, FormDialog, type FormValues, Name, Search, Segments, showDialog } from '../../ui.ts';

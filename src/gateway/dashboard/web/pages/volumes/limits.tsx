@@ -1,8 +1,8 @@
 /** The I/O limits of a volume: their text, and the dialog that changes them. */
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { isNoLimit, parseBandwidth, parseCount, parseDuration } from '../../../../../api/text/quantities.ts';
+import { exactSize, formatBytes, formatCount } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
-import { exactSize, formatBytes, formatCount } from '../../format.ts';
 import { Field, FormDialog, type FormValues, StrongName, showDialog, toast } from '../../ui.ts';
 import { addressOf } from './target.ts';
 

@@ -1,9 +1,9 @@
 /** The list of volumes and snapshots. Its filters, order and page are kept in the URL. */
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect, useLayoutEffect } from 'preact/hooks';
-import { lastPageOf, Pager } from '../../components/pager.tsx';
-import { formatList, plural } from '../../format.ts';
-import { query, setQuery } from '../../router.ts';
+import { lastPageOf, Pager } from '../../../../web/components/pager.tsx';
+import { formatList, plural } from '../../../../web/format.ts';
+import { query, setQuery } from '../../../../web/router.ts';
 import { can } from '../../session.ts';
 import { load } from '../../stream.ts';
 import { Button, Card, Empty, Loaded, Notice, Page, type Sorting, Table } from '../../ui.ts';

@@ -1,7 +1,7 @@
 /** Loads one page of the volume list. The node filters, sorts and pages it; the slow statistics follow the rows. */
 import type { VolumeOrder, VolumeRow } from '../../../../../api/admin.ts';
+import { setTimer } from '../../../../web/clock.ts';
 import { api } from '../../api.ts';
-import { setTimer } from '../../clock.ts';
 import { useResource } from '../../resource.ts';
 import type { EventView } from '../../views.ts';
 import type { Filters } from './filters.tsx';

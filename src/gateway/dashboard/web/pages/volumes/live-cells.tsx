@@ -1,6 +1,6 @@
 /** The cells of the list that follow the load. The stream has only the busiest volumes, and they bound the others. */
 import { computed } from '@preact/signals';
-import { formatCount, formatLatency, formatRate } from '../../format.ts';
+import { formatCount, formatLatency, formatRate } from '../../../../web/format.ts';
 import { load } from '../../stream.ts';
 import { meanLatencyMs } from '../../ui.ts';
 import type { Rates } from '../../views.ts';

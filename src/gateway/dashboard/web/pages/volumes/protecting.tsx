@@ -2,8 +2,8 @@
 
 import type { ComponentChildren } from 'preact';
 import type { VolumeView } from '../../../../../api/admin.ts';
+import { formatDuration } from '../../../../web/format.ts';
 import { ApiError, api } from '../../api.ts';
-import { formatDuration } from '../../format.ts';
 import { toast, toastResult } from '../../ui.ts';
 import { addressOf } from './target.ts';
 

@@ -20,6 +20,7 @@ interface ControlAttributes {
   name?: string;
   type?: 'number' | 'password' | 'file';
   inputmode?: 'numeric';
+  autocomplete?: 'username' | 'current-password';
   placeholder?: string;
   /** The id of a `datalist`, for a field without a `type`. */
   list?: string;

@@ -1,4 +1,4 @@
-/** The position in the dashboard. It is the fragment of the URL, as in `#/volumes?search=web`. */
+/** The position in the application. It is the fragment of the URL, as in `#/volumes?search=web`. */
 import { computed, signal } from '@preact/signals';
 
 const fragment = signal(location.hash);

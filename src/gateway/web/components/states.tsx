@@ -6,9 +6,16 @@ import type { Resource } from '../resource.ts';
 import { Icon, type IconName } from './icon.tsx';
 import type { Tone } from './text.tsx';
 
+let reword = (error: unknown) => error;
+
+/** Sets the function through which every error passes before it is shown. */
+export function setErrorWording(wording: typeof reword): void {
+  reword = wording;
+}
+
 /** Returns the cause and the remedy of an error of the API, of a job or of the page. */
 export function describeError(error: unknown): string {
-  const { message = String(error), hint } = Object(error) as { message?: string; hint?: string | null };
+  const { message = String(error), hint } = Object(reword(error)) as { message?: string; hint?: string | null };
   return hint ? `${sentence(message)} ${sentence(hint)}` : sentence(message);
 }
 
