@@ -1,0 +1,78 @@
+/** What the user can do with one row, and with a selection. */
+import { formatCount } from '../../../web/format.ts';
+import { Button, type MenuItem, showDialog } from '../../../web/ui.ts';
+import { caller, client } from '../api.ts';
+import { downloadFile, downloadZip } from '../downloads.ts';
+import { ancestorsOf, type Entry, keyOf, type Place, parentOf } from '../places.ts';
+import type { Access } from './access.ts';
+import { deleteEntries } from './delete.tsx';
+import { RenameDialog, TransferDialog } from './transfer-dialogs.tsx';
+
+const canCopy = () => caller.value?.key.readOnly === false;
+
+function showTransfer(verb: 'Move' | 'Copy', entries: readonly Entry[], access: Access): void {
+  const parent = parentOf(entries[0]!);
+  const start = access.canWrite(parent) ? parent : { account: client().account, bucket: '', name: '' };
+  showDialog(<TransferDialog verb={verb} entries={entries} start={start} />);
+}
+
+const download = (entry: Entry) => (entry.isFolder ? downloadZip(entry) : downloadFile(entry));
+
+/** Search results from several buckets give one archive for each. */
+async function downloadAll(folder: Place, entries: readonly Entry[]): Promise<void> {
+  if (entries.length === 1) return download(entries[0]!);
+  for (const [bucket, group] of Map.groupBy(entries, (entry) => entry.bucket))
+    await downloadZip({ ...folder, bucket }, group);
+}
+
+export function actionsOf(entry: Entry, access: Access): (MenuItem | false)[] {
+  const canWrite = access.canWrite(entry);
+  return [
+    { text: entry.isFolder ? 'Download as ZIP' : 'Download', onClick: () => download(entry) },
+    canWrite &&
+      access.canWrite(parentOf(entry)) && {
+        text: 'Rename…',
+        onClick: () => showDialog(<RenameDialog entry={entry} />),
+      },
+    canWrite && { text: 'Move…', onClick: () => showTransfer('Move', [entry], access) },
+    canCopy() && { text: 'Copy…', onClick: () => showTransfer('Copy', [entry], access) },
+    canWrite && { text: 'Delete', danger: true, onClick: () => deleteEntries([entry]) },
+  ];
+}
+
+export function SelectionActions(props: {
+  folder: Place;
+  selected: readonly Entry[];
+  access: Access;
+  onClear(): void;
+}) {
+  const { folder, selected, access, onClear } = props;
+  // A search can list a folder together with its content.
+  const folders = new Set(selected.filter(({ isFolder }) => isFolder).map(keyOf));
+  const entries = selected.filter((entry) => !ancestorsOf(entry).some((above) => folders.has(keyOf(above))));
+  const canWrite = entries.every(access.canWrite);
+  return (
+    <section class="row selection" aria-label="Selection">
+      <strong>{formatCount(selected.length)} selected</strong>
+      <Button small icon="download" onClick={() => downloadAll(folder, entries)}>
+        Download
+      </Button>
+      {canWrite && (
+        <Button small icon="move" onClick={() => showTransfer('Move', entries, access)}>
+          Move
+        </Button>
+      )}
+      {canCopy() && (
+        <Button small icon="copy" onClick={() => showTransfer('Copy', entries, access)}>
+          Copy
+        </Button>
+      )}
+      {canWrite && (
+        <Button small kind="danger" icon="remove" onClick={() => deleteEntries(entries)}>
+          Delete
+        </Button>
+      )}
+      <Button small kind="quiet" icon="close" label="Clear selection" onClick={onClear} />
+    </section>
+  );
+}

@@ -1,0 +1,62 @@
+/** The page of an account, a bucket or a folder. */
+import { path } from '../../../web/router.ts';
+import { Badge, Button, Empty, Menu, Page, showDialog } from '../../../web/ui.ts';
+import { client } from '../api.ts';
+import { downloadZip } from '../downloads.ts';
+import { ancestorsOf, displayName, hrefOf, type Place, placeAt } from '../places.ts';
+import { useAccess } from './access.ts';
+import { BucketActions, Buckets } from './buckets.tsx';
+import { NewFolderDialog } from './create.tsx';
+import { FileList } from './file-list.tsx';
+import { useListView } from './view.ts';
+
+function titleOf(place: Place): string {
+  if (place.bucket !== '') return displayName(place);
+  return place.account === client().account ? 'Files' : `Files of ${place.account}`;
+}
+
+export function FilesPage() {
+  const folder = placeAt(path.value) ?? { account: client().account, bucket: '', name: '' };
+  const view = useListView(folder);
+  const access = useAccess(folder, view.listing.data?.isFiltered);
+  if (folder.bucket === '')
+    return (
+      <Page title={titleOf(folder)} actions={<BucketActions account={folder.account} />}>
+        <FileList view={view} access={access}>
+          <Buckets account={folder.account} />
+        </FileList>
+      </Page>
+    );
+  const isListed = view.listing.data !== undefined;
+  const canWrite = access.canWrite(folder);
+  const actions = isListed && (
+    <>
+      {canWrite && (
+        <Button icon="plus" onClick={() => showDialog(<NewFolderDialog folder={folder} />)}>
+          New folder
+        </Button>
+      )}
+      <Menu
+        label="More actions"
+        items={[
+          { text: 'Download as ZIP', onClick: () => downloadZip(folder) },
+          { text: 'Refresh', onClick: view.listing.reload },
+        ]}
+      />
+    </>
+  );
+  return (
+    <Page
+      title={titleOf(folder)}
+      parents={ancestorsOf(folder).map((place) => [titleOf(place), hrefOf(place)])}
+      badges={isListed && !canWrite && <Badge>Read-only</Badge>}
+      actions={actions}
+    >
+      <FileList view={view} access={access}>
+        <Empty icon="folder" title="This folder is empty">
+          {canWrite && 'Drop files here to upload them.'}
+        </Empty>
+      </FileList>
+    </Page>
+  );
+}

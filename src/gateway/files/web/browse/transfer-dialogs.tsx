@@ -1,0 +1,113 @@
+/** The dialogs that plan a move, a copy or a rename. */
+import { useSignal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
+import { forEachBounded } from '../../../../base/portable.ts';
+import { formatList, plainText } from '../../../web/format.ts';
+import { Field, FormDialog, type FormValues, Notice, showDialog } from '../../../web/ui.ts';
+import { client } from '../api.ts';
+import { FolderPicker } from '../folder-picker.tsx';
+import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
+import { checkName, findFreeName, isTaken, refuseTaken, stemOf } from './names.ts';
+import { describeItems } from './tasks.tsx';
+import { runTransfer, type Step, type Transfer } from './transfer.tsx';
+
+const PARALLEL_CHECKS = 4;
+
+export function RenameDialog({ entry }: { entry: Entry }) {
+  const folder = parentOf(entry);
+  useLayoutEffect(
+    () => document.querySelector<HTMLInputElement>('dialog input')!.setSelectionRange(0, stemOf(entry).length),
+    [],
+  );
+  const rename = async (values: FormValues) => {
+    const name = checkName(folder, values['name']);
+    if (name === baseName(entry)) return;
+    await refuseTaken(client(), folder, name);
+    void runTransfer({ verb: 'Rename', folder, steps: [{ entry, name }] });
+  };
+  return (
+    <FormDialog title={`Rename ${entry.isFolder ? 'folder' : 'file'}`} action="Rename" onSubmit={rename}>
+      <Field label="Name" name="name" required initial={baseName(entry)} />
+    </FormDialog>
+  );
+}
+
+export function TransferDialog({
+  verb,
+  entries,
+  start,
+}: {
+  verb: 'Move' | 'Copy';
+  entries: readonly Entry[];
+  start: Place;
+}) {
+  const folder = useSignal(start);
+  const steps = entries.map((entry) => ({ entry, name: baseName(entry) }));
+  return (
+    <FormDialog
+      title={`${verb} ${describeItems(entries)}`}
+      action={`${verb} here`}
+      onSubmit={() => plan({ verb, folder: folder.value, steps })}
+    >
+      <FolderPicker folder={folder} />
+      {folder.value.account !== entries[0]!.account && (
+        <Notice>The files will belong to the account {folder.value.account}, without their shares and links.</Notice>
+      )}
+    </FormDialog>
+  );
+}
+
+async function plan({ verb, folder, steps: all }: Transfer): Promise<void> {
+  const isInPlace = ({ entry }: Step) => keyOf(parentOf(entry)) === keyOf(folder);
+  const steps = all.filter((step) => verb === 'Copy' || !isInPlace(step));
+  if (folder.bucket === '') throw new Error('open a bucket first');
+  if (steps.length === 0) throw new Error('this is the current folder. Choose another one');
+  if (steps.some(({ name }) => name === '')) throw new Error('an item has no name. Rename it first');
+  if (steps.some(({ entry }) => entry.isFolder && keyOf(folder).startsWith(keyOf(entry))))
+    throw new Error('a folder cannot go into itself. Choose another one');
+  const taken = new Set<Step>();
+  await forEachBounded(steps, PARALLEL_CHECKS, async (step) => {
+    if (await isTaken(client(), folder, step.name)) taken.add(step);
+  });
+  // Search results can have the same name, and must not replace each other.
+  const namesakes = [...Map.groupBy(steps, ({ name }) => name).values()].flatMap((group) => group.slice(1));
+  const numbered = new Set([...namesakes, ...steps.filter(isInPlace)]);
+  const conflicts = steps.filter((step) => taken.has(step) && !numbered.has(step));
+  const start = async ({ choice }: FormValues) => {
+    const names = new Set(steps.map(({ name }) => name));
+    const resolved: Step[] = [];
+    for (const step of steps) {
+      if (taken.has(step) && choice === 'skip') continue;
+      if (numbered.has(step) || (taken.has(step) && choice === 'both')) {
+        const name = await findFreeName(client(), folder, step.entry, names);
+        names.add(name);
+        resolved.push({ ...step, name });
+      } else resolved.push({ ...step, replaces: taken.has(step) && !step.entry.isFolder });
+    }
+    if (resolved.length > 0) void runTransfer({ verb, folder, steps: resolved });
+  };
+  if (conflicts.length === 0) return start({});
+  const effects = new Set(conflicts.map(({ entry }) => (entry.isFolder ? 'Merge folders' : 'Replace files')));
+  showDialog(
+    <FormDialog
+      title={conflicts.length === 1 ? 'This name is taken' : 'These names are taken'}
+      action={verb}
+      onSubmit={start}
+    >
+      <p>
+        {plainText(
+          `${describeItems([folder])} already has ${formatList(conflicts.map(({ entry }) => describeItems([entry])))}.`,
+        )}
+      </p>
+      <Field
+        label="What should happen?"
+        name="choice"
+        options={[
+          ['both', 'Keep both'],
+          ['skip', 'Skip'],
+          ['replace', effects.size > 1 ? 'Replace files and merge folders' : [...effects][0]!],
+        ]}
+      />
+    </FormDialog>,
+  );
+}
