@@ -1,36 +1,28 @@
 /** The dialogs that create buckets and folders, and remove buckets. */
 import { useRef } from 'preact/hooks';
 import { Container } from '../../../../object-client/container.ts';
-import { Trash } from '../../../../object-client/objects/trash.ts';
 import { expectStatus, headerOf } from '../../../../object-client/responses.ts';
 import { navigate } from '../../../web/router.ts';
-import { confirmAction, describeError, Field, FormDialog, type FormValues, toast } from '../../../web/ui.ts';
+import { confirmAction, Field, FormDialog, type FormValues, toast } from '../../../web/ui.ts';
 import { caller, client, isRestrictedKey } from '../api.ts';
-import { hrefOf, locationOf, type Place } from '../places.ts';
+import { createBucket, TRASH_DAYS } from '../buckets.ts';
+import { hrefOf, type Place } from '../places.ts';
 import { notifyChange } from '../resource.ts';
 import { checkName, refuseTaken } from './names.ts';
 import { describeItems } from './tasks.tsx';
-
-const TRASH_DAYS = 30;
 
 export function NewBucketDialog({ account }: { account: string }) {
   // After a failure, the same name continues instead of being refused as taken.
   const attempted = useRef('');
   const create = async ({ name }: FormValues) => {
     const place = { account, bucket: checkName({ account, bucket: '', name: '' }, name), name: '' };
-    const trash = new Trash(client(), locationOf(place));
     if (attempted.current !== place.bucket) {
       const response = await client().send({ method: 'HEAD', resource: [account, place.bucket] });
       if (response.status < 300) throw new Error(`“${place.bucket}” already exists. Choose another name`);
-      expectStatus(trash.container.describe(), response, 404, 400);
+      expectStatus(describeItems([place]), response, 404, 400);
     }
     attempted.current = place.bucket;
-    await trash.container.create();
-    notifyChange();
-    if (!isRestrictedKey())
-      await trash.setRetention(TRASH_DAYS * 86_400, false).catch((cause) => {
-        throw new Error(`the bucket was created, but has no trash yet. ${describeError(cause)}`);
-      });
+    await createBucket(account, place.bucket);
     navigate(hrefOf(place));
   };
   return (
