@@ -20,7 +20,8 @@
  * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency while 1,000
  * slow clients, 64 uploaders and one client that lists use its node, and while they use another cluster.
  * `--only keys` compares small requests to a cluster that has `--users` (1,900) accounts of five keys each with those
- * to a cluster that has one key, for 1.5 seconds a turn: first from one of the keys, then from all in turn.
+ * to a cluster that has one key, for 1.5 seconds a turn: first from one of the keys, then from all in turn. With
+ * `--against`, the other cluster has the same accounts, with one key each.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -197,8 +198,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
     if (only === 'keys')
-      return withTwoClusters(directory, undefined, (many, one) =>
-        measureKeys(many, one, Number(given.users), settings),
+      return withTwoClusters(directory, against, (many, one) =>
+        measureKeys(many, one, Number(given.users), against === undefined ? 1 : Number(given.users), settings),
       );
     if (only === 'disks')
       return withTwoClusters(directory, undefined, (first, second) => measureDisks(first, second, settings));
@@ -288,10 +289,10 @@ async function measureDisks(cluster: Cluster, other: Cluster, { seconds, turns }
   return disks(cluster, ...doors, seconds, turns);
 }
 
-async function measureKeys(many: Cluster, one: Cluster, users: number, settings: Settings): Promise<BenchResult[]> {
+async function measureKeys(many: Cluster, one: Cluster, users: number, peerUsers: number, settings: Settings) {
   const tenants = [
     await createTenants(many, users, KEYS_PER_USER, SMALL_BYTES),
-    await createTenants(one, 1, 1, SMALL_BYTES),
+    await createTenants(one, peerUsers, 1, SMALL_BYTES),
   ];
   const bars = () => ({ rate: least(LEAST_WITH_KEYS) });
   const results: BenchResult[] = [];
@@ -328,21 +329,21 @@ function inTurn(clients: readonly Client[]): Client {
 const pidsOf = (cluster: Cluster) => cluster.nodes.flatMap(({ name }) => groupMembers(cluster.daemon(name)));
 
 function besideVersion(directory: string, folder: string, compareAll: CompareAll): Promise<BenchResult[]> {
-  return withTwoClusters(directory, join(resolve(folder), 'bin/archipelago.js'), async (ours, theirs) =>
+  return withTwoClusters(directory, folder, async (ours, theirs) =>
     compareAll([await doorOf(ours), await doorOf(theirs)], ({ leastOfVersion = LEAST_OF_VERSION }) => ({
       rate: least(leastOfVersion),
     })),
   );
 }
 
-/** `launcher` is that of the second cluster. */
+/** `checkout` is that of the second cluster. */
 function withTwoClusters(
   directory: string,
-  launcher: string | undefined,
+  checkout: string | undefined,
   body: (first: Cluster, second: Cluster) => Promise<BenchResult[]>,
 ): Promise<BenchResult[]> {
   return withCluster(directory, async (first) => {
-    const second = new Cluster(join(directory, 'other'), launcher);
+    const second = new Cluster(join(directory, 'other'), checkout && resolve(checkout, 'bin/archipelago.js'));
     await second.up();
     return body(first, second).finally(() => second.endEverything());
   });
