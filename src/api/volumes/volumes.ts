@@ -40,7 +40,7 @@ export const volumeView = (z: Zod) =>
     allocatedBytesOutdated: z
       .literal(true)
       .optional()
-      .describe('only while the count may lack the last writes of an owner that has failed; since 0.5.0'),
+      .describe('only while the count may lack the last writes of the previous owner; since 0.5.0'),
     limits: z
       .object({ iops: z.number(), bandwidth: z.number().describe('bytes per second'), burstSeconds: z.number() })
       .exactOptional()

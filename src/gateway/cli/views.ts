@@ -55,7 +55,7 @@ function uncountedText(nodes: readonly string[]): string {
   return `${nodes.join(', ')} did not respond, and may have clients that are not counted`;
 }
 
-const OUTDATED = ' (without the changes of an owner that has failed)';
+const OUTDATED = ' (without the last changes of the previous owner)';
 
 /** `attached` is present only in the response for a single volume, from feature level 3 on. */
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {

@@ -1,5 +1,6 @@
 /** Shows volumes: the registry's records, combined with the statistics of all responsive nodes. */
 import type { VolumeView } from '../../api/admin.ts';
+import { pause } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { requestStats, type StatsResponses, unresponsiveNodesOf } from './stats.ts';
@@ -7,6 +8,9 @@ import { type GatheredStats, gatherStats, UNKNOWN, volumeView } from './views.ts
 
 /** The store may have to read ten thousand volumes. */
 const STORE_TIMEOUT_MS = 10_000;
+/** How long a detailed view waits for a new owner to open the map, and how often it asks. */
+const OPENING_TIMEOUT_MS = 2000;
+const OPENING_POLL_MS = 50;
 
 /** `received` saves the request for the statistics. */
 export async function viewVolume(
@@ -22,9 +26,15 @@ export async function viewVolumeInDetail(
   cluster: ClusterAccess,
   record: VolumeRecord,
 ): Promise<VolumeView & { unfencedBytes?: number }> {
-  const stats = await collectStats(cluster, [record]);
+  const { clock, registry } = cluster;
+  const deadlineMs = clock.nowMs() + OPENING_TIMEOUT_MS;
+  let stats = await collectStats(cluster, [record]);
+  while (stats.get(record.id)?.isOutdated && clock.nowMs() < deadlineMs) {
+    await pause(clock, OPENING_POLL_MS);
+    stats = await collectStats(cluster, [registry.recordById(record.id) ?? record]);
+  }
   const blocks = stats.get(record.id)?.unfencedBlocks;
-  const view = volumeView(cluster.registry, record, stats);
+  const view = volumeView(registry, record, stats);
   return blocks === undefined ? view : { ...view, unfencedBytes: blocks * record.blockSizeBytes };
 }
 
@@ -36,8 +46,13 @@ export async function collectStats(
   received?: StatsResponses,
 ): Promise<GatheredStats> {
   const { responses, failed } = received ?? (await requestStats(cluster, records, { needsOwners: needsStore }));
-  const stored = needsStore ? await readClosed(cluster, records, gatherStats(responses)) : [];
-  const gathered = gatherStats([...responses, stored]);
+  const open = gatherStats(responses);
+  const closed = needsStore ? records.filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null) : [];
+  const gathered = gatherStats([...responses, await readClosed(cluster, closed)]);
+  // An owner that is still opening the map has a journal to replay, which the header does not count.
+  for (const { id, owner } of closed)
+    if (owner !== null && !failed.some(({ node }) => node === owner.node))
+      gathered.set(id, { clients: 0, blocks: null, ...gathered.get(id), isOutdated: true });
   for (const record of failed.length === 0 ? [] : records) {
     const unresponsiveNodes = unresponsiveNodesOf(cluster, record, failed);
     if (unresponsiveNodes.length === 0) continue;
@@ -49,8 +64,8 @@ export async function collectStats(
   return gathered;
 }
 
-async function readClosed(cluster: ClusterAccess, records: readonly VolumeRecord[], open: GatheredStats) {
-  const ids = records.filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null).map(({ id }) => id);
+async function readClosed(cluster: ClusterAccess, records: readonly VolumeRecord[]) {
+  const ids = records.map(({ id }) => id);
   if (ids.length === 0) return [];
   const stored = await cluster.tryNode(cluster.node, 'storedBlocks', { ids }, STORE_TIMEOUT_MS);
   return stored ?? ids.map((id) => ({ id, clients: 0, blocks: UNKNOWN }));

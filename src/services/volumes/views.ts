@@ -14,6 +14,8 @@ export type GatheredStats = ReadonlyMap<VolumeId, StatsSum>;
 interface StatsSum {
   clients: number;
   blocks: number | null;
+  /** The owner has responded, but `blocks` is from the store. */
+  isOutdated?: true;
   unfencedBlocks?: number;
   unresponsiveNodes?: string[];
 }
@@ -54,7 +56,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
             blocks * record.blockSizeBytes,
             Math.ceil(record.sizeBytes / record.blockSizeBytes) * record.blockSizeBytes,
           ),
-    ...(record.owner === null && !record.clean && { allocatedBytesOutdated: true }),
+    ...((reported?.isOutdated || (record.owner === null && !record.clean)) && { allocatedBytesOutdated: true }),
     ...(record.limits && { limits: record.limits }),
     createdAt: record.createdAt,
     labels: { ...record.labels },
