@@ -27,7 +27,7 @@ const containing = (all: readonly string[], ...patterns: RegExp[]) =>
 export const FAST = without(files('**/*'), files('**/*.{system,long}'));
 
 /** Only Vite's module runner can replace a module or its exports, and load TSX. */
-const NEEDS_VITE = /vi\.mock\(|import \* as (\w+) .*spyOn\(\1,|from '[^']+\.tsx'/s;
+const NEEDS_VITE = /vi\.(?:mock|doMock)\(|import \* as (\w+) .*spyOn\(\1,|from '[^']+\.tsx'/s;
 const MEASURES_PROCESS = /memoryUsage|getActiveResources|setFlagsFrom/;
 
 /** An isolated file runs in a process of its own, under Vite's module runner and with V8's default flags. */

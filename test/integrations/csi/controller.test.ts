@@ -24,3 +24,14 @@ it('keeps the snapshot that identifies the source of a clone until the clone has
   await cloneVolume(api as never, { id: '1' }, { name: 'copy', size: 512, account: undefined });
   expect(operations.slice(-3)).toEqual(['cloneSnapshot', 'labelVolume', 'removeVolume']);
 });
+
+it('hands out no volume for several readers before it has replayed the journal', async () => {
+  const api = async (operation: string) => {
+    if (operation === 'openVolume') throw new Error('the replay has failed');
+    return { id: '1', clusterId: 'c'.repeat(32), kind: 'volume', labels: {}, hold: {} };
+  };
+  const volumeCapabilities = [{ mount: { fsType: 'ext4', mountFlags: [] }, accessMode: { mode: 3 } }];
+  const request = { name: 'shared', volumeCapabilities, parameters: {}, capacityRange: null };
+  const controller = controllerService(api as never, null as never);
+  await expect(controller.CreateVolume(request as never)).rejects.toThrow('the replay has failed');
+});
