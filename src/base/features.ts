@@ -164,6 +164,8 @@ export const FEATURES = {
   accessReset: 6,
   /** Users have named keys, and manage these and their account's members through the object gateway. */
   namedKeys: 6,
+  /** Users sign in to the files page and out of it, and download with tickets. */
+  sessions: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

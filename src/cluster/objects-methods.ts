@@ -21,9 +21,11 @@ import type {
   KeyReset,
   ListedContainer,
   RequestGrant,
+  SignOut,
   UserChanges,
+  UserSecrets,
 } from '../objects/index.ts';
-import type { DamageEntry, User, VolumeRecord } from '../registry/index.ts';
+import type { DamageEntry, VolumeRecord } from '../registry/index.ts';
 import { type Caller, method, type None } from '../rpc/index.ts';
 import { ESSENTIAL } from './protocol.ts';
 
@@ -40,13 +42,11 @@ const LOOKUP = { timeoutMs: Number.POSITIVE_INFINITY, idempotent: true };
 export const GATEWAY_CONTROL = {
   name: 'the control process of this node',
   methods: {
-    user: method<
-      { account: string; name: string },
-      { user: User; tokenSecret: string; s3Secret: string | null } | null
-    >(LOOKUP),
+    user: method<{ account: string; name: string }, UserSecrets | null>(LOOKUP),
     userChanges: method<{ since: number | null }, UserChanges>(LOOKUP),
     changeCredentials: method<CredentialCall, CredentialResult>({ timeoutMs: Number.POSITIVE_INFINITY }),
     resetAccountKeys: method<KeyReset, AccountReset>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    signOut: method<SignOut, unknown>({ timeoutMs: Number.POSITIVE_INFINITY }),
     members: method<{ account: string }, MemberDescription[]>(LOOKUP),
     /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
     level: method<{ feature?: Feature }, number>(LOOKUP),
@@ -75,6 +75,8 @@ export const FILES_SOCKET = 'files.sock';
 
 /** The listening socket that a gateway process inherits, after stdio and the IPC channel. */
 export const LISTENER_DESCRIPTOR = 4;
+/** That of the files page, if the node serves it. */
+export const FILES_DESCRIPTOR = 5;
 
 export const OBJECT_GATEWAY = {
   name: 'the object gateway of this node',

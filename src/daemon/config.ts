@@ -176,6 +176,22 @@ const objectsSchema = z.strictObject({
   accessLog: path.optional().describe('File to which the gateway appends one JSON line per request. Off when absent'),
 });
 
+const filesSchema = z.strictObject({
+  listen: hostAndPort
+    .optional()
+    .describe(
+      'HOST:PORT of the files page, with the TLS and proxy settings of `objects`. Off without `objects.listen`',
+    ),
+  publicUrl: z
+    .string()
+    .refine(
+      (url) => /^https?:\/\/[^\s/?#@]+\/?$/.test(url) && URL.canParse(url),
+      'must be a URL such as https://files.example.org, without a path',
+    )
+    .optional()
+    .describe('The URL of the page behind a proxy. Its host or port must differ from that of `objects.publicUrl`'),
+});
+
 const raftSchema = z.strictObject({
   heartbeatMs: milliseconds(10, 5_000).default(250).describe("The interval between the leader's heartbeats"),
   electionTimeoutMs: milliseconds(100, 60_000)
@@ -304,6 +320,7 @@ export const nodeFileSchema = z.strictObject({
   nbd: nbdSchema.prefault({}),
   http: httpSchema.prefault({}),
   objects: objectsSchema.prefault({}),
+  files: filesSchema.prefault({}),
   raft: raftSchema.prefault({}),
   lease: leaseSchema.prefault({}),
   ioTimeoutMs: milliseconds(1_000, 86_400_000)
@@ -332,7 +349,8 @@ export interface HostPort {
 }
 
 /** The validated configuration, with absolute paths and parsed addresses. */
-export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 'bootstrap' | 'join' | 'lease'> {
+export interface NodeConfig
+  extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 'files' | 'bootstrap' | 'join' | 'lease'> {
   /** The file that this was read from. */
   file: string;
   identityFile: string;
@@ -361,6 +379,8 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
         accessLog: string | null;
       })
     | null;
+  /** Null if this node does not serve the files page. */
+  files: (HostPort & { publicUrl: string | null }) | null;
   /** They apply while this node owns the object index, even if it runs no gateway. */
   accountLimits: AccountLimits;
   bootstrap: NodeFile['bootstrap'] | null;
@@ -400,7 +420,7 @@ export function parseConfig(text: string, file: string): NodeConfig {
   const result = nodeFileSchema.safeParse(table);
   if (!result.success)
     throw invalid(result.error.issues.map((issue) => describeIssue(issue, nodeFileSchema, table)).join('; '));
-  const problem = relationProblem(result.data) ?? nbdProblem(result.data.nbd);
+  const problem = relationProblem(result.data) ?? nbdProblem(result.data.nbd) ?? filesProblem(result.data);
   if (problem !== null) throw invalid(problem);
   return resolveConfig(result.data, resolve(file));
 }
@@ -413,6 +433,7 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
     return where && { ...where, tls: cert && key ? { certFile: absolute(cert), keyFile: absolute(key) } : null };
   };
   const objects = served(given.objects);
+  const files = objects && hostPort(given.files.listen);
   const store =
     given.store.kind === 'file' ? { ...given.store, directory: absolute(given.store.directory) } : given.store;
   return {
@@ -446,6 +467,7 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       documentMemoryBytes: given.objects.documentMemoryBytes,
       accessLog: given.objects.accessLog === undefined ? null : absolute(given.objects.accessLog),
     },
+    files: files && { ...files, publicUrl: URL.parse(given.files.publicUrl ?? '')?.origin ?? null },
     accountLimits: {
       containers: given.objects.accountContainers,
       openUploads: given.objects.accountOpenUploads,
@@ -474,6 +496,25 @@ function nbdProblem({ listen, cert, key, clientCa, crl, insecure }: NodeFile['nb
     return listen && !insecure ? `'nbd.listen' needs ${tlsKeys}, or 'nbd.insecure = true'` : null;
   if (!cert || !key || !clientCa) return `NBD over TLS needs all of ${tlsKeys}`;
   return insecure ? "'nbd.cert' makes TLS mandatory: remove either it or 'nbd.insecure'" : null;
+}
+
+function filesProblem({ files, objects }: NodeFile): string | null {
+  const address = hostPort(files.listen);
+  if (address === null) return files.publicUrl === undefined ? null : "'files.publicUrl' needs 'files.listen'";
+  if (address.port > 65_535) return `there is no port ${address.port}`;
+  if (files.listen === objects.listen && address.port !== 0) return "'files.listen' and 'objects.listen' must differ";
+  if (!isLoopback(address.host) && objects.cert === undefined && !objects.insecure)
+    return "'files.listen' on a non-loopback address needs 'objects.cert' and 'objects.key', or 'objects.insecure = true'";
+  const [page, gateway] = [URL.parse(files.publicUrl ?? ''), URL.parse(objects.publicUrl ?? '')];
+  // The owner of that bucket could install a service worker that sees all download tickets.
+  if (objects.domain !== undefined && gateway?.hostname.endsWith(`.${objects.domain.toLowerCase()}`))
+    return "with 'files.listen', the host of 'objects.publicUrl' must not be a bucket's name under 'objects.domain'";
+  if (page === null) return null;
+  if (gateway === null) return "'files.publicUrl' needs 'objects.publicUrl', from which browsers download";
+  if (page.origin === gateway.origin)
+    return "'files.publicUrl' and 'objects.publicUrl' must differ in host or port, or uploaded pages could read sessions";
+  const isMixed = page.protocol === 'https:' && gateway.protocol === 'http:';
+  return isMixed ? "'objects.publicUrl' must use HTTPS if 'files.publicUrl' does, or browsers block downloads" : null;
 }
 
 function accessOf(given: NodeFile['nbd'] | NodeFile['http']): SocketAccess {

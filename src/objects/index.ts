@@ -2,7 +2,7 @@ export { AccountOverload } from './account-overload.ts';
 export { AccountScheduler, chargedAccount, isLightCall } from './account-scheduler.ts';
 export { parseAccessKey, type Signer, s3KeyMaskFor, s3KeysOf } from './auth/access-keys.ts';
 export { normalizeAcl, TEMPORARY_URL_KEY } from './auth/acl.ts';
-export { Authentication, REVOCATION_MS } from './auth/authentication.ts';
+export { Authentication, type IssuedToken, REVOCATION_MS, type UserSecrets } from './auth/authentication.ts';
 export type { Resource } from './auth/authorize.ts';
 export type {
   CredentialCall,
@@ -10,6 +10,7 @@ export type {
   CredentialResult,
   CredentialService,
   KeyReset,
+  SignOut,
 } from './auth/credential-service.ts';
 export type { UserChanges } from './auth/freshness.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
@@ -134,6 +135,7 @@ export {
   listKeys,
   listMembers,
   resetAccountKeys,
+  signOut,
 } from './operations/credentials.ts';
 export { enforceSharing } from './operations/effects.ts';
 export { deleteFolder } from './operations/folders.ts';

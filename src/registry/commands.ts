@@ -8,6 +8,7 @@ import { type ErrorResponse, FEATURES } from '../base/index.ts';
 import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
 import { keyCommands } from './accounts/keys.ts';
+import { sessionCommands } from './accounts/sessions.ts';
 import { tokenCommands } from './accounts/tokens.ts';
 import { userCommands } from './accounts/users.ts';
 import { type Basis, type BoundType, hasBasis } from './basis.ts';
@@ -63,6 +64,7 @@ export const COMMANDS = {
   ...scrubCommands,
   ...damageCommands,
   ...tokenCommands,
+  ...sessionCommands,
   ...healthMuteCommands,
   ...accountCommands,
   ...siteRestoreCommands,
@@ -86,7 +88,8 @@ export type CommandValues = { readonly [Type in keyof Commands]: Frozen<z.output
 
 export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorResponse };
 
-const hasKeyFields = ({ keys, requestIds, addedByTenant }: User) => (keys ?? requestIds ?? addedByTenant) !== undefined;
+const hasKeyFields = ({ keys, requestIds, signOuts, addedByTenant }: User) =>
+  (keys ?? requestIds ?? signOuts ?? addedByTenant) !== undefined;
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {

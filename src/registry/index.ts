@@ -1,4 +1,5 @@
 export { canAdoptKey, isRestrictedKey, keysOf, planCredentialChange } from './accounts/keys.ts';
+export { isSignedOut } from './accounts/sessions.ts';
 export type { Token } from './accounts/tokens.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
@@ -41,6 +42,7 @@ export type {
   LogEnd,
   NodeRecord,
   Removal,
+  SessionRecord,
   SweepPosition,
   User,
   VolumeRecord,

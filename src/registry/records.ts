@@ -281,6 +281,11 @@ export const namedKey = z.strictObject({
 
 export type NamedKey = Frozen<z.output<typeof namedKey>>;
 
+/** `key` is the name of the key with which the user has signed in. */
+export const sessionRecord = z.strictObject({ key: z.string(), id: z.string(), issuedAtMs: counter });
+
+export type SessionRecord = Frozen<z.output<typeof sessionRecord>>;
+
 /** A user of the object gateway. */
 export const userRecord = z.strictObject({
   account: z.string(),
@@ -295,6 +300,8 @@ export const userRecord = z.strictObject({
   s3KeyMask: z.string().optional(),
   /** An account admin has chosen this member's name, so the name alone must open nothing. */
   addedByTenant: z.literal(true).optional(),
+  /** The ended sessions of each key, oldest first; see `accounts/sessions.ts`. */
+  signOuts: z.array(sessionRecord).optional(),
   keys: z.array(namedKey).optional(),
   /** The user's last changes of keys and members, oldest first. */
   requestIds: z.array(z.string()).optional(),

@@ -62,7 +62,9 @@ const reporters = new Set<(wallMs: number) => CertificateState[]>();
 
 /** Returns what the TLS servers of this process have loaded, which may differ from their files. */
 export function certificatesInUse(wallMs: number): CertificateState[] {
-  return [...reporters].flatMap((report) => report(wallMs));
+  // The object gateway and the files page share a certificate.
+  const states = [...reporters].flatMap((report) => report(wallMs));
+  return [...new Map(states.map((state) => [JSON.stringify(state), state])).values()];
 }
 
 /** Creates an HTTPS server. `table` is the table of node.toml that names the files. */

@@ -388,6 +388,7 @@ const TYPES: [Command['type'], number][] = [
   ['resetAccountKeys', 1],
   ['noteAccountChange', 1],
   ['dropKey', 1],
+  ['signOut', 1],
   ['adoptKey', 2],
   ['grantAccess', 4],
   ['revokeAccess', 4],
@@ -647,12 +648,15 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'changeCredentials':
     case 'resetAccountKeys':
     case 'dropKey':
+    case 'signOut':
     case 'adoptKey': {
       const user = registry.users()[0] ?? { account: node, name, keyHash: 'k', changedAtMs: 0 };
       const { account, changedAtMs } = user;
       const by = { name: user.name, keyHash: user.keyHash };
       const fresh = { name, keyHash: `n${intent.size}`, createdAtMs: intent.size };
       const key = { ...fresh, isReadOnly: flag, bucket: null, expiresAtMs: null };
+      if (type === 'signOut')
+        return { type, account, name: by.name, session: { key: 'default', id: name, issuedAtMs: intent.size } };
       if (type === 'dropKey') return { type, account, ...by };
       if (type === 'adoptKey') return { type, account, name: by.name, changedAtMs, key: { id: name, ...key } };
       if (type === 'resetAccountKeys') return { type, account, by: flag ? by : null, ...fresh, name: by.name };

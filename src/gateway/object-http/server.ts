@@ -55,6 +55,8 @@ export interface ObjectServerOptions extends ProxyOptions {
   readonly port: number;
   /** An inherited socket that is bound to the address. Other processes may accept from it too. */
   readonly fd?: number;
+  /** The table of node.toml that has the address, for messages. */
+  readonly table?: 'files';
   /** Null for plain HTTP. */
   readonly tls: TlsFiles | null;
   readonly handler: ProtocolHandler;
@@ -146,7 +148,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   server.setTimeout(IDLE_TIMEOUT_MS, (socket) =>
     paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy(),
   );
-  const boundPort = await listenAt(server, options, 'objects.listen');
+  const boundPort = await listenAt(server, options, `${options.table ?? 'objects'}.listen`);
   return { port: boundPort, countConnections: () => connections.count, reload, close: () => close(server) };
 }
 

@@ -68,6 +68,7 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
     ...(hasKeys && {
       trash: { max_retention_seconds: MAX_RETENTION_MS / 1000 },
       usage: {},
+      sessions: {},
       account_reset: {},
       public_links: { folders: true, expiry: true, listing_limit: MAX_LINK_ROWS },
       keys: {

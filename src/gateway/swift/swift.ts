@@ -19,6 +19,7 @@ import { handleObject, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isCopy, isReading, type SwiftRequest } from './parsing.ts';
 import { handleLink, LINK_PREFIX } from './public-links.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
+import { handleSession, SESSION_PATH } from './sessions.ts';
 import { listSharers, withSharing } from './sharing.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
 import { handleTrash } from './trash.ts';
@@ -50,7 +51,8 @@ export class Swift implements http.ProtocolHandler {
     if (path.startsWith(LINK_PREFIX)) return { account: LINK_PREFIX, operation: 'public_link' };
     if (/^\/v1\/?$/.test(path)) return { account: '/v1/', operation: 'other' };
     // Each token has its own share here, so that no other client can hold up a revocation.
-    if (isCredentialPath(path)) return { account: `/v1/keys ${tokenOf({ headers })?.slice(-16)}`, operation: 'other' };
+    if (isCredentialPath(path) || path === SESSION_PATH)
+      return { account: `/v1/keys ${tokenOf({ headers })?.slice(-16)}`, operation: 'other' };
     if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
     // An invalid container or object name must not exempt the request from the account's limit.
     const account = decodePath(split(path.slice('/v1/'.length), '/')[0])?.split('/')[0] ?? null;
@@ -71,8 +73,8 @@ export class Swift implements http.ProtocolHandler {
     return {
       ...response,
       requestId: id,
-      user: client.user,
-      keyName: client.keyName,
+      user: response.user ?? client.user,
+      keyName: response.keyName ?? client.keyName,
       headers: { ...browserHeaders(request.method), ...code, ...response.headers, ...ids },
     };
   }
@@ -85,6 +87,7 @@ export class Swift implements http.ProtocolHandler {
       return http.json(infoOf(this.version, await this.supports('sharing'), await this.supports('namedKeys')));
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
+    if (path === SESSION_PATH) return handleSession(request, client.core, tokenOf(request));
     if (path.startsWith(LINK_PREFIX)) return handleLink(request, client.core, path.slice(LINK_PREFIX.length));
     if (/^\/v1\/?$/.test(path) && isReading(request.method) && request.headers['x-auth-token'] !== undefined)
       return this.listAccounts({ ...request, query: new URLSearchParams(query) }, client);

@@ -8,6 +8,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
 import {
+  FILES_DESCRIPTOR,
   FILES_SOCKET,
   GATEWAY_CONTROL,
   type GatewayControlMethods,
@@ -34,7 +35,10 @@ let listening: Awaited<ReturnType<typeof startGateway>> | null = null;
 let store: NodeStore | undefined;
 const damage: DamageRecord = new DamageRecord((command) => channel.request('changeDamage', command));
 /** Does nothing until the server listens, which reads the certificate anyway. */
-const reload = () => listening?.server.reload();
+function reload(): void {
+  listening?.server.reload();
+  listening?.filesServer?.reload();
+}
 const handlers: Handlers<GatewayMethods> = {
   start,
   reload,
@@ -50,12 +54,12 @@ const handlers: Handlers<GatewayMethods> = {
   },
   statistics() {
     if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
-    const { server, monitor, accessLog, data, rateLimiter } = listening;
+    const { server, filesServer, monitor, accessLog, data, rateLimiter } = listening;
     const droppedLogLines = accessLog?.droppedLines ?? null;
     const checksumMismatches = data.reader.mismatches;
     return {
       processes: 1,
-      connections: server.countConnections(),
+      connections: server.countConnections() + (filesServer?.countConnections() ?? 0),
       droppedLogLines,
       checksumMismatches,
       rateLimited: rateLimiter?.refusals ?? null,
@@ -92,7 +96,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   store = blockStore;
   const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
   const environment = { blockStore, files, damage, log, send: channel.request, clock: systemClock };
-  listening = await startGateway(config, { ...environment, fd: LISTENER_DESCRIPTOR });
+  listening = await startGateway(config, { ...environment, fd: LISTENER_DESCRIPTOR, filesFd: FILES_DESCRIPTOR });
   disks.resolve(listening.disks);
   const { port } = listening.server;
   // Not earlier: the command that creates the first user waits for this start, also on a busy host.

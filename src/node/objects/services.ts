@@ -6,6 +6,7 @@ import { INDEX_PROBE } from '../../cluster/index-methods.ts';
 import { type GatewayControlMethods, gatewayFeatureCheck } from '../../cluster/objects-methods.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { VERSION } from '../../daemon/version.ts';
+import { FilesSite } from '../../gateway/files/site.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
 import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
 import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
@@ -44,10 +45,14 @@ interface GatewayEnvironment {
   readonly log: Log;
   /** The inherited listener. Without it, the server binds the configured address. */
   readonly fd?: number;
+  readonly filesFd?: number;
 }
 
-export async function startGateway(config: Pick<NodeConfig, 'objects' | 'clusterId'>, environment: GatewayEnvironment) {
-  const { blockStore, files, send, damage, clock, log, ...listener } = environment;
+export async function startGateway(
+  config: Pick<NodeConfig, 'objects' | 'files' | 'clusterId'>,
+  environment: GatewayEnvironment,
+) {
+  const { blockStore, files, send, damage, clock, log, filesFd, ...listener } = environment;
   const { users, credentialService } = userCalls(send);
   const pageCache = new PageCache();
   const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
@@ -92,7 +97,20 @@ export async function startGateway(config: Pick<NodeConfig, 'objects' | 'cluster
   // The server has only the account that a request claims, which must not use up that account's share.
   const turns = new FairTurns(clock, scheduler.turns);
   const server = await startObjectServer({ ...objects, ...listener, handler, log, monitor, turns });
-  return { server, monitor, accessLog, data, rateLimiter, readiness, disks, releaseGenerations };
+  const gateway = { ...objects, scheme: objects.tls === null ? 'http' : 'https', port: server.port };
+  const filesServer =
+    config.files &&
+    (await startObjectServer({
+      ...objects,
+      ...config.files,
+      ...(filesFd !== undefined && { fd: filesFd }),
+      table: 'files',
+      handler: new FilesSite({ swift: eitherProtocol(readiness, swift), host: config.files.host, gateway }),
+      log,
+      monitor,
+      turns,
+    }));
+  return { server, filesServer, monitor, accessLog, data, rateLimiter, readiness, disks, releaseGenerations };
 }
 
 function userCalls(send: Caller<GatewayControlMethods>) {
@@ -109,6 +127,7 @@ function userCalls(send: Caller<GatewayControlMethods>) {
   const credentialService: CredentialService = {
     change: (call) => send('changeCredentials', call),
     reset: (reset) => send('resetAccountKeys', reset),
+    signOut: (call) => send('signOut', call),
     members: (account) => send('members', { account }),
   };
   return { users, credentialService };

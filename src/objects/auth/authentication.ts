@@ -1,7 +1,7 @@
 /** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token or signature. */
-import { createHash } from 'node:crypto';
-import { BoundedMap, type Clock } from '../../base/index.ts';
-import type { User } from '../../registry/index.ts';
+import { createHash, randomBytes } from 'node:crypto';
+import { BoundedMap, type Clock, DEFAULT_KEY } from '../../base/index.ts';
+import { isSignedOut, type SessionRecord, type User } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
 import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
 import { Freshness, type Stamp, type UserChanges } from './freshness.ts';
@@ -15,6 +15,7 @@ export { REVOCATION_MS } from './freshness.ts';
 const TOKEN_TTL_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
 const REMEMBERED_MS = 60_000;
+const SESSION_ID_BYTES = 9;
 const MAX_REMEMBERED = 20_000;
 /**
  * The queue of all checks that are known to fail, so that invented account names cannot each get a queue. No account
@@ -31,6 +32,8 @@ export interface UserSecrets {
   readonly tokenSecret: string;
   /** Absent or null until the first S3 keys are issued. */
   readonly s3Secret?: string | null;
+  /** The cluster's id and incarnation. Sessions end when it changes, because a recovery may have lost sign-outs. */
+  readonly history?: string;
 }
 
 export interface UserDirectory {
@@ -46,12 +49,16 @@ export interface UserDirectory {
 export interface IssuedToken {
   readonly token: string;
   readonly account: string;
+  readonly user: string;
+  readonly expiresAtMs: number;
   readonly expiresInSeconds: number;
   readonly keyName: string | undefined;
 }
 
 interface Session {
   readonly identity: Identity;
+  /** Null for a token without a sign-out. */
+  readonly record: SessionRecord | null;
   /** A token never outlasts its key. */
   readonly expiresAtMs: number;
 }
@@ -77,7 +84,12 @@ export class Authentication {
   }
 
   /** Returns null for both an unknown user and a wrong key, and `busy` if too many checks are queued. */
-  async authenticate(account: string, name: string, key: string): Promise<IssuedToken | 'busy' | null> {
+  async authenticate(
+    account: string,
+    name: string,
+    key: string,
+    isSession = false,
+  ): Promise<IssuedToken | 'busy' | null> {
     const found = await this.users.user(account, name);
     // Named keys are random, so the time of this comparison of their hashes discloses nothing.
     const hash = hashGeneratedKey(key);
@@ -86,12 +98,28 @@ export class Authentication {
     const isValid = await this.checkKey(account, name, stored?.keyHash ?? DUMMY_HASH, key);
     if (isValid === 'busy') return 'busy';
     if (!isValid || !found || !stored) return null;
-    const issuedAtMs = this.clock.wallMs();
-    const lifetimeMs = Math.min(TOKEN_TTL_MS, (stored.expiresAtMs ?? Number.POSITIVE_INFINITY) - issuedAtMs);
-    const keySign = fingerprintKey(found.tokenSecret, stored.keyHash);
-    const claims = { account, user: name, issuedAtMs, expiresAtMs: issuedAtMs + lifetimeMs, keySign, keyName };
-    const token = signToken(found.tokenSecret, claims);
-    return { token, account, expiresInSeconds: Math.floor(lifetimeMs / 1000), keyName };
+    return isSession ? this.openSession(found, keyName) : this.issue(found, stored);
+  }
+
+  /** The caller must have authenticated the user. Returns null if the key is not valid. */
+  openSession(found: UserSecrets, keyName: string | undefined): IssuedToken | null {
+    const key = this.validKey(found.user, keyName);
+    return key && this.issue(found, key, randomBytes(SESSION_ID_BYTES).toString('base64url'));
+  }
+
+  private issue(found: UserSecrets, key: UserKey, sessionId?: string): IssuedToken {
+    const issuedAtMs = Math.floor(this.clock.wallMs());
+    const lifetimeMs = Math.min(TOKEN_TTL_MS, (key.expiresAtMs ?? Number.POSITIVE_INFINITY) - issuedAtMs);
+    const keyName = key.name === DEFAULT_KEY ? undefined : key.name;
+    const holder = {
+      account: found.user.account,
+      user: found.user.name,
+      keyName,
+      expiresAtMs: issuedAtMs + lifetimeMs,
+    };
+    const keySign = keySignOf(found, key, sessionId);
+    const token = signToken(found.tokenSecret, { ...holder, issuedAtMs, keySign, sessionId });
+    return { ...holder, token, expiresInSeconds: Math.floor(lifetimeMs / 1000) };
   }
 
   private validKey(user: User, keyName: string | undefined): UserKey | null {
@@ -185,17 +213,19 @@ export class Authentication {
     return token === undefined ? null : ((await this.findSession(token, wallMs))?.identity ?? null);
   }
 
-  private async findSession(token: string, wallMs: number): Promise<Session | null> {
+  /** Bypasses the cache. */
+  async findSession(token: string, wallMs: number): Promise<Session | null> {
     const secret = await this.users.tokenSecret();
     const claims = secret === null ? null : readToken(secret, token, wallMs);
     if (claims === null) return null;
-    const { account, user, keySign, keyName, issuedAtMs, expiresAtMs } = claims;
+    const { account, user, keySign, keyName, issuedAtMs, expiresAtMs, sessionId } = claims;
     const found = await this.users.user(account, user);
     const key = found && this.validKey(found.user, keyName);
     if (found === null || key === null) return null;
-    const hasThatKey =
-      keySign === null ? issuedAtMs >= key.createdAtMs : keySign === fingerprintKey(found.tokenSecret, key.keyHash);
-    return hasThatKey ? { identity: identityFor(found.user, key), expiresAtMs } : null;
+    const hasThatKey = keySign === null ? issuedAtMs >= key.createdAtMs : keySign === keySignOf(found, key, sessionId);
+    const record = sessionId === undefined ? null : { key: key.name, id: sessionId, issuedAtMs };
+    if (record !== null && isSignedOut(found.user, record)) return null;
+    return hasThatKey ? { identity: identityFor(found.user, key), record, expiresAtMs } : null;
   }
 
   /** Returns the current rights of a user who is not the client, or null if the user was removed. */
@@ -203,4 +233,8 @@ export class Authentication {
     const found = await this.users.user(account, user);
     return found && identityFor(found.user);
   }
+}
+
+function keySignOf({ tokenSecret, history }: UserSecrets, { keyHash }: UserKey, sessionId: string | undefined): string {
+  return fingerprintKey(tokenSecret, sessionId === undefined ? keyHash : `${keyHash} ${history}`);
 }

@@ -1,5 +1,6 @@
 /** The calls with which a gateway reads and changes keys and members. The control process serves them. */
 import type { AccountReset, IssuedKey, MemberDescription, Revocation } from '../../base/index.ts';
+import type { SessionRecord } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
 
 export type CredentialChange =
@@ -31,7 +32,14 @@ export interface KeyReset {
   readonly key: string | null;
 }
 
+export interface SignOut {
+  readonly by: Identity;
+  readonly session: SessionRecord;
+}
+
 export interface CredentialService {
+  /** Resolves when no gateway accepts the session any more. */
+  signOut(call: SignOut): Promise<unknown>;
   change(call: CredentialCall): Promise<CredentialResult>;
   reset(reset: KeyReset): Promise<AccountReset>;
   members(account: string): Promise<MemberDescription[]>;

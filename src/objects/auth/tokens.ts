@@ -20,11 +20,14 @@ export interface TokenClaims {
   readonly keySign: string | null;
   /** Absent for the default key. */
   readonly keyName?: string | undefined;
+  /** Present if a sign-out can end the token. */
+  readonly sessionId?: string | undefined;
 }
 
 export function signToken(secret: string, token: TokenClaims): string {
-  const { account, user, issuedAtMs, expiresAtMs, keySign, keyName } = token;
-  const fields = [account, user, issuedAtMs, expiresAtMs, keySign, ...(keyName === undefined ? [] : [keyName])];
+  const { account, user, issuedAtMs, expiresAtMs, keySign, keyName, sessionId } = token;
+  const optional = sessionId !== undefined ? [keyName ?? null, sessionId] : keyName === undefined ? [] : [keyName];
+  const fields = [account, user, issuedAtMs, expiresAtMs, keySign, ...optional];
   const claims = Buffer.from(JSON.stringify(fields)).toString('base64url');
   return `${PREFIX}${claims}.${signature(secret, claims)}`;
 }
@@ -41,10 +44,13 @@ export function readToken(secret: string, token: string, nowMs: number): TokenCl
     number,
     number,
     (string | null)?,
+    (string | null)?,
     string?,
   ];
-  const [account, user, issuedAtMs, expiresAtMs, keySign = null, keyName] = fields;
-  return nowMs < expiresAtMs ? { account, user, issuedAtMs, expiresAtMs, keySign, keyName } : null;
+  const [account, user, issuedAtMs, expiresAtMs, keySign = null, keyName, sessionId] = fields;
+  return nowMs < expiresAtMs
+    ? { account, user, issuedAtMs, expiresAtMs, keySign, keyName: keyName ?? undefined, sessionId }
+    : null;
 }
 
 /** Returns a value that distinguishes key hashes without disclosing them. */

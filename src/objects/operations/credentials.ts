@@ -4,6 +4,7 @@
  */
 import {
   type AccountReset,
+  ArchipelagoError,
   type CallerDescription,
   DEFAULT_KEY,
   type IssuedKey,
@@ -57,6 +58,16 @@ export async function changeCredentials(core: ObjectCore, call: CredentialCall):
 export async function resetAccountKeys(core: ObjectCore, by: Identity, key: string | null): Promise<AccountReset> {
   enforceAdmin(core, by);
   return (await serviceOf(core)).reset({ account: by.account, name: by.user, by, key });
+}
+
+/** Like a revocation, it is exempt from the request rate limit. */
+export async function signOut(core: ObjectCore, token = ''): Promise<Identity> {
+  const found = await core.authentication.findSession(token, core.clock.wallMs());
+  if (found === null) throw new ObjectError('unauthenticated');
+  if (found.record === null)
+    throw new ArchipelagoError('invalid-argument', 'This token is not a session. To end it, revoke its key.');
+  await (await serviceOf(core)).signOut({ by: found.identity, session: found.record });
+  return found.identity;
 }
 
 /** No record of the index can affect the right to administer an account. */

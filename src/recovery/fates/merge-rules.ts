@@ -240,7 +240,8 @@ function userChanges(states: States): UserChange[] {
     const { tokenSecret } = newer;
     assert(tokenSecret !== null, 'a registry with users has a token secret');
     if (wanted.addedByTenant && !supports(current.level, 'namedKeys')) return now ? [removal] : [];
-    const { keys: _keys, requestIds: _requestIds, ...user } = wanted;
+    const { keys: _keys, requestIds: _requestIds, signOuts: _signOuts, ...adopted } = wanted;
+    const user = { ...adopted, ...(now?.signOuts && { signOuts: now.signOuts }) };
     return [...(now ? [removal] : []), { type: 'addUser', user, tokenSecret }];
   });
 }

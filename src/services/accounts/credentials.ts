@@ -96,6 +96,13 @@ export class TenantCredentials implements objects.CredentialService {
     return { ...issued, ...(await finishReset(this.cluster, this.options.files, account, name)) };
   }
 
+  /** It need not wait for the registry backup, because a recovery ends all sessions. */
+  async signOut({ by, session }: objects.SignOut): Promise<void> {
+    await this.awaitTurn(`${by.account}/sign-outs/${by.isMember || by.restriction ? 'restricted' : 'admins'}`);
+    await this.cluster.propose({ type: 'signOut', account: by.account, name: by.user, session });
+    await pause(this.cluster.clock, objects.REVOCATION_MS);
+  }
+
   /** Returns the S3 secret. */
   private async prepare(): Promise<string> {
     await this.cluster.barrier();
@@ -131,7 +138,7 @@ export class TenantCredentials implements objects.CredentialService {
     });
   }
 
-  /** The replacement of a key is a revocation, which the rate limit may delay but must not refuse. */
+  /** A sign-out or the replacement of a key is a revocation, which the rate limit may delay but must not refuse. */
   private async awaitTurn(budget: string): Promise<void> {
     const { clock } = this.cluster;
     const bucket = this.budgetOf(budget);

@@ -84,6 +84,7 @@ const NODE_EVENTS = {
     before.node?.drained ? { type: 'node.resumed', message: `${name} was resumed`, nodes: [name] } : null,
   noteClients: null,
   noteWriters: null,
+  signOut: null,
   recordHost: null,
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>
     nodeEvent(

@@ -65,13 +65,13 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
 
   protected async spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: MessagePort }> {
     const { socket, exited } = this.group!;
-    const fd = await socket.acquire();
+    const descriptors = await socket.acquire();
     try {
       const child = fork(new URL('../../node/objects/main.ts', import.meta.url), {
         execArgv: [...OBJECT_NODE_FLAGS],
         env: { ...OBJECT_ENVIRONMENT, ...env },
-        // The last entry becomes `LISTENER_DESCRIPTOR`.
-        stdio: ['inherit', 'inherit', 'inherit', 'ipc', fd],
+        // The last entries become `LISTENER_DESCRIPTOR` and `FILES_DESCRIPTOR`.
+        stdio: ['inherit', 'inherit', 'inherit', 'ipc', ...descriptors],
       });
       await once(child, 'spawn');
       child.once('disconnect', () => {
@@ -119,8 +119,9 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     user: async ({ account, name }) => {
       const registry = await this.current();
       const user = registry.user(account, name);
-      const { tokenSecret, s3Secret } = registry;
-      return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret };
+      const { tokenSecret, s3Secret, incarnation } = registry;
+      const history = `${this.options.config.clusterId} ${incarnation}`;
+      return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret, history };
     },
     userChanges: async ({ since }) => {
       const registry = await this.current();
@@ -129,6 +130,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     },
     changeCredentials: (call) => this.group!.credentials().change(call),
     resetAccountKeys: (reset) => this.group!.credentials().reset(reset),
+    signOut: (call) => this.group!.credentials().signOut(call),
     members: ({ account }) => this.group!.credentials().members(account),
     readiness: () => this.group!.readiness.problem(),
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),

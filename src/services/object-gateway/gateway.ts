@@ -1,6 +1,6 @@
-/** The processes of the object gateway. They start with the first user: no client can authenticate before that. */
+/** The processes of the object gateway. They start with the first user, or earlier for the files page. */
 import type { JobControl } from '../../api/jobs/job.ts';
-import { ArchipelagoError, withTimeout } from '../../base/index.ts';
+import { ArchipelagoError, isLoopback, withTimeout } from '../../base/index.ts';
 import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { gatewayUrl } from '../../daemon/announced.ts';
 import { runTask } from '../../daemon/tasks.ts';
@@ -9,6 +9,7 @@ import { type CredentialService, type DamageCommand, RequestBudgets } from '../.
 import type { RegistryChange } from '../../registry/index.ts';
 import { GatewayTotals } from '../metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './child.ts';
+import { awaitFirstVisit } from './first-visit.ts';
 import type { NodeReadiness } from './node-readiness.ts';
 import { GatewaySocket } from './socket.ts';
 import { GatewayWatch } from './watch.ts';
@@ -23,6 +24,7 @@ export class ObjectGateway {
   private readonly socket: GatewaySocket | null = null;
   private readonly readiness: NodeReadiness;
   private isStopped = false;
+  private freePagePort: (() => void) | null = null;
   private starting: Promise<void> | null = null;
 
   constructor(
@@ -33,10 +35,10 @@ export class ObjectGateway {
   ) {
     this.options = options;
     this.readiness = readiness;
-    const { objects } = options.config;
+    const { objects, files } = options.config;
     if (objects === null) return;
     const { processes, accountRequestsPerSecond: rate } = objects;
-    const socket = new GatewaySocket(objects);
+    const socket = new GatewaySocket(objects, files);
     this.socket = socket;
     const budgets = rate === null ? null : new RequestBudgets(rate, processes, options.clock);
     const exited = (child: ObjectChild) => (socket.isOpen ? this.totals.retire(child) : this.totals.reset());
@@ -61,11 +63,19 @@ export class ObjectGateway {
 
   /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
   update(): void {
-    if (this.options.registry.tokenSecret !== null) this.start();
+    if (this.starting !== null || this.isStopped) return;
+    const { files } = this.options.config;
+    if (this.options.registry.tokenSecret !== null || (files && !isLoopback(files.host))) this.start();
+    else if (files)
+      this.freePagePort ??= awaitFirstVisit(files, () => {
+        this.start();
+        return this.started();
+      });
   }
 
   private start(): void {
     if (this.starting !== null) return;
+    this.freePagePort?.();
     const started = Promise.all(this.children.map((child) => child.start()));
     // A gateway that waits for its store must not delay commands for longer.
     this.starting = withTimeout(started, START_WAIT_MS, this.options.clock).catch(() => undefined);
@@ -136,6 +146,7 @@ export class ObjectGateway {
 
   stop(): void {
     this.isStopped = true;
+    this.freePagePort?.();
     for (const child of this.children) child.stop();
   }
 }

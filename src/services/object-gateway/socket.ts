@@ -1,6 +1,6 @@
 /**
- * The listening socket that all processes of the object gateway inherit. Unlike with SO_REUSEPORT, no other program can
- * join the port, and the connections in the backlog survive the crash of a process.
+ * The listening sockets that all processes of the object gateway inherit. Unlike with SO_REUSEPORT, no other program
+ * can join a port, and the connections in the backlog survive the crash of a process.
  */
 
 import type { HostPort } from '../../daemon/config.ts';
@@ -11,39 +11,52 @@ import { listenError } from '../../sockets/listeners.ts';
 export class GatewaySocket {
   /** Why the last attempt to bind has failed. */
   error: string | null = null;
-  private readonly address: HostPort;
-  private binding: Promise<BoundSocket> | null = null;
-  private bound: BoundSocket | null = null;
+  private readonly addresses: readonly (readonly [key: string, address: HostPort | null])[];
+  private binding: Promise<void> | null = null;
+  private readonly bound: BoundSocket[] = [];
   private users = 0;
 
-  constructor(address: HostPort) {
-    this.address = address;
+  constructor(objects: HostPort, files: HostPort | null = null) {
+    this.addresses = [
+      ['objects.listen', objects],
+      ['files.listen', files],
+    ];
   }
 
   get isOpen(): boolean {
-    return this.bound !== null;
+    return this.bound.length > 0;
   }
 
-  /** Returns the descriptor. After a success, the caller must call `release` once. */
-  async acquire(): Promise<number> {
+  /** Returns the descriptors. After a success, the caller must call `release` once. */
+  async acquire(): Promise<number[]> {
     this.users++;
-    this.binding ??= bindPort(this.address);
+    this.binding ??= this.bind();
     try {
-      this.bound = await this.binding;
-      this.error = null;
-      return this.bound.fd;
+      await this.binding;
+      return this.bound.map(({ fd }) => fd);
     } catch (error) {
       this.release();
-      const failure = listenError(error, this.address, 'objects.listen');
-      this.error = failure.message;
-      throw failure;
+      throw error;
     }
+  }
+
+  private async bind(): Promise<void> {
+    for (const [key, address] of this.addresses) {
+      if (address === null) continue;
+      try {
+        this.bound.push(await bindPort(address));
+      } catch (error) {
+        const failure = listenError(error, address, key);
+        this.error = failure.message;
+        throw failure;
+      }
+    }
+    this.error = null;
   }
 
   release(): void {
     if (--this.users > 0) return;
-    this.bound?.close();
-    this.bound = null;
+    for (const socket of this.bound.splice(0)) socket.close();
     this.binding = null;
   }
 }

@@ -121,7 +121,7 @@ function definitionOf(schedule: Schedule): SiteState['schedules'][number] {
 function secretsOf(registry: Registry): SiteState['secrets'] {
   const { s3Secret, tokenSecret } = registry;
   const users = registry.users().map((user) => {
-    const { s3KeyMask: _mask, requestIds: _requestIds, keys, ...fields } = user;
+    const { s3KeyMask: _mask, requestIds: _requestIds, signOuts: _signOuts, keys, ...fields } = user;
     const secretOf = (key: UserKey | undefined) => (key && s3Secret ? s3KeysOf(s3Secret, user, key).secretKey : null);
     const named = keys?.map((key) => {
       const { s3KeyMask: _, ...stored } = key;

@@ -36,6 +36,7 @@ export function listeners(config: NodeConfig): (HostPort & { key: string })[] {
     'nbd.listen': config.nbd.listen,
     'http.listen': config.http.listen,
     'objects.listen': config.objects,
+    'files.listen': config.files,
   };
   return Object.entries(places).flatMap(([key, place]) =>
     place === null ? [] : [{ key, host: place.host, port: place.port }],

@@ -68,6 +68,7 @@ function recordingService(calls: string[]): CredentialService {
   return {
     change: ({ by, change }) => record(change.kind, change.name, by.account),
     reset: ({ name, account }) => record('reset', name, account),
+    signOut: ({ by }) => record('signOut', by.user, by.account),
     members: (account) => record('members', '*', account),
   };
 }

@@ -24,7 +24,7 @@ it('refuses a port that is in use, binds it once it is free, and closes it after
   const refusal = { reason: { code: 'in-use', hint: expect.stringContaining('objects.listen') } };
   expect(await Promise.allSettled([socket.acquire(), socket.acquire()])).toMatchObject([refusal, refusal]);
   await once(server.close(), 'close');
-  const [fd, same] = await Promise.all([socket.acquire(), socket.acquire()]);
+  const [[fd], [same]] = await Promise.all([socket.acquire(), socket.acquire()]);
   expect(same).toBe(fd);
   socket.release();
   expect([socket.isOpen, existsSync(`/proc/self/fd/${fd}`)]).toEqual([true, true]);
