@@ -2,6 +2,7 @@
 #
 #   docker compose up --detach
 #   npx archipelago cluster status
+#   docker compose logs setup        # has the URL of the files page
 #
 # The same on a Ceph cluster with one monitor and one OSD, with all data in ./ceph-data:
 #

@@ -29,6 +29,11 @@ export function gatewayUrl(objects: NodeConfig['objects']): string | null {
   return `${tls === null ? 'http' : 'https'}://${name.includes(':') ? `[${name}]` : name}:${port}`;
 }
 
+/** Returns the URL of this node's files page, or null if it serves none. */
+export function filesUrl({ objects, files }: NodeConfig): string | null {
+  return files && gatewayUrl(objects && { ...objects, ...files });
+}
+
 /** Returns the host and the port of a node's first multiaddr. Loopback is the last choice. */
 export function endpointOf(multiaddrs: readonly string[] = []): { host: string; port: number } | undefined {
   const all = multiaddrs

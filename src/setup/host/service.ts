@@ -17,6 +17,7 @@ import {
   unitOf,
   unitProperties,
 } from '../../base/index.ts';
+import { filesUrl } from '../../daemon/announced.ts';
 import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
 import { nodePaths } from '../../daemon/layout.ts';
 import { installUnits, isServiceRunning, journalTail } from '../../daemon/systemd.ts';
@@ -184,7 +185,9 @@ export function serviceResult({ name, dataDirectory, file }: NodeConfig, user: S
   return { name, directory: dataDirectory, config: file, user: user.name, unit: `${unitOf(name)}.service` };
 }
 
-export function serviceLine({ name, objects }: NodeConfig, user: SystemUser): string {
+export function serviceLine(config: NodeConfig, user: SystemUser): string {
+  const { name, objects, files } = config;
+  const page = files === null ? '' : `\nIts files page is at ${filesUrl(config)}.`;
   const host = objects?.host.includes(':') ? `[${objects.host}]` : objects?.host;
   const gateway =
     objects === null
@@ -192,6 +195,6 @@ export function serviceLine({ name, objects }: NodeConfig, user: SystemUser): st
       : `\nIts object gateway is at ${objects.tls === null ? 'http' : 'https'}://${host}:${objects.port}.`;
   return (
     `Node ${name} serves as the unit ${unitOf(name)}, ` +
-    `${user.uid === 0 ? 'as root and unconfined' : `confined as the user ${user.name}`}.${gateway}`
+    `${user.uid === 0 ? 'as root and unconfined' : `confined as the user ${user.name}`}.${gateway}${page}`
   );
 }

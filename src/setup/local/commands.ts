@@ -64,7 +64,7 @@ function stopSignal(): AbortSignal {
 
 function describeUp(
   directory: string,
-  { cluster, leader, shape, started, createdFirstVolume, raisedTo }: UpResult,
+  { cluster, leader, shape, pageUrl, started, createdFirstVolume, raisedTo }: UpResult,
   detached: boolean,
 ): string {
   const count = cluster.nodes.length;
@@ -93,6 +93,13 @@ function describeUp(
     `  qemu-img info "$(${program} volume uri ${FIRST_VOLUME.name})"`,
     `  ${program} --help`,
     '',
+    ...(pageUrl === null
+      ? []
+      : [
+          `Files in the browser: ${pageUrl}`,
+          `Sign in with the user and key that \`${program} account create demo\` prints.`,
+          '',
+        ]),
     detached
       ? `\`${program} down${isDefault ? '' : ` --data ${quoted(place)}`}\` stops it and keeps its data.`
       : 'Ctrl-C stops it and keeps its data.',

@@ -27,6 +27,8 @@ export interface ClusterShape {
   listen: string | null;
   /** For the `file` store only. Null puts the store in the data directory. */
   storeDirectory: string | null;
+  /** Earlier versions must be able to run the cluster, and they refuse a node.toml with `[files]`. */
+  keepLevel?: boolean | undefined;
 }
 
 /** The command-line options. Omitted ones are null. */
@@ -36,6 +38,7 @@ export interface ShapeOptions {
   ceph: CephOptions;
   listen: string | null;
   storeDirectory: string | null;
+  keepLevel?: boolean;
 }
 
 const DEFAULT_NODES = 3;
@@ -127,7 +130,7 @@ function newShape(wanted: ShapeOptions): ClusterShape {
   if (store === 'rados' && wanted.ceph.conf === null)
     throw new ArchipelagoError('invalid-argument', 'the store rados needs --ceph-conf FILE');
   if (store !== 'rados') for (const { option } of cephOptions(wanted.ceph)) throw notForStore(option, store);
-  const { ceph, listen, storeDirectory } = wanted;
+  const { ceph, listen, storeDirectory, keepLevel } = wanted;
   if (listen !== null && nodes !== 1) {
     const hint = 'add --nodes 1; nodes on other hosts can then join it';
     throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that starts with one node', { hint });
@@ -139,6 +142,7 @@ function newShape(wanted: ShapeOptions): ClusterShape {
     ceph,
     listen: listen === null ? null : parseListenAddress(listen, '--listen'),
     storeDirectory,
+    keepLevel,
   };
 }
 
@@ -156,7 +160,7 @@ async function createDirectory(
   refuseForeignLinks(directory);
   if (shape.store === 'file') mkdirSync(shape.storeDirectory ?? storeDirectory(directory), { recursive: true });
   const host = ownLoopback();
-  const ports = await freePorts(3 * shape.nodes, host);
+  const ports = await freePorts(4 * shape.nodes, host);
   const clusterId = randomBytes(16).toString('hex');
   const members: Member[] = [];
   for (const [index, name] of names.entries()) {
@@ -170,8 +174,9 @@ async function createDirectory(
     });
   }
   for (const [index, member] of members.entries()) {
+    const files = shape.keepLevel ? {} : { files: { listen: `${host}:${ports[3 * shape.nodes + index]}` } };
     // An object gateway that other hosts can reach needs a certificate, which the operator must provide.
-    const objects = shape.listen === null ? { objects: { listen: `${host}:${ports[3 * index + 2]}` } } : {};
+    const objects = shape.listen === null ? { ...files, objects: { listen: `${host}:${ports[3 * index + 2]}` } } : {};
     writeAtomically(
       nodePaths(directory, member.name).config,
       nodeToml(directory, shape, { clusterId, ...objects }, member, members),
@@ -217,6 +222,7 @@ interface Member {
 
 interface Shared {
   clusterId: string;
+  files?: { listen: string };
   objects?: { listen: string };
 }
 

@@ -20,33 +20,36 @@ export function refuseUsed(home: string, allowed: readonly string[] = []): void 
   });
 }
 
-/** Returns the `[objects]` table for the --objects options, if any. */
-export function objectsTable(objects: JoinOptions['objects']): { objects?: object } {
+/** Returns the tables `[objects]` and `[files]` for their options, if any. */
+export function objectsTable(objects: JoinOptions['objects']): { objects?: object; files?: object } {
   if (!objects) return {};
-  const { listen, cert, key, insecure } = objects;
-  const host = /^\[?(.+?)\]?:\d{1,5}$/.exec(listen)?.[1];
-  if (host === undefined)
-    throw new ArchipelagoError('invalid-argument', `--objects ${listen} is not HOST:PORT`, {
-      hint: 'for example 10.0.0.1:8080',
-    });
+  const { listen, cert, key, insecure, files } = objects;
   if ((cert === null) !== (key === null))
     throw new ArchipelagoError('invalid-argument', '--objects-cert and --objects-key must be used together');
-  if (cert === null && !insecure && !isLoopback(host)) {
-    throw new ArchipelagoError(
-      'invalid-argument',
-      `--objects ${listen} would send keys and objects over the network without TLS`,
-      {
-        hint: 'add --objects-cert FILE and --objects-key FILE, or --objects-insecure',
-      },
-    );
-  }
+  checkListener('--objects', listen, cert !== null || insecure);
+  if (files !== undefined) checkListener('--files', files, cert !== null || insecure);
+  if (files === listen) throw new ArchipelagoError('invalid-argument', '--files needs another port than --objects');
   return {
+    ...(files !== undefined && { files: { listen: files } }),
     objects: {
       listen,
       ...(cert !== null && key !== null && { cert: resolve(cert), key: resolve(key) }),
       ...(insecure && { insecure }),
     },
   };
+}
+
+function checkListener(option: string, address: string, mayBeRemote: boolean): void {
+  const host = /^\[?(.+?)\]?:\d{1,5}$/.exec(address)?.[1];
+  if (host === undefined)
+    throw new ArchipelagoError('invalid-argument', `${option} ${address} is not HOST:PORT`, {
+      hint: 'for example 10.0.0.1:8080',
+    });
+  if (mayBeRemote || isLoopback(host)) return;
+  const message = `${option} ${address} would send keys and objects over the network without TLS`;
+  throw new ArchipelagoError('invalid-argument', message, {
+    hint: 'add --objects-cert FILE and --objects-key FILE, or --objects-insecure',
+  });
 }
 
 /** Returns the keys `zone` and `voter` of node.toml. */
@@ -57,7 +60,7 @@ export function placementKeys(options: PlacementOptions): PlacementOptions {
 
 /** A repeated command continues with the existing node.toml, so its options must match that file. */
 export function refuseOtherSettings(existing: NodeConfig, planned: NodeConfig): void {
-  const settings = ({ listen, dataListen, store, objects, zone, voter }: NodeConfig) => ({
+  const settings = ({ listen, dataListen, store, objects, files, zone, voter }: NodeConfig) => ({
     listen,
     dataListen,
     store: { ...store, cacheBytes: null },
@@ -65,6 +68,7 @@ export function refuseOtherSettings(existing: NodeConfig, planned: NodeConfig): 
     zone: planned.zone && zone,
     voter: planned.voter || voter,
     objects: planned.objects && objects && [objects.host, objects.port, objects.tls],
+    files: planned.files && files && [files.host, files.port],
   });
   const [has, wanted] = [settings(existing), settings(planned)];
   const key = (Object.keys(has) as (keyof typeof has)[]).find((each) => !isDeepStrictEqual(has[each], wanted[each]));

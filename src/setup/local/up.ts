@@ -1,6 +1,7 @@
 /** `archipelago up`: starts a cluster from a data directory, creating both if necessary. */
 import { mkdirSync } from 'node:fs';
 import { ArchipelagoError, FIRST_VOLUME, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
+import { filesUrl } from '../../daemon/announced.ts';
 import {
   type ClusterFile,
   type DirectoryFile,
@@ -47,6 +48,8 @@ export interface UpResult {
   cluster: ClusterFile;
   leader: string;
   shape: DirectoryFile;
+  /** The URL of the files page, if a node serves it. */
+  pageUrl: string | null;
   /** Names of the nodes that this call started. */
   started: string[];
   createdFirstVolume: boolean;
@@ -151,7 +154,8 @@ async function start(
     writeClusterFile(directory, cluster);
     const raisedTo = keepLevel || isNew ? null : await finishUpgrade(starting, members, environment, interrupted);
     const started = members.filter(({ node }) => missing.includes(node)).map(({ node }) => node.config.name);
-    return { cluster, leader, shape, started, createdFirstVolume: isNew, raisedTo };
+    const pageUrl = members.map(({ node }) => filesUrl(node.config)).find(Boolean) ?? null;
+    return { cluster, leader, shape, pageUrl, started, createdFirstVolume: isNew, raisedTo };
   } catch (error) {
     failed.abort(error);
     monitor.stop();

@@ -18,6 +18,8 @@ export interface GatewayOptions {
   cert: string | null;
   key: string | null;
   insecure: boolean;
+  /** The listen address of the files page. */
+  files?: string;
 }
 
 /** These are also the options under commander's names. */
@@ -47,6 +49,7 @@ export interface GatewayFlags {
   objectsCert?: string;
   objectsKey?: string;
   objectsInsecure?: true;
+  files?: string;
 }
 
 export interface CephFlags {
@@ -164,12 +167,21 @@ export function gatewayOptions(): Option[] {
     new Option('--objects-cert <file>', 'TLS certificate chain of the object gateway (PEM)'),
     new Option('--objects-key <file>', 'TLS private key of the object gateway (PEM)'),
     new Option('--objects-insecure', 'allow the object gateway to serve other hosts without TLS'),
+    new Option('--files <host:port>', "listen address of the files page, with the gateway's TLS (default: no page)"),
   ];
 }
 
-export function gatewayOf({ objects, objectsCert, objectsKey, objectsInsecure }: GatewayFlags): GatewayOptions | null {
+export function gatewayOf(flags: GatewayFlags): GatewayOptions | null {
+  const { objects, objectsCert, objectsKey, objectsInsecure, files } = flags;
   if (objects !== undefined)
-    return { listen: objects, cert: objectsCert ?? null, key: objectsKey ?? null, insecure: objectsInsecure === true };
+    return {
+      listen: objects,
+      cert: objectsCert ?? null,
+      key: objectsKey ?? null,
+      insecure: objectsInsecure === true,
+      ...(files !== undefined && { files }),
+    };
+  if (files !== undefined) throw new ArchipelagoError('invalid-argument', '--files needs --objects HOST:PORT');
   if ((objectsCert ?? objectsKey ?? objectsInsecure) === undefined) return null;
   throw new ArchipelagoError(
     'invalid-argument',
