@@ -26,6 +26,7 @@ describe('node.toml', () => {
   it('has defaults for all but the required keys', () => {
     expect(read(TOP + STORE)).toEqual({
       file: FILE,
+      files: null,
       accountLimits: DEFAULT_ACCOUNT_LIMITS,
       name: 'n1',
       voter: true,
