@@ -86,7 +86,7 @@ export const FATES = {
     addedByTenant: ['keep', 'copy', 'restore'],
     s3KeyMask: ['keep', 'copy', 'translate'],
     // A session is bound to the cluster's id and incarnation, so a recovery and a site restore end all of them.
-    signOuts: ['keep', 'ignore', 'omit', same('key', 'id', 'issuedAtMs')],
+    signOuts: ['keep', 'reset', 'omit', same('key', 'id', 'issuedAtMs')],
     // A key that a newer state lacks is revoked.
     keys: ['report', 'merge', 'restore', {
       ...same('id', 'name', 'keyHash', 'createdAtMs', 'isReadOnly', 'bucket', 'expiresAtMs'),
