@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
-# With --long it also installs Ganeti hosts, Kubernetes, MinIO and S3 applications, which only `npm run test:long` uses. That needs micromamba.
+# With --long it also installs Ganeti hosts, Kubernetes, Firefox, MinIO and S3 applications, which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
 
 case "$*" in
@@ -34,7 +34,7 @@ packages=(
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
 )
-if [ -n "$micromamba" ]; then packages+=(pgbackrest); fi
+if [ -n "$micromamba" ]; then packages+=(pgbackrest firefox-esr); fi
 
 sudo=()
 if [ "$(id -u)" -ne 0 ]; then sudo=(sudo); fi

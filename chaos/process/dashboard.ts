@@ -55,9 +55,13 @@ async function startDashboard(atEnd: AtEnd, program: string, args: readonly stri
 }
 
 /** Names below `.test` resolve to `testAddress`, a loopback address. No other name resolves. */
-export async function launchChromium(atEnd: AtEnd, testAddress = '127.0.0.1'): Promise<Browser> {
+export async function launchChromium(
+  atEnd: AtEnd,
+  testAddress = '127.0.0.1',
+  executablePath = '/usr/bin/chromium',
+): Promise<Browser> {
   const browser = await chromium.launch({
-    executablePath: '/usr/bin/chromium',
+    executablePath,
     args: [
       `--host-resolver-rules=MAP *.test ${testAddress}, MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost`,
       '--no-proxy-server',

@@ -13,6 +13,7 @@ const INSTALL_COMMAND = 'npm run setup:host';
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
 /** Only the long tier needs these, so the command installs them with `--long`. */
 export const LONG_TOOLS = [
+  'firefox-esr',
   'host-variants',
   'kubernetes-packages',
   'mcli',

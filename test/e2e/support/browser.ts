@@ -33,11 +33,16 @@ export function shareBrowser(): () => Browser {
 }
 
 /** Opens a URL in a new browser profile, which ends with the test. */
-export async function openPage(browser: Browser, url: string, options: BrowserContextOptions = {}): Promise<Page> {
+export async function openPage(
+  browser: Browser,
+  url: string,
+  options: BrowserContextOptions = {},
+  otherOrigins: readonly string[] = [],
+): Promise<Page> {
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, ...options });
   context.setDefaultTimeout(ACTION_TIMEOUT_MS);
   const page = await context.newPage();
-  const problems = watchProblems(page, new URL(url).origin);
+  const problems = watchProblems(page, [new URL(url).origin, ...otherOrigins]);
   atTestEnd(async () => {
     await context.close();
     expect(problems, 'problems in the browser').toEqual([]);
@@ -71,7 +76,7 @@ export async function expectAccessible(page: Page): Promise<void> {
   expect(found, `accessibility of ${page.url()}`).toEqual([]);
 }
 
-function watchProblems(page: Page, origin: string): string[] {
+function watchProblems(page: Page, origins: readonly string[]): string[] {
   const problems: string[] = [];
   page.on('pageerror', (error) => problems.push(error.stack ?? error.message));
   page.on('console', (message) => {
@@ -80,7 +85,7 @@ function watchProblems(page: Page, origin: string): string[] {
     if (message.type() === 'error' && !isApiFailure) problems.push(`${message.text()} (${message.location().url})`);
   });
   page.on('request', (request) => {
-    if (new URL(request.url()).origin !== origin) problems.push(`a request to ${request.url()}`);
+    if (!origins.includes(new URL(request.url()).origin)) problems.push(`a request to ${request.url()}`);
   });
   return problems;
 }

@@ -6,10 +6,13 @@
 import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { Input } from '../../../src/api/handlers.ts';
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../src/base/index.ts';
+import { openMemoryStore } from '../../../src/blocker/index.ts';
+import { PageCache } from '../../../src/mapper/index.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { Authentication } from '../../../src/objects/auth/authentication.ts';
 import { accountUsage } from '../../../src/objects/index/account-usage.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
+import { keptSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
 import { PieceMaps } from '../../../src/objects/index/piece-maps.ts';
 import { findDisk, storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import type { IndexCaller } from '../../../src/objects/index.ts';
@@ -17,7 +20,9 @@ import { decodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { TenantCredentials } from '../../../src/services/accounts/credentials.ts';
+import { isSnapshotOf, snapshotPage, snapshotTotals } from '../../../src/services/accounts/snapshots.ts';
 import { DiskLayouts } from '../../../src/services/disk-objects/disk-layouts.ts';
+import { SnapshotObjects } from '../../../src/services/disk-objects/snapshot-objects.ts';
 import { UserChangeLog } from '../../../src/services/object-gateway/user-changes.ts';
 import { type Request, type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld } from '../../gateway/swift/world.ts';
@@ -64,14 +69,27 @@ async function newRegistry(level: number, calls: Interceptor) {
     const generation = await apply<'reserveGeneration'>({ type: 'reserveGeneration', ...owned });
     await apply({ type: 'snapshot', ...owned, generation, name, root: null, createdAt: CREATED_AT });
   }
-  return { registry, raft, openGeneration, snapshot };
+  return { registry, raft, openGeneration, snapshot, keeper: { apply, table } };
 }
 
-export async function newAccountCluster(level: number = LATEST_LEVEL) {
+/** Stands in for the control process. */
+function snapshotParts(registry: Registry) {
+  const blockStore = openMemoryStore();
+  const call = async (method: string, { account, after, name }: Record<'account' | 'after' | 'name', string>) => {
+    if (method === 'snapshots') return snapshotPage(registry, account, after);
+    if (method === 'snapshotTotals') return snapshotTotals(registry, account);
+    const record = registry.byName(name);
+    return record !== null && isSnapshotOf(record, account) ? record : null;
+  };
+  return { blockStore, reader: new SnapshotObjects({ blockStore, pageCache: new PageCache(), call: call as never }) };
+}
+
+/** With `servesSnapshots`, the bucket `snapshots` shows the registry's snapshots instead of a fixed one. */
+export async function newAccountCluster(level: number = LATEST_LEVEL, { servesSnapshots = false } = {}) {
   const clock = new TestClock();
   /** Registry commands by type, and requests to the object index by name. */
   const calls = new Interceptor();
-  const { registry, raft, openGeneration, snapshot } = await newRegistry(level, calls);
+  const { registry, raft, openGeneration, snapshot, keeper } = await newRegistry(level, calls);
   const changes = new UserChangeLog(registry);
   const authentication = new Authentication(
     {
@@ -87,12 +105,17 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   );
   const names = { take: openGeneration, release: () => undefined };
   const { swift, objects, table, blockStore, core } = newWorld(clock, {
+    ...(servesSnapshots && {
+      ...snapshotParts(registry),
+      snapshots: keptSnapshots({ propose: keeper.apply } as never, clock, keeper.table),
+    }),
     authentication,
     names,
     level: () => registry.level,
     credentialService: {
       change: (call) => credentials.change(call),
       reset: (reset) => credentials.reset(reset),
+      signOut: (call) => credentials.signOut(call),
       members: (account) => credentials.members(account),
     },
     supports: async () => registry.level >= 4,
