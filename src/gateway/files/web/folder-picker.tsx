@@ -5,17 +5,14 @@ import { listContainers } from '../../../object-client/objects/list.ts';
 import { Button, Field, Icon, Loaded, Name } from '../../web/ui.ts';
 import { client } from './api.ts';
 import { ignoreRefusal } from './errors.ts';
-import { BY_NAME, listEntries, listSharers } from './listing.ts';
+import { listSharers, listSubfolders } from './listing.ts';
 import { displayName, keyOf, type Place, parentOf, SNAPSHOTS } from './places.ts';
 import { useResource } from './resource.ts';
 
 const MAX_FOLDERS = 5000;
 
 async function listFolders(place: Place, signal: AbortSignal): Promise<Place[]> {
-  if (place.bucket !== '') {
-    const { entries } = await listEntries(client(signal), [place], { order: BY_NAME, limit: MAX_FOLDERS });
-    return entries.filter(({ isFolder }) => isFolder);
-  }
+  if (place.bucket !== '') return (await listSubfolders(client(signal), place)).slice(0, MAX_FOLDERS);
   const buckets = (await listContainers(client(signal), place.account).catch(ignoreRefusal)) ?? [];
   return buckets.filter(({ name }) => name !== SNAPSHOTS).map(({ name }) => ({ ...place, bucket: name }));
 }

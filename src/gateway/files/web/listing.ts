@@ -122,6 +122,17 @@ function sortEntries(entries: Entry[], order: Order | null): Entry[] {
     .map(({ entry }) => entry);
 }
 
+/** Returns all subfolders, by name. */
+export async function listSubfolders(session: Session, folder: Place): Promise<Entry[]> {
+  const { account, bucket, name } = folder;
+  const subject = formatLocation({ account, container: bucket, name });
+  const found = new Map<string, Entry>();
+  for await (const { rows } of listPages<Row>(session, subject, [account, bucket], { prefix: name, delimiter: '/' }))
+    for (const entry of rows.map((row) => entryOf(folder, row))) if (entry.isFolder) found.set(entry.name, entry);
+  found.delete(name);
+  return sortEntries([...found.values()], BY_NAME);
+}
+
 /** Returns the other accounts that share something with the user. */
 export async function listSharers(session: Session): Promise<string[]> {
   const names: string[] = [];

@@ -1,16 +1,24 @@
 /** The entry point of the files page. */
+import { computed } from '@preact/signals';
 import { render } from 'preact';
-import { setErrorWording } from '../../web/ui.ts';
+import { clearToasts, closeDialog, setErrorWording } from '../../web/ui.ts';
 import { rewordError } from './errors.ts';
 import { Frame } from './frame.tsx';
 import { resumeSession, session, storedToken } from './session.ts';
 import { ResumePage, SignInPage } from './sign-in.tsx';
 
+const user = computed(() => session.value && `${session.value.account}:${session.value.user}`);
+
 function App() {
-  if (session.value !== null) return <Frame key={`${session.value.account}:${session.value.user}`} />;
+  if (user.value !== null) return <Frame key={user.value} />;
   return storedToken.value === null ? <SignInPage /> : <ResumePage />;
 }
 
+// Work that ends after a sign-out must not report to the next user.
+user.subscribe(() => {
+  clearToasts();
+  closeDialog();
+});
 setErrorWording(rewordError);
 storedToken.subscribe(() => void resumeSession());
 render(<App />, document.getElementById('app')!);

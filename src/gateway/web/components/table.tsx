@@ -64,6 +64,7 @@ export function Table<Row>(props: TableProps<Row>) {
   const { label, rows, rowKey, empty, stacked, selection, rowName = rowKey, pageRows = rows.length } = props;
   const order = useSignal<Order | null>(null);
   const limit = useRowLimit();
+  const lastToggled = useRef('');
   // Another order or number of rows starts at the first page.
   const page = useMemo(() => signal(1), [order.value, rows.length]);
   if (rows.length === 0 && empty) return empty;
@@ -74,15 +75,22 @@ export function Table<Row>(props: TableProps<Row>) {
   const sorting = props.sorting ?? { order: order.value, onSort };
   const keyOf = ({ sortKey, sortBy, header }: Column<Row>) => (props.sorting ? sortKey : sortBy && header);
   const classes = columns.map(classesOf);
-  const selectCell = (name: string, keys: string[]) =>
+  /** With the shift key, a click also covers the rows back to the previous one. */
+  const rangeTo = (key: string) => (isExtended: boolean) => {
+    const keys = shown.map(rowKey);
+    const ends = [keys.indexOf(lastToggled.current), keys.indexOf(key)];
+    lastToggled.current = key;
+    return isExtended && !ends.includes(-1) ? keys.slice(Math.min(...ends), Math.max(...ends) + 1) : [key];
+  };
+  const selectCell = (name: string, keys: string[], range: SelectorProps['range'] = () => keys) =>
     selection && (
       <td class="select">
-        <Selector label={name} keys={keys} selection={selection} />
+        <Selector label={name} keys={keys} range={range} selection={selection} />
       </td>
     );
   const renderRow = (row: Row) => (
     <tr key={rowKey(row)} class={selection?.value.has(rowKey(row)) ? 'selected' : undefined}>
-      {selectCell(`Select ${rowName(row)}`, [rowKey(row)])}
+      {selectCell(`Select ${rowName(row)}`, [rowKey(row)], rangeTo(rowKey(row)))}
       {columns.map((column, index) => (
         <td class={classes[index]} data-label={stacked ? column.header : undefined}>
           {column.cell(row)}
@@ -170,20 +178,20 @@ function Header<Row>(props: { column: Column<Row>; sortKey: string | undefined; 
   );
 }
 
-function Selector({
-  label,
-  keys,
-  selection,
-}: {
+interface SelectorProps {
   label: string;
   keys: string[];
+  /** Returns the keys that a click changes. */
+  range(isExtended: boolean): string[];
   selection: Signal<ReadonlySet<string>>;
-}) {
+}
+
+function Selector({ label, keys, range, selection }: SelectorProps) {
   const count = keys.filter((key) => selection.value.has(key)).length;
   const isAll = count > 0 && count === keys.length;
-  const toggle = () => {
+  const toggle = ({ shiftKey }: MouseEvent) => {
     const next = new Set(selection.value);
-    for (const key of keys) next[isAll ? 'delete' : 'add'](key);
+    for (const key of range(shiftKey)) next[isAll ? 'delete' : 'add'](key);
     selection.value = next;
   };
   return (
@@ -193,7 +201,7 @@ function Selector({
         aria-label={plainText(label)}
         checked={isAll}
         indeterminate={count > 0 && !isAll}
-        onChange={toggle}
+        onClick={toggle}
       />
     </label>
   );

@@ -1,7 +1,8 @@
 /** The table of a folder or of search results, with its toolbar. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { formatBytes, formatCount, plural } from '../../../web/format.ts';
+import { nowMs } from '../../../web/clock.ts';
+import { formatBytes, formatCount, formatDateTime, plural } from '../../../web/format.ts';
 import { query, setQuery } from '../../../web/router.ts';
 import {
   Badge,
@@ -27,6 +28,9 @@ import { actionsOf, SelectionActions } from './actions.tsx';
 import { kindOf } from './kinds.ts';
 import { PreviewDialog } from './preview.tsx';
 import { type ListView, ROWS_PER_STEP, setOrder } from './view.ts';
+
+const RECENT_MS = 7 * 86_400_000;
+const DATE = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
 
 interface ListProps {
   view: ListView;
@@ -122,7 +126,7 @@ function Rows({ view, access, listing, isSearch }: ListProps & { listing: Listin
       kind: 'number',
       hide: 'narrow',
       sortKey: 'modified',
-      cell: ({ modifiedAt }) => <Time value={modifiedAt} />,
+      cell: ({ modifiedAt }) => <FileTime value={modifiedAt} />,
     },
     {
       header: 'Actions',
@@ -154,6 +158,15 @@ function Rows({ view, access, listing, isSearch }: ListProps & { listing: Listin
       />
       <Footer view={view} listing={listing} />
     </>
+  );
+}
+
+function FileTime({ value }: { value: string | null }) {
+  if (value === null || Math.abs(nowMs() - Date.parse(value)) < RECENT_MS) return <Time value={value} />;
+  return (
+    <time datetime={value} title={formatDateTime(value)}>
+      {DATE.format(Date.parse(value))}
+    </time>
   );
 }
 

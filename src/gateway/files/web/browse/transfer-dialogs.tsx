@@ -2,8 +2,9 @@
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
 import { forEachBounded } from '../../../../base/portable.ts';
+import { Container } from '../../../../object-client/container.ts';
 import { formatList, plainText } from '../../../web/format.ts';
-import { Field, FormDialog, type FormValues, Notice, showDialog } from '../../../web/ui.ts';
+import { confirmAction, Field, FormDialog, type FormValues, Notice, showDialog } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { FolderPicker } from '../folder-picker.tsx';
 import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
@@ -22,8 +23,13 @@ export function RenameDialog({ entry }: { entry: Entry }) {
   const rename = async (values: FormValues) => {
     const name = checkName(folder, values['name']);
     if (name === baseName(entry)) return;
-    await refuseTaken(client(), folder, name);
-    void runTransfer({ verb: 'Rename', folder, steps: [{ entry, name }] });
+    const run = () => void runTransfer({ verb: 'Rename', folder, steps: [{ entry, name }] });
+    const container = new Container(client(), folder.account, folder.bucket);
+    if (!entry.isFolder || !(await container.hasObjects(`${folder.name}${name}/`)))
+      return refuseTaken(client(), folder, name).then(run);
+    // This also finishes a rename whose tab was closed.
+    const body = <p>A folder of that name exists. The content of both would be in one folder.</p>;
+    confirmAction({ title: `Merge ${describeItems([entry])} into “${name}”?`, body, action: 'Merge', run });
   };
   return (
     <FormDialog title={`Rename ${entry.isFolder ? 'folder' : 'file'}`} action="Rename" onSubmit={rename}>
