@@ -3,9 +3,10 @@
 import * as core from '../../objects/index.ts';
 import { conditionValuesOf } from '../object-http/condition-values.ts';
 import { withCode } from '../object-http/error-codes.ts';
-import { type HttpRequest, type HttpResponse, text } from '../object-http/exchange.ts';
+import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
 import { folderResponse } from './link-folders.ts';
+import { missingPage } from './link-page.ts';
 import { decodePath, isReading } from './parsing.ts';
 import { notAllowed } from './responses.ts';
 import { filenameParameters } from './temporary-urls.ts';
@@ -30,14 +31,16 @@ const TEXT_WITHOUT_CHARSET = /^(text\/(?!html|xml)[\w.-]+|application\/javascrip
 
 export const linkUrl = ({ origin }: HttpRequest, { token }: core.Link): string => `${origin}${LINK_PREFIX}${token}`;
 
-/** `rest` follows the prefix. A download ignores the query, so it never serves a manifest, a hashmap or a version. */
+/** `rest` follows the prefix. A file takes only `?download`, so it is never a manifest, a hashmap or a version. */
 export async function handleLink(request: HttpRequest, objectCore: core.ObjectCore, rest: string) {
   if (!isReading(request.method)) return notAllowed(['GET', 'HEAD']);
   // The scope of such a worker would include the links of all accounts.
   if (request.headers['service-worker'] !== undefined) return text(403, 'A public link cannot be a service worker.');
   const response = await serve(request, objectCore, rest).catch((error: unknown) => {
     if (!(error instanceof core.ObjectError && error.reason === 'no-object')) throw error;
-    return withCode(error.reason, text(404, 'The link has expired or was revoked, or it has no such file.'));
+    const message = 'The link has expired or was revoked, or it has no such file.';
+    const isBrowser = firstHeader(request.headers, 'accept')?.startsWith('text/html');
+    return withCode(error.reason, isBrowser ? missingPage(message) : text(404, message));
   });
   return { ...response, headers: { ...response.headers, ...PROTECTION } };
 }
@@ -55,9 +58,10 @@ async function serve(request: HttpRequest, objectCore: core.ObjectCore, rest: st
 function objectResponse(request: HttpRequest, object: core.StoredObject): HttpResponse {
   const response: HttpResponse = downloadResponse(object, request.headers);
   const shown = Object.fromEntries(Object.entries(response.headers).filter(([name]) => SHOWN.test(name)));
-  const disposition = `inline; ${filenameParameters(object.name.split('/').at(-1)!)}`;
+  const filename = filenameParameters(object.name.split('/').at(-1)!);
+  if (split(request.url, '?')[1] === 'download') shown['content-disposition'] = `attachment; ${filename}`;
   const display = displayHeaders(String(shown['content-type']));
-  return { ...response, headers: { 'content-disposition': disposition, ...shown, ...display } };
+  return { ...response, headers: { 'content-disposition': `inline; ${filename}`, ...shown, ...display } };
 }
 
 /** No type may run scripts: after a revalidation, a browser can combine its cached type with a newer policy. */

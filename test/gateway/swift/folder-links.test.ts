@@ -92,8 +92,20 @@ describe('the link of a folder', () => {
       const { text } = await fetch(base);
       expect(text).not.toMatch(/<img|\u202e/);
       const pages = Array.from(text.matchAll(/href="([^"]*)"/g), ([, href]) => fetch(new URL(href!, base).href));
-      expect((await Promise.all(pages)).map((page) => page.text)).toEqual(names.slice(0, odd.length));
+      const served = (await Promise.all(pages)).map(
+        (page) => `${String(page.headers['content-disposition']).split(';')[0]} ${page.text}`,
+      );
+      expect(served).toEqual(names.slice(0, odd.length).flatMap((name) => [`inline ${name}`, `attachment ${name}`]));
     }
+  });
+
+  it('shows a browser the same page for a hidden file, a missing one and a wrong token', async () => {
+    const { url, fetch, share } = await linkedFolder(['pub/secret']);
+    await share('pub/secret', 'read=.none');
+    const visit = async (target: string) => (await fetch(target, { headers: { accept: 'text/html,*/*' } })).text;
+    const page = await visit(`${url}/secret`);
+    expect(page).toContain('<h1>This link does not work');
+    expect([await visit(`${url}/missing`), await visit(`${url}0`)]).toEqual([page, page]);
   });
 
   it("serves segments outside the folder only for an owner's manifest, and hidden ones for none", async () => {

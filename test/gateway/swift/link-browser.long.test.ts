@@ -44,10 +44,10 @@ requireTools(['chromium'])('a folder link in Chromium', () => {
     const url = new URL(new URL(link).pathname, sessionOf().environment.ST_AUTH).href;
     const open = async (...names: string[]) => {
       await page.goto(url);
-      for (const name of names) await page.getByRole('link', { name }).click();
+      for (const name of names) await page.getByRole('link', { name, exact: true }).click();
     };
     const poll = (script: string) => expect.poll(() => page.evaluate(script), { timeout: 60_000, message: script });
-    await open('notes & plans/', 'día #1.txt');
+    await open('notes & plans', 'día #1.txt');
     await poll('document.body.innerText').toBe(TEXT);
     await open('a.png');
     await poll('document.images[0].naturalWidth').toBeGreaterThan(0);
