@@ -3,4 +3,13 @@ export { batchesOf, forEachBounded, SerialQueue } from './concurrency.ts';
 export { ArchipelagoError, type ErrorCode } from './errors.ts';
 export { Semaphore } from './semaphore.ts';
 export { abbreviate, plural } from './text.ts';
-export type { CallerDescription, IssuedKey, KeyDescription, MemberDescription, Revocation } from './user-keys.ts';
+export type {
+  CallerDescription,
+  IssuedKey,
+  KeyDescription,
+  MemberDescription,
+  ResetReport,
+  ReviewItem,
+  Revocation,
+} from './user-keys.ts';
+export { DEFAULT_KEY } from './user-keys.ts';

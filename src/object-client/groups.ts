@@ -1,9 +1,11 @@
 /** The groups of an account, and the names by which shares and groups refer to users. */
 import { ArchipelagoError } from '../base/portable.ts';
 import { ACCOUNT_PREFIX, fromHeader, type Session, toHeader } from './protocol.ts';
-import { expectStatus } from './responses.ts';
+import { expectStatus, GatewayError } from './responses.ts';
 
 const GROUP_HEADER = 'x-account-group-';
+/** Each failed attempt means that another client has succeeded, so this many clients can change one value at once. */
+const MAX_ATTEMPTS = 100;
 
 export interface Group {
   readonly name: string;
@@ -37,16 +39,34 @@ export async function changeGroup(
       hint: 'use letters, digits, dots, hyphens and underscores',
     });
   const named = checkGrantees(given);
+  return retryUnmet(() => updateGroup(session, name, named, revokes));
+}
+
+async function updateGroup(session: Session, name: string, named: string[], revokes: boolean): Promise<Group> {
   const before = (await listGroups(session)).find((group) => group.name === name);
   if (before === undefined && (revokes || named.length === 0))
     throw new ArchipelagoError('not-found', `the account '${session.account}' has no group '${name}'`);
   const present = before?.members ?? [];
   if (named.length === 0 && !revokes) return { name, members: present };
   const members = revokes ? withoutGrantees(present, named.length > 0 ? named : present) : withGrantees(present, named);
-  const headers = { [GROUP_HEADER + name]: toHeader(members.join(',')) };
+  const headers = {
+    [GROUP_HEADER + name]: toHeader(members.join(',')),
+    ...(session.info.sharing_conditions && { 'x-if-group': toHeader(`${name}=${present.join(',')}`) }),
+  };
   const response = await session.send({ method: 'POST', resource: [session.account], query: { update: '' }, headers });
   expectStatus(`the group '${name}'`, response, 202, 204);
   return { name, members };
+}
+
+/** Repeats a read and its conditional write while other clients change the value between them. */
+export async function retryUnmet<Result>(attempt: () => Promise<Result>): Promise<Result> {
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof GatewayError && error.status === 412) || attempts === MAX_ATTEMPTS) throw error;
+    }
+  }
 }
 
 export function parseGrantees(list: string): string[] {

@@ -1,24 +1,21 @@
 /** Changes and lists the shares and public links of objects and folders. */
-import { ArchipelagoError, forEachBounded } from '../base/portable.ts';
+import { ArchipelagoError } from '../base/portable.ts';
 import { Container } from './container.ts';
-import { checkGrantees, type Group, listGroups, parseGrantees, withGrantees, withoutGrantees } from './groups.ts';
+import { checkGrantees, type Group, listGroups, withGrantees, withoutGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
-import { ACCOUNT_PREFIX, listPages, type Session, toHeader } from './protocol.ts';
+import { ACCOUNT_PREFIX, listPages, type Session } from './protocol.ts';
 import { expectStatus, headerOf } from './responses.ts';
-
-const PARALLEL_LISTINGS = 16;
-
-export interface Share {
-  /** As `sync` and `share` take it. */
-  readonly path: string;
-  readonly read: readonly string[];
-  readonly write: readonly string[];
-  readonly publicUrl: string | null;
-  /** The URL serves the names below the path. */
-  readonly isFolderLink?: true;
-  /** Absent for a permanent link. The time may have passed. */
-  readonly publicExpiresAt?: string;
-}
+import {
+  ignoreUnshared,
+  listShareRows,
+  listSharers,
+  type Path,
+  type Share,
+  type ShareRow,
+  shareOf,
+  sharingHeader,
+  updateShare,
+} from './share-requests.ts';
 
 interface ReceivedShare {
   readonly path: string;
@@ -47,17 +44,6 @@ export interface ShareResult extends Share {
   readonly warnings: string[];
 }
 
-interface ShareRow {
-  name: string;
-  x_object_sharing?: string;
-  x_object_public?: string;
-  x_object_public_kind?: string;
-  x_object_public_expires?: string;
-  x_object_allowed_to?: string;
-}
-
-type Path = Omit<ObjectLocation, 'isFolder'>;
-
 const hasGrantees = ({ read, write }: Pick<Share, 'read' | 'write'>): boolean => read.length + write.length > 0;
 
 /** A change that names nothing and revokes nothing only returns the share. */
@@ -76,8 +62,8 @@ export async function changeShare(
   const warnings: string[] = [];
   if (change.revokes) {
     // `a` and `a/` are two shares on the server. Whichever the user types, access to the folder must end.
-    const before = await Promise.all(spellings.map((each) => getAccess(session, each)));
-    for (const [index, share] of before.entries()) await revoke(session, spellings[index]!, share, change);
+    const before = await Promise.all(spellings.map((each) => getShare(session, each)));
+    for (const each of spellings) await updateShare(session, () => planRevocation(session, each, change));
     for (const right of ['read', 'write'] as const) {
       const granted = before.flatMap((share) => share[right]);
       for (const grantee of withoutGrantees(given[right], granted))
@@ -101,34 +87,15 @@ export async function changeShare(
 
 /** Returns the shares of the user's own account, and those of any account that name the user. */
 export async function listShares(session: Session): Promise<ShareListing> {
-  const [sharers, groups] = await Promise.all([listRows(session, []), listGroups(session).catch(ignoreUnshared)]);
-  const accounts = new Set([session.account, ...sharers.map(({ name }) => name.replace(ACCOUNT_PREFIX, ''))]);
-  const containers = await listEach(
-    session,
-    Array.from(accounts, (account) => [account]),
-  );
-  const paths = await listEach(
-    session,
-    containers.map(({ resource }) => resource),
-  );
+  const [sharers, groups] = await Promise.all([listSharers(session), listGroups(session).catch(ignoreUnshared)]);
   const [shared, sharedWithMe]: [Share[], ReceivedShare[]] = [[], []];
-  for (const { resource, row } of paths) {
-    const [account = '', container = ''] = resource;
-    const share = shareOf({ account, container, name: row.name }, row);
+  for (const { path, row } of await listShareRows(session, new Set([session.account, ...sharers]))) {
+    const share = shareOf(path, row);
     const access = row.x_object_allowed_to;
     if (access === 'read' || access === 'write') sharedWithMe.push({ path: share.path, access });
-    else if (account === session.account) shared.push(share);
+    else if (path.account === session.account) shared.push(share);
   }
   return { shared, sharedWithMe, groups };
-}
-
-/** Lists several accounts or containers concurrently, and returns their rows in order. */
-async function listEach(session: Session, parents: readonly (readonly string[])[]) {
-  const listings: ShareRow[][] = [];
-  await forEachBounded(parents.entries(), PARALLEL_LISTINGS, async ([index, parent]) => {
-    listings[index] = await listRows(session, parent).catch(ignoreUnshared);
-  });
-  return parents.flatMap((parent, index) => listings[index]!.map((row) => ({ resource: [...parent, row.name], row })));
 }
 
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
@@ -150,10 +117,17 @@ function isGroupOf(account: string, name: string, grantees: readonly string[]): 
 }
 
 async function grant(session: Session, path: Path, change: ShareChange): Promise<void> {
-  const { read, write } = await getShare(session, path);
-  const grants =
-    hasGrantees(change) && sharingHeader(withGrantees(read, change.read), withGrantees(write, change.write));
-  if (!change.isPublic) return update(session, path, { ...grants });
+  const update = (more: Record<string, string>) =>
+    updateShare(session, async () => {
+      if (!hasGrantees(change)) return { path, headers: more };
+      const expected = await getShare(session, path);
+      const grants = sharingHeader(
+        withGrantees(expected.read, change.read),
+        withGrantees(expected.write, change.write),
+      );
+      return { path, headers: { ...grants, ...more }, expected };
+    });
+  if (!change.isPublic) return update({});
   const { expiresAfter } = change;
   const kind = (await isFolder(session, path)) ? 'folder' : 'true';
   if ((kind === 'folder' || expiresAfter !== undefined) && !('public_links' in session.info))
@@ -163,9 +137,9 @@ async function grant(session: Session, path: Path, change: ShareChange): Promise
   const link = { 'x-object-public': expiresAfter === undefined ? kind : `${kind}; expires-after=${expiresAfter}` };
   // Whichever spelling the user types, a new expiry must apply to the link that the folder has.
   const isLinkedThere = kind === 'folder' && (await getShare(session, otherSpelling(path))).isFolderLink;
-  if (!isLinkedThere) return update(session, path, { ...grants, ...link });
-  await update(session, otherSpelling(path), link);
-  if (grants) await update(session, path, grants);
+  if (!isLinkedThere) return update(link);
+  await updateShare(session, async () => ({ path: otherSpelling(path), headers: link }));
+  await update({});
 }
 
 const otherSpelling = ({ name, ...path }: Path): Path => ({
@@ -187,25 +161,15 @@ async function isFolder(session: Session, path: Path): Promise<boolean> {
   });
 }
 
-async function revoke(session: Session, path: Path, share: Share, change: ShareChange): Promise<void> {
+async function planRevocation(session: Session, path: Path, change: ShareChange) {
+  const share = await getAccess(session, path);
   const removed = hasGrantees(change) || change.isPublic ? change : { ...share, isPublic: true };
   const [read, write] = [withoutGrantees(share.read, removed.read), withoutGrantees(share.write, removed.write)];
   const headers = {
     ...(read.length + write.length < share.read.length + share.write.length && sharingHeader(read, write)),
     ...(removed.isPublic && share.publicUrl !== null && { 'x-object-public': 'false' }),
   };
-  if (Object.keys(headers).length > 0) await update(session, path, headers);
-}
-
-function sharingHeader(read: readonly string[], write: readonly string[]) {
-  const lists = Object.entries({ read, write }).filter(([, list]) => list.length > 0);
-  return { 'x-object-sharing': toHeader(lists.map(([right, list]) => `${right}=${list.join(',')}`).join(';')) };
-}
-
-async function update(session: Session, path: Path, headers: Record<string, string>): Promise<void> {
-  const resource = [path.account, path.container, path.name];
-  const response = await session.send({ method: 'POST', resource, query: { update: '' }, headers });
-  expectStatus(formatLocation(path), response, 202);
+  return { path, headers, expected: share };
 }
 
 /** A name sorts before all others that it is a prefix of, so the first row decides. */
@@ -242,32 +206,4 @@ async function findAbove(session: Session, path: Path) {
 async function exists(session: Session, { account, container, name }: Path): Promise<boolean> {
   const bucket = new Container(session, account, container);
   return (await bucket.stat(name)) !== 'missing' || bucket.hasObjects(`${name}/`);
-}
-
-function shareOf(path: Path, { x_object_sharing: sharing = '', x_object_public: publicUrl, ...row }: ShareRow): Share {
-  const listOf = (right: string) =>
-    parseGrantees(new RegExp(`(?:^|;)\\s*${right}\\s*=([^;]*)`).exec(sharing)?.[1] ?? '');
-  return {
-    path: formatLocation(path),
-    read: listOf('read'),
-    write: listOf('write'),
-    publicUrl: publicUrl || null,
-    ...(row.x_object_public_kind === 'folder' && { isFolderLink: true }),
-    ...(row.x_object_public_expires && { publicExpiresAt: row.x_object_public_expires }),
-  };
-}
-
-/** Lists the accounts, containers or paths that have shares. */
-async function listRows(session: Session, resource: readonly string[]): Promise<ShareRow[]> {
-  const query = resource.length > 0 ? { shared: '' } : {};
-  const rows: ShareRow[] = [];
-  for await (const page of listPages<ShareRow>(session, `object:/${resource.join('/')}`, resource, query))
-    rows.push(...page.rows);
-  return rows;
-}
-
-/** A member may not read its own account, and a share may end between two listings. */
-function ignoreUnshared(error: unknown): [] {
-  if (error instanceof ArchipelagoError && ['forbidden', 'not-found'].includes(error.code)) return [];
-  throw error;
 }

@@ -1,8 +1,9 @@
 /** `objects ls`: the containers of an account, and the objects or versions at or below a path. */
 import { ArchipelagoError } from '../../base/portable.ts';
-import { marksFolder } from '../container.ts';
+import { type Container, marksFolder } from '../container.ts';
 import { formatLocation, type ObjectLocation } from '../location.ts';
 import { listPages, type Session } from '../protocol.ts';
+import { expectStatus, jsonOf } from '../responses.ts';
 
 const DELETE_MARKER_TYPE = 'application/x-deleted;swift_versions_deleted=1';
 
@@ -66,6 +67,18 @@ export async function listObjects(session: Session, location: ObjectLocation, op
       for (const row of rows) views.push(viewOf(location, row));
   if (views.length > 0 || name === '') return views;
   throw missingError(subject, options.hasVersions);
+}
+
+/** Returns up to `limit` versions of one name, newest first. `after` is the `next` of the previous page. */
+export async function listVersions(bucket: Container, name: string, limit: number, after?: string) {
+  const { session, account, name: container } = bucket;
+  const range = { prefix: name, end_marker: `${name}\x01`, ...(after && { marker: name, version_marker: after }) };
+  const query = { versions: '', format: 'json', limit: String(limit + 1), ...range };
+  const response = await session.send({ method: 'GET', resource: [account, container], query });
+  const subject = bucket.describe(name);
+  const rows = jsonOf(subject, expectStatus(subject, response, 200)) as Row[];
+  const versions = rows.slice(0, limit).map((row) => viewOf({ account, container, name, isFolder: false }, row));
+  return { versions, next: rows.length > limit ? versions.at(-1)!.versionId! : null };
 }
 
 export function missingError(subject: string, hasListedVersions = false): ArchipelagoError {

@@ -41,7 +41,7 @@ export interface DeletedView {
   readonly expiresAt?: string | null;
 }
 
-interface Skipped {
+export interface Skipped {
   readonly name: string;
   readonly reason: string;
   readonly path?: string;
@@ -109,13 +109,21 @@ export class Trash {
   }
 
   /** Returns the number of restored objects, and the names that other clients have changed meanwhile. */
-  async restore({ isRecursive = false, at, mayExpose = false, onProgress }: RestoreOptions = {}) {
+  async restore(options: RestoreOptions = {}) {
+    const { isRecursive = false, at } = options;
     const { name, isFolder } = this.location;
     if (isFolder && !isRecursive) throw this.folderError();
+    const { restored, skipped } = await this.restoreSelected(isRecursive ? this.selections() : [{ name }], options);
+    if (restored === 0 && skipped.size === 0) await this.expectPresent(isRecursive, at);
+    return { restored, changed: this.check(skipped, 'changed', `restored: ${plural(restored, 'object')}`) };
+  }
+
+  /** A selection has an exact `name` or a `prefix`, and replaces the location's name. */
+  async restoreSelected(selected: readonly Query[], { at, mayExpose = false, onProgress }: RestoreOptions) {
     const query: Record<string, string> = { expose: String(mayExpose), ...(at !== undefined && { at }) };
     const skipped = new Map<string, Skipped>();
     let restored = 0;
-    let selections: Query[] = isRecursive ? this.selections() : [{ name }];
+    let selections = selected;
     while (selections.length > 0) {
       const before = restored;
       for await (const page of this.pages('restore', selections, query)) {
@@ -128,21 +136,35 @@ export class Trash {
       for (const each of waiting) skipped.delete(each.name);
       selections = waiting.map((each) => ({ name: each.name }));
     }
-    if (restored === 0 && skipped.size === 0) await this.expectPresent(isRecursive, at);
-    return { restored, changed: this.check(skipped, 'changed', `restored: ${plural(restored, 'object')}`) };
+    return { restored, skipped };
   }
 
   /** Returns the totals, and the names with versions that object lock protects. */
   async empty(horizon: string, hasAllVersions: boolean, onProgress?: (deleted: number) => void) {
+    const { deleted, freedBytes, skipped } = await this.emptySelected(
+      this.selections(),
+      horizon,
+      hasAllVersions,
+      onProgress,
+    );
+    return { deleted, freedBytes, locked: this.check(skipped, 'locked', `deleted: ${plural(deleted, 'version')}`) };
+  }
+
+  async emptySelected(
+    selected: readonly Query[],
+    horizon: string,
+    hasAllVersions: boolean,
+    onProgress?: (deleted: number) => void,
+  ) {
     const query = { horizon, 'all-versions': String(hasAllVersions) };
     const skipped = new Map<string, Skipped>();
     let [deleted, freedBytes] = [0, 0];
-    for await (const page of this.pages('empty', this.selections(), query)) {
+    for await (const page of this.pages('empty', selected, query)) {
       [deleted, freedBytes] = [deleted + page.deleted, freedBytes + page.freedBytes];
       for (const each of page.skipped) skipped.set(each.name, each);
       onProgress?.(deleted);
     }
-    return { deleted, freedBytes, locked: this.check(skipped, 'locked', `deleted: ${plural(deleted, 'version')}`) };
+    return { deleted, freedBytes, skipped };
   }
 
   /** Returns the paths that were skipped for the expected reason, and throws for all others. */
@@ -181,9 +203,9 @@ export class Trash {
     return [...(isFolder ? [] : [{ name }]), { prefix: name && `${name}/` }];
   }
 
-  private async *pages(trash: 'list' | 'restore' | 'empty', selections: readonly Query[], query: Query) {
+  async *pages(trash: 'list' | 'restore' | 'empty', selections: readonly Query[], query: Query) {
     for (const selection of selections) {
-      for (let cursor: string | null = ''; cursor !== null; ) {
+      for (let cursor: string | null = query.cursor ?? ''; cursor !== null; ) {
         const response = await this.send(trash === 'list' ? 'GET' : 'POST', { trash, ...selection, ...query, cursor });
         const page = this.resultOf<Page>(response);
         yield page;

@@ -2,7 +2,8 @@
 import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { Group } from '../../../object-client/groups.ts';
-import type { Share, ShareChange, ShareResult } from '../../../object-client/shares.ts';
+import type { Share } from '../../../object-client/share-requests.ts';
+import type { ShareChange, ShareResult } from '../../../object-client/shares.ts';
 import { sheet, table, warn } from '../../../terminal/output.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';

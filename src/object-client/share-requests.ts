@@ -1,0 +1,124 @@
+/** The requests that list and change shares, and the syntax of their headers. */
+import { ArchipelagoError, forEachBounded } from '../base/portable.ts';
+import { parseGrantees, retryUnmet } from './groups.ts';
+import { formatLocation, type ObjectLocation } from './location.ts';
+import { ACCOUNT_PREFIX, listPages, type Session, toHeader } from './protocol.ts';
+import { expectStatus } from './responses.ts';
+
+const PARALLEL_LISTINGS = 16;
+
+export interface Share {
+  /** As `sync` and `share` take it. */
+  readonly path: string;
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly publicUrl: string | null;
+  /** The URL serves the names below the path. */
+  readonly isFolderLink?: true;
+  /** Absent for a permanent link. The time may have passed. */
+  readonly publicExpiresAt?: string;
+}
+
+export interface ShareRow {
+  name: string;
+  bytes?: number;
+  content_type?: string;
+  x_object_sharing?: string;
+  x_object_public?: string;
+  x_object_public_kind?: string;
+  x_object_public_expires?: string;
+  x_object_allowed_to?: string;
+}
+
+export type Path = Omit<ObjectLocation, 'isFolder'>;
+
+interface ShareUpdate {
+  readonly path: Path;
+  readonly headers: Readonly<Record<string, string>>;
+  /** The share from which the headers were derived. */
+  readonly expected?: Share;
+}
+
+/** Calls `plan` again if another client has changed the expected share. No headers mean no change. */
+export function updateShare(session: Session, plan: () => Promise<ShareUpdate>): Promise<void> {
+  return retryUnmet(async () => {
+    const { path, headers, expected } = await plan();
+    if (Object.keys(headers).length === 0) return;
+    const condition = session.info.sharing_conditions &&
+      expected && { 'x-if-sharing': formatEntries(expected.read, expected.write) };
+    const resource = [path.account, path.container, path.name];
+    const request = { resource, query: { update: '' }, headers: { ...headers, ...condition } };
+    expectStatus(formatLocation(path), await session.send({ method: 'POST', ...request }), 202);
+  });
+}
+
+export const sharingHeader = (read: readonly string[], write: readonly string[]) => ({
+  'x-object-sharing': formatEntries(read, write),
+});
+
+/** The value is never empty, because a proxy may drop an empty header. */
+function formatEntries(read: readonly string[], write: readonly string[]): string {
+  const lists = Object.entries({ read, write }).filter(([, list]) => list.length > 0);
+  return toHeader(lists.map(([right, list]) => `${right}=${list.join(',')}`).join(';') || 'read=');
+}
+
+/** Returns the accounts that share something with the user. */
+export async function listSharers(session: Session): Promise<string[]> {
+  return (await listRows(session, [])).map(({ name }) => name.replace(ACCOUNT_PREFIX, ''));
+}
+
+/** Returns the shared paths of the accounts, as far as the user may see them. */
+export async function listShareRows(session: Session, accounts: Iterable<string>) {
+  const containers = await listEach(
+    session,
+    Array.from(accounts, (account) => [account]),
+  );
+  const paths = await listEach(
+    session,
+    containers.map(({ resource }) => resource),
+  );
+  return paths.map(({ resource: [account = '', container = ''], row }) => ({
+    path: { account, container, name: row.name },
+    row,
+  }));
+}
+
+/** Lists several accounts or containers concurrently, and returns their rows in order. */
+async function listEach(session: Session, parents: readonly (readonly string[])[]) {
+  const listings: ShareRow[][] = [];
+  await forEachBounded(parents.entries(), PARALLEL_LISTINGS, async ([index, parent]) => {
+    listings[index] = await listRows(session, parent).catch(ignoreUnshared);
+  });
+  return parents.flatMap((parent, index) => listings[index]!.map((row) => ({ resource: [...parent, row.name], row })));
+}
+
+export function shareOf(
+  path: Path,
+  { x_object_sharing: sharing = '', x_object_public: publicUrl, ...row }: ShareRow,
+): Share {
+  const listOf = (right: string) =>
+    parseGrantees(new RegExp(`(?:^|;)\\s*${right}\\s*=([^;]*)`).exec(sharing)?.[1] ?? '');
+  return {
+    path: formatLocation(path),
+    read: listOf('read'),
+    write: listOf('write'),
+    publicUrl: publicUrl || null,
+    ...(row.x_object_public_kind === 'folder' && { isFolderLink: true }),
+    ...(row.x_object_public_expires && { publicExpiresAt: row.x_object_public_expires }),
+  };
+}
+
+/** Lists the accounts, containers or paths that have shares. */
+async function listRows(session: Session, resource: readonly string[]): Promise<ShareRow[]> {
+  const query = resource.length > 0 ? { shared: '' } : {};
+  const rows: ShareRow[] = [];
+  for await (const page of listPages<ShareRow>(session, `object:/${resource.join('/')}`, resource, query))
+    rows.push(...page.rows);
+  return rows;
+}
+
+/** A member may not read its own account, and a share may end between two listings. */
+export function ignoreUnshared(error: unknown): [] {
+  if (error instanceof ArchipelagoError && ['forbidden', 'not-found'].includes(error.code)) return [];
+  throw error;
+}
