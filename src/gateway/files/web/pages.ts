@@ -1,7 +1,12 @@
 /** The pages, in the order of the navigation. */
 import type { ComponentType } from 'preact';
 import type { IconName } from '../../web/ui.ts';
+import { isAdmin } from './api.ts';
 import { FilesPage } from './browse/page.tsx';
+import { managesAccount, receivesShares } from './rights.ts';
+import { SettingsPage } from './settings/page.tsx';
+import { SharedByMePage, SharedWithMePage } from './sharing/pages.tsx';
+import { TrashPage } from './trash/page.tsx';
 
 interface PageEntry {
   /** One segment. The page also gets the paths below it. */
@@ -14,4 +19,18 @@ interface PageEntry {
 
 export const PAGES: readonly PageEntry[] = [
   { path: '/files', view: FilesPage, link: { text: 'Files', icon: 'folder' } },
+  {
+    path: '/shared-with-me',
+    view: SharedWithMePage,
+    link: { text: 'Shared with me', icon: 'group' },
+    isAllowed: receivesShares,
+  },
+  {
+    path: '/shared-by-me',
+    view: SharedByMePage,
+    link: { text: 'Shared by me', icon: 'share' },
+    isAllowed: managesAccount,
+  },
+  { path: '/trash', view: TrashPage, link: { text: 'Trash', icon: 'remove' }, isAllowed: isAdmin },
+  { path: '/settings', view: SettingsPage, link: { text: 'Settings', icon: 'settings' } },
 ];

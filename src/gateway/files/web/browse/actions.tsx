@@ -4,6 +4,8 @@ import { Button, type MenuItem, showDialog } from '../../../web/ui.ts';
 import { caller, client } from '../api.ts';
 import { downloadFile, downloadZip } from '../downloads.ts';
 import { ancestorsOf, type Entry, keyOf, type Place, parentOf } from '../places.ts';
+import { canShare, showShareDialog } from '../sharing/dialog.tsx';
+import { canListVersions, showVersionsDialog } from '../trash/versions.tsx';
 import type { Access } from './access.ts';
 import { deleteEntries } from './delete.tsx';
 import { RenameDialog, TransferDialog } from './transfer-dialogs.tsx';
@@ -29,6 +31,8 @@ export function actionsOf(entry: Entry, access: Access): (MenuItem | false)[] {
   const canWrite = access.canWrite(entry);
   return [
     { text: entry.isFolder ? 'Download as ZIP' : 'Download', onClick: () => download(entry) },
+    canShare(entry) && { text: 'Share…', onClick: () => showShareDialog(entry) },
+    canListVersions(entry) && { text: 'Versions…', onClick: () => showVersionsDialog(entry) },
     canWrite &&
       access.canWrite(parentOf(entry)) && {
         text: 'Rename…',

@@ -1,0 +1,146 @@
+/** The groups of the account. */
+import { changeGroup, type Group, listGroups } from '../../../../object-client/groups.ts';
+import { formatList } from '../../../web/format.ts';
+import {
+  Button,
+  Card,
+  type Column,
+  confirmAction,
+  Dialog,
+  Empty,
+  Field,
+  FormDialog,
+  type FormValues,
+  Loaded,
+  Name,
+  showDialog,
+  Table,
+  toast,
+} from '../../../web/ui.ts';
+import { client } from '../api.ts';
+import { notifyChange, useResource } from '../resource.ts';
+import { AddForm, Changes, PersonRow } from './parts.tsx';
+import { parseGroupMembers, readDirectory } from './recipients.ts';
+
+const COLUMNS: Column<Group>[] = [
+  { header: 'Name', kind: 'main', cell: ({ name }) => <Name text={name} /> },
+  { header: 'People', kind: 'text', cell: ({ members }) => formatList(members, 5) },
+  {
+    header: 'Actions',
+    kind: 'actions',
+    cell: ({ name }) => (
+      <div class="row">
+        <Button small label={`Edit ${name}`} onClick={() => showDialog(<GroupDialog name={name} />)}>
+          Edit
+        </Button>
+        <Button small kind="quiet" icon="remove" label={`Delete ${name}`} onClick={() => confirmDeletion(name)} />
+      </div>
+    ),
+  },
+];
+
+export function GroupsCard() {
+  const groups = useResource((signal) => listGroups(client(signal)), []);
+  const create = (
+    <Button icon="plus" onClick={() => showDialog(<NewGroupDialog />)}>
+      New group
+    </Button>
+  );
+  return (
+    <Card
+      flush
+      title="Groups"
+      description="Share with a group, and later change its people in one place."
+      actions={create}
+    >
+      <Loaded resource={groups}>
+        {(rows) => (
+          <Table
+            stacked
+            label="Groups"
+            columns={COLUMNS}
+            rows={rows}
+            rowKey={({ name }) => name}
+            empty={<Empty icon="group" title="No groups yet" />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function NewGroupDialog() {
+  const create = async (values: FormValues) => {
+    const name = values.name!.trim().toLowerCase();
+    const directory = await readDirectory(client(), client().account);
+    if (
+      [...directory.groups.map((group) => group.name), ...directory.members].some((each) => each.toLowerCase() === name)
+    )
+      throw new Error(`a group or a member is already called “${name}”. Choose another name`);
+    await changeGroup(client(), name, parseGroupMembers(directory, values.people!), false).finally(notifyChange);
+    toast(`Created the group “${name}”.`);
+  };
+  return (
+    <FormDialog title="New group" action="Create" onSubmit={create}>
+      <Field name="name" label="Name" hint="Letters, digits, dots, hyphens and underscores." maxlength={64} required />
+      <Field name="people" label="People" hint="Their sharing names, separated by commas." maxlength={4000} required />
+    </FormDialog>
+  );
+}
+
+function GroupDialog({ name }: { name: string }) {
+  const resource = useResource((signal) => readDirectory(client(signal), client().account), []);
+  return (
+    <Dialog title={`Group “${name}”`}>
+      <Loaded resource={resource}>
+        {(directory) => (
+          <Changes reload={resource.reload}>
+            {(apply) => {
+              const members = directory.groups.find((group) => group.name === name)?.members ?? [];
+              const add = (text: string) =>
+                apply(`Added ${text}.`, () => changeGroup(client(), name, parseGroupMembers(directory, text), false));
+              const remove = (entry: string) =>
+                apply(`Removed ${entry}.`, () => changeGroup(client(), name, [entry], true));
+              return (
+                <>
+                  <AddForm label="Add people" suggestions={directory.members} onAdd={add} />
+                  <ul class="access-list" aria-label="People of the group">
+                    {members.map((entry) => (
+                      <PersonRow key={entry} directory={directory} entry={entry.replace(/^AUTH_/, '')}>
+                        <Button
+                          small
+                          kind="quiet"
+                          icon="close"
+                          label={`Remove ${entry}`}
+                          onClick={() => remove(entry)}
+                        />
+                      </PersonRow>
+                    ))}
+                  </ul>
+                  {members.length === 0 && (
+                    <p class="muted">A group without people is deleted. Add a person to keep it.</p>
+                  )}
+                </>
+              );
+            }}
+          </Changes>
+        )}
+      </Loaded>
+    </Dialog>
+  );
+}
+
+function confirmDeletion(name: string): void {
+  confirmAction({
+    title: `Delete the group “${name}”?`,
+    body: (
+      <p>Its people lose what you have shared with the group. A new group with this name would get those shares.</p>
+    ),
+    action: 'Delete',
+    danger: true,
+    async run() {
+      await changeGroup(client(), name, [], true).finally(notifyChange);
+      toast(`Deleted the group “${name}”.`);
+    },
+  });
+}

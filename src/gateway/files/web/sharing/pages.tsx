@@ -1,0 +1,185 @@
+/** "Shared with me" and "Shared by me". */
+import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { marksFolder } from '../../../../object-client/container.ts';
+import type { Session } from '../../../../object-client/protocol.ts';
+import { listShareRows, listSharers, type Share, shareOf } from '../../../../object-client/share-requests.ts';
+import { formatBytes, formatList } from '../../../web/format.ts';
+import { Badge, Button, Card, type Column, Empty, Icon, Loaded, Name, Page, Search, Table } from '../../../web/ui.ts';
+import { client } from '../api.ts';
+import { downloadFile } from '../downloads.ts';
+import { displayName, hrefOf, type Place, parentOf } from '../places.ts';
+import { useResource } from '../resource.ts';
+import { asFolder, hasEntries, peopleOf, type Right } from './access.ts';
+import { showShareDialog } from './dialog.tsx';
+import { GroupsCard } from './groups.tsx';
+import { describeExpiry, hasExpired } from './links.tsx';
+import { OwnNameCard } from './own-name.tsx';
+import { RIGHTS } from './parts.tsx';
+import { describeRecipient } from './recipients.ts';
+
+const PAGE_ROWS = 100;
+const ROWS_WITHOUT_SEARCH = 10;
+
+interface SharedItem extends Place {
+  readonly isFolder: boolean;
+  readonly bytes: number | undefined;
+  readonly share: Share;
+  /** Only for a received share. */
+  readonly right: Right | undefined;
+}
+
+async function listItems(session: Session, accounts: readonly string[]): Promise<SharedItem[]> {
+  return (await listShareRows(session, accounts)).map(({ path, row }) => {
+    const isFolder = marksFolder(row.name, row.bytes ?? 0, row.content_type ?? '');
+    const place = { account: path.account, bucket: path.container, name: isFolder ? asFolder(row.name) : row.name };
+    return {
+      ...place,
+      isFolder,
+      bytes: isFolder ? undefined : row.bytes,
+      share: shareOf(path, row),
+      right: row.x_object_allowed_to as Right | undefined,
+    };
+  });
+}
+
+const NAME: Column<SharedItem> = {
+  header: 'Name',
+  kind: 'main',
+  sortBy: displayName,
+  cell: (item) => (
+    <div class={item.isFolder ? 'entry folder' : 'entry'}>
+      <Icon name={item.isFolder ? 'folder' : 'file'} />
+      <div class="grow">
+        <Name text={displayName(item)} href={hrefOf(item.isFolder ? item : parentOf(item))} />
+        <span class="hint">
+          <Name text={`${item.bucket}/${parentOf(item).name}`.slice(0, -1)} />
+        </span>
+      </div>
+    </div>
+  ),
+};
+
+const RECEIVED: Column<SharedItem>[] = [
+  NAME,
+  { header: 'From', cell: ({ account }) => <Name text={account} />, sortBy: ({ account }) => account },
+  { header: 'Access', cell: ({ right }) => RIGHTS[right!] },
+  { header: 'Size', kind: 'number', cell: ({ bytes }) => formatBytes(bytes) },
+  {
+    header: 'Actions',
+    kind: 'actions',
+    cell: (item) =>
+      !item.isFolder && (
+        <Button
+          small
+          kind="quiet"
+          icon="download"
+          label={`Download ${displayName(item)}`}
+          onClick={() => downloadFile(item)}
+        />
+      ),
+  },
+];
+
+const recipientsOf = ({ account, share }: SharedItem) =>
+  peopleOf(share).map(([entry]) => describeRecipient(account, entry).name);
+
+function Audience({ item }: { item: SharedItem }) {
+  const { share } = item;
+  const names = recipientsOf(item);
+  return (
+    <div class="row">
+      {names.length > 0 ? formatList(names) : hasEntries(share) && <Badge>Hidden from the folders above</Badge>}
+      {share.publicUrl !== null && (
+        <Badge tone={hasExpired(share) ? 'neutral' : 'info'}>Link · {describeExpiry(share)}</Badge>
+      )}
+    </div>
+  );
+}
+
+const GIVEN: Column<SharedItem>[] = [
+  NAME,
+  { header: 'Shared with', kind: 'text', cell: (item) => <Audience item={item} /> },
+  {
+    header: 'Actions',
+    kind: 'actions',
+    cell: (item) => (
+      <Button small label={`Manage ${displayName(item)}`} onClick={() => showShareDialog(item)}>
+        Manage
+      </Button>
+    ),
+  },
+];
+
+interface ListProps {
+  columns: Column<SharedItem>[];
+  load(session: Session): Promise<SharedItem[]>;
+  empty: ComponentChildren;
+}
+
+function SharedList({ columns, load, empty }: ListProps) {
+  const resource = useResource((signal) => load(client(signal)), []);
+  const search = useSignal('');
+  const matches = (item: SharedItem) =>
+    [item.account, `${item.bucket}/${item.name}`, ...recipientsOf(item)].some((text) =>
+      text.toLowerCase().includes(search.value.toLowerCase()),
+    );
+  return (
+    <Card flush>
+      {((resource.data?.length ?? 0) > ROWS_WITHOUT_SEARCH || search.value !== '') && (
+        <div class="toolbar">
+          <Search
+            label="Search names and people"
+            value={search.value}
+            onChange={(value) => {
+              search.value = value;
+            }}
+          />
+        </div>
+      )}
+      <Loaded resource={resource}>
+        {(items) => (
+          <Table
+            stacked
+            label="Shared items"
+            columns={columns}
+            rows={items.filter(matches)}
+            rowKey={({ share }) => share.path}
+            pageRows={PAGE_ROWS}
+            empty={items.length === 0 ? empty : <Empty icon="search" title="Nothing matches your search" />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function SharedWithMePage() {
+  const load = async (session: Session) =>
+    (await listItems(session, await listSharers(session))).filter(({ right }) => right !== undefined);
+  const empty = (
+    <Empty icon="group" title="Nothing is shared with you yet">
+      Files and folders that others share with you appear here.
+    </Empty>
+  );
+  return (
+    <Page title="Shared with me">
+      <OwnNameCard />
+      <SharedList columns={RECEIVED} load={load} empty={empty} />
+    </Page>
+  );
+}
+
+export function SharedByMePage() {
+  const empty = (
+    <Empty icon="share" title="You have not shared anything yet">
+      Choose “Share” in the menu of a file or a folder.
+    </Empty>
+  );
+  return (
+    <Page title="Shared by me">
+      <SharedList columns={GIVEN} load={(session) => listItems(session, [session.account])} empty={empty} />
+      <GroupsCard />
+    </Page>
+  );
+}

@@ -1,0 +1,60 @@
+/** The names with which shares and groups refer to people. */
+import { ArchipelagoError } from '../../../../base/portable.ts';
+import { type Group, listGroups } from '../../../../object-client/groups.ts';
+import { listMembers } from '../../../../object-client/keys.ts';
+import { ACCOUNT_PREFIX, type Session } from '../../../../object-client/protocol.ts';
+
+/** The entry that admits no user. It keeps the shares and links of the folders above from applying. */
+export const NO_USER = '.none';
+const NAME = /^[A-Za-z0-9][\w.-]{0,68}(:[A-Za-z0-9][\w.-]{0,63})?$/;
+
+/** The groups and members of the sharing account. Other accounts cannot be looked up. */
+export interface Directory {
+  readonly account: string;
+  readonly groups: readonly Group[];
+  readonly members: readonly string[];
+}
+
+export async function readDirectory(session: Session, account: string): Promise<Directory> {
+  const hasMembers = account === session.account;
+  const [groups, members] = await Promise.all([listGroups(session, account), hasMembers ? listMembers(session) : []]);
+  return { account, groups, members: members.map(({ name }) => name) };
+}
+
+const groupPrefix = (account: string) => `${ACCOUNT_PREFIX}${account}:`;
+
+export function describeRecipient(account: string, entry: string) {
+  if (entry === '*') return { kind: 'all', name: 'Everyone with an account' } as const;
+  if (entry.startsWith(groupPrefix(account)))
+    return { kind: 'group', name: entry.slice(groupPrefix(account).length).toLowerCase() } as const;
+  const name = entry.startsWith(ACCOUNT_PREFIX) ? entry.slice(ACCOUNT_PREFIX.length) : entry;
+  return { kind: name.includes(':') ? 'user' : 'account', name } as const;
+}
+
+/** Returns the entries for what the user has typed. A group or a member wins over an account of the same name. */
+export function parseRecipients({ account, groups, members }: Directory, text: string): string[] {
+  const isGroup = (name: string) => groups.some((group) => group.name === name.toLowerCase());
+  // Spaces do not separate, because "Anna Smith" would share with two unknown accounts.
+  const names = text.split(',').flatMap((each) => each.trim() || []);
+  if (names.length === 0) throw new ArchipelagoError('invalid-argument', 'enter a sharing name');
+  return names.map((name) => {
+    if (!NAME.test(name))
+      throw new ArchipelagoError('invalid-argument', `“${name}” is not a sharing name`, {
+        hint: 'ask the person for the name on their “Shared with me” page',
+      });
+    if (isGroup(name)) return groupPrefix(account) + name.toLowerCase();
+    // The gateway would take this entry for the group.
+    if (name.startsWith(`${account}:`) && isGroup(name.slice(account.length + 1)))
+      throw new ArchipelagoError('invalid-argument', `“${name}” is also the name of a group`, {
+        hint: `leave out “${account}:” for the group, or give the group another name`,
+      });
+    return members.includes(name) ? `${account}:${name}` : name;
+  });
+}
+
+export function parseGroupMembers(directory: Directory, text: string): string[] {
+  const entries = parseRecipients({ ...directory, groups: [] }, text);
+  const nested = directory.groups.find(({ name }) => entries.some((entry) => entry.toLowerCase() === name));
+  if (nested === undefined) return entries;
+  throw new ArchipelagoError('invalid-argument', `“${nested.name}” is a group, and a group can only contain people`);
+}
