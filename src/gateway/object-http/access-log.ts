@@ -101,11 +101,12 @@ async function append(file: string, bytes: Buffer): Promise<void> {
 
 /**
  * Returns the path of a request target, still percent-encoded, without the parts that can hold credentials: the query,
- * the authority of an absolute URL, the token of a public link, and a signature that a client has put into the path
+ * the authority of an absolute URL, a link's token, a ticket, and a signature that a client has put into the path
  * by encoding the `?`.
  */
 export function loggablePath(url: string): string {
   const path = split(url, '?')[0].replace(/^[^/]+\/\/[^/]*/, '');
   if (/^\/+v1\/+public(\/|%2f)/i.test(path)) return '/v1/public/REDACTED';
+  if (/^\/+(~|%7e)ticket/i.test(path)) return '/~ticket~REDACTED';
   return abbreviate(path.replace(/(_sig|signature)(=|%3d).*/is, '$1$2REDACTED'), MAX_PATH_LENGTH);
 }

@@ -80,17 +80,21 @@ function stringsOf(field: string, value: unknown): string[] {
 }
 
 /** An empty body counts as an empty object. */
-export async function readJson(body: HttpRequest['body']): Promise<Record<string, unknown>> {
+export async function readText(body: HttpRequest['body'], maxBytes: number): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body ?? []) {
     bytes += chunk.byteLength;
-    if (bytes > MAX_BODY_BYTES)
-      throw new ArchipelagoError('invalid-argument', `The body must not exceed ${MAX_BODY_BYTES} bytes.`);
+    if (bytes > maxBytes) throw new ArchipelagoError('invalid-argument', `The body must not exceed ${maxBytes} bytes.`);
     chunks.push(chunk);
   }
+  return Buffer.concat(chunks).toString();
+}
+
+export async function readJson(body: HttpRequest['body'], maxBytes = MAX_BODY_BYTES): Promise<Record<string, unknown>> {
+  const content = await readText(body, maxBytes);
   try {
-    return bytes === 0 ? {} : (JSON.parse(Buffer.concat(chunks).toString()) ?? {});
+    return content === '' ? {} : (JSON.parse(content) ?? {});
   } catch {
     throw new ArchipelagoError('invalid-argument', 'The body is not valid JSON.');
   }

@@ -19,7 +19,9 @@ import { MAX_LINK_ROWS } from './link-folders.ts';
 import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
 import { MAX_CHECKED } from './moves.ts';
+import { SEARCH_LIMITS } from './search.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
+import { TICKET_LIMITS } from './tickets/issue.ts';
 
 /** `hasExtensions` covers sharing and the other features of its level. */
 export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean): object {
@@ -69,6 +71,8 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
       trash: { max_retention_seconds: MAX_RETENTION_MS / 1000 },
       usage: {},
       sessions: {},
+      tickets: { lifetime_seconds: TICKET_LIMITS.seconds, max_names: TICKET_LIMITS.names },
+      search: { max_scanned_names: SEARCH_LIMITS.scannedNames, listing_limit: SEARCH_LIMITS.rows },
       account_reset: {},
       public_links: { folders: true, expiry: true, listing_limit: MAX_LINK_ROWS },
       keys: {

@@ -25,7 +25,7 @@ const PROTECTION = {
 };
 
 /** Browsers take the last type of a list with commas, and render every `+xml` type as a document. */
-const MEDIA = /^(audio|video)\/[\w.-]+(?=\s*(;|$))|^application\/ogg(?=\s*(;|$))/i;
+export const MEDIA = /^(audio|video)\/[\w.-]+(?=\s*(;|$))|^application\/ogg(?=\s*(;|$))/i;
 /** HTML and XML declare their own encoding, which a header would override. */
 const TEXT_WITHOUT_CHARSET = /^(text\/(?!html|xml)[\w.-]+|application\/javascript)\s*(;(?!.*charset)[^,]*)?$/i;
 
@@ -65,7 +65,7 @@ function objectResponse(request: HttpRequest, object: core.StoredObject): HttpRe
 }
 
 /** No type may run scripts: after a revalidation, a browser can combine its cached type with a newer policy. */
-function displayHeaders(type: string): HttpResponse['headers'] {
+export function displayHeaders(type: string): HttpResponse['headers'] {
   const [media] = MEDIA.exec(type) ?? [];
   // The browser's player requests the URL again, which fails from an opaque origin.
   if (media !== undefined) return { 'content-type': media, 'content-security-policy': 'sandbox allow-same-origin' };

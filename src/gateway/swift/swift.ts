@@ -19,9 +19,11 @@ import { handleObject, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isCopy, isReading, type SwiftRequest } from './parsing.ts';
 import { handleLink, LINK_PREFIX } from './public-links.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
+import { handleSearch } from './search.ts';
 import { handleSession, SESSION_PATH } from './sessions.ts';
 import { listSharers, withSharing } from './sharing.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
+import { issueTicket, TICKETS_PATH } from './tickets/issue.ts';
 import { handleTrash } from './trash.ts';
 import { refuseUnsupported } from './unsupported.ts';
 import { handleVersions } from './versions.ts';
@@ -51,7 +53,7 @@ export class Swift implements http.ProtocolHandler {
     if (path.startsWith(LINK_PREFIX)) return { account: LINK_PREFIX, operation: 'public_link' };
     if (/^\/v1\/?$/.test(path)) return { account: '/v1/', operation: 'other' };
     // Each token has its own share here, so that no other client can hold up a revocation.
-    if (isCredentialPath(path) || path === SESSION_PATH)
+    if (isCredentialPath(path) || path === SESSION_PATH || path === TICKETS_PATH)
       return { account: `/v1/keys ${tokenOf({ headers })?.slice(-16)}`, operation: 'other' };
     if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
     // An invalid container or object name must not exempt the request from the account's limit.
@@ -88,6 +90,7 @@ export class Swift implements http.ProtocolHandler {
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
     if (path === SESSION_PATH) return handleSession(request, client.core, tokenOf(request));
+    if (path === TICKETS_PATH) return this.issueTicket(request, client);
     if (path.startsWith(LINK_PREFIX)) return handleLink(request, client.core, path.slice(LINK_PREFIX.length));
     if (/^\/v1\/?$/.test(path) && isReading(request.method) && request.headers['x-auth-token'] !== undefined)
       return this.listAccounts({ ...request, query: new URLSearchParams(query) }, client);
@@ -157,6 +160,13 @@ export class Swift implements http.ProtocolHandler {
     return identity;
   }
 
+  private async issueTicket(request: HttpRequest, client: Client): Promise<HttpResponse> {
+    const token = tokenOf(request);
+    const identity = await this.identify(token, client);
+    if (token === undefined || identity === null) throw new core.ObjectError('unauthenticated');
+    return issueTicket(request, { core: client.core, token, identity });
+  }
+
   private async listAccounts(request: SwiftRequest, client: Client): Promise<HttpResponse> {
     const identity = await this.identify(firstHeader(request.headers, 'x-auth-token'), client);
     if (identity === null) throw new core.ObjectError('unauthenticated');
@@ -201,6 +211,7 @@ export class Swift implements http.ProtocolHandler {
     const response =
       refuseUnsupported(request, resource, context.wallMs) ??
       handleTrash(request, context) ??
+      handleSearch(request, context) ??
       withSharing(request, context, dispatch);
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);
   }

@@ -163,7 +163,7 @@ function pithosVersion({ method, headers, query }: SwiftRequest): string | null 
 }
 
 /** Swift's ids are timestamps. They are valid here too, and select nothing. */
-function parseVersion(given: string): core.VersionId {
+export function parseVersion(given: string): core.VersionId {
   if (given === 'null') return given;
   if (!/^\d+(\.\d+)?$/.test(given)) throw invalid('A version is a number, or null.');
   return core.parseLimit(given) ?? 0;

@@ -14,6 +14,7 @@ import { Readiness } from '../../gateway/object-http/readiness.ts';
 import { startObjectServer } from '../../gateway/object-http/server.ts';
 import { S3 } from '../../gateway/s3/s3.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
+import { TicketDownloads } from '../../gateway/swift/tickets/downloads.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
   AccountRateLimiter,
@@ -91,7 +92,7 @@ export async function startGateway(
     clock,
   });
   const s3 = new S3(core, { ...objects, hostId: s3HostIdOf(config.clusterId) });
-  const handler = eitherProtocol(s3, eitherProtocol(readiness, swift));
+  const handler = eitherProtocol(new TicketDownloads(core), eitherProtocol(s3, eitherProtocol(readiness, swift)));
   const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, clock, log);
   const monitor = new RequestMonitor(clock, accessLog);
   // The server has only the account that a request claims, which must not use up that account's share.
