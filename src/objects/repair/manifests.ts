@@ -29,8 +29,8 @@ import { nearestShare, type SharedPath } from '../sharing/paths.ts';
 import type { SurvivingRecords } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
-/** By `ACCOUNT:USER`. */
-export type UserRoles = Readonly<Record<string, UserRecord['role']>>;
+/** By `ACCOUNT:USER`. An account admin has added a `tenant-member`. */
+export type UserRoles = Readonly<Record<string, UserRecord['role'] | 'tenant-member'>>;
 
 export interface ManifestCheck {
   readonly roles: UserRoles;
@@ -91,7 +91,7 @@ export function manifestsStep({ records, findings }: StepContext, { roles, block
   async function findForbidden(account: string, record: ObjectRecord): Promise<string | null> {
     const { writer, headers, slo } = record;
     const identity =
-      writer === undefined ? null : identityOf(writer, hasUserRights(record) ? roles[userOfWriter(writer)] : 'member');
+      writer === undefined ? null : identityOf(writer, roles[userOfWriter(writer)], hasUserRights(record));
     // An owner can replace every access rule of the account.
     if (identity?.isOperator || (identity?.account === account && !identity.isMember)) return null;
     return slo ? findInStatic(identity, account, record) : findInDynamic(identity, account, headers[MANIFEST_HEADER]!);
@@ -149,9 +149,11 @@ function mayRead(request: AccessRequest | null): boolean {
 }
 
 /** The role of a removed user is unknown, so it counts as the lowest. */
-function identityOf(writer: string, role: UserRecord['role'] = 'member') {
+function identityOf(writer: string, role: UserRoles[string] | undefined, hasRole: boolean): Identity {
   const [account = '', user = ''] = writer.split(':');
-  return { account, user, keyId: '', isOperator: role === 'operator', isMember: role === 'member' };
+  const isOperator = hasRole && role === 'operator';
+  const isMember = !isOperator && !(hasRole && role === 'owner');
+  return { account, user, keyId: '', isOperator, isMember, ...(role === 'tenant-member' && { addedByTenant: true }) };
 }
 
 /** Returns null if the container's policy is lost. */

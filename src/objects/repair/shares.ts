@@ -59,8 +59,11 @@ export class SharesStep implements RebuildStep {
     else if (kind === 'y') {
       const [account, container] = [value.account, value.container].map((name) => toByteString(Buffer.from(name)));
       const { paths } = await this.sharesOf(account!, container!);
-      if (!paths.some(({ name, link }) => name === value.name && link === names[0]))
-        findings.remove(key, `a public link to ${value.account}/${value.container}/${value.name} belongs to no share`);
+      const linked = paths.filter(({ link }) => link === names[0]);
+      if (linked.some(({ name }) => name === value.name)) return;
+      const problem = `a public link to ${value.account}/${value.container}/${value.name} belongs to no share`;
+      if (linked[0] === undefined) findings.remove(key, problem);
+      else findings.put(linkEntry(linked[0].link, { ...value, name: linked[0].name }), problem);
     }
   }
 

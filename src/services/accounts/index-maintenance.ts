@@ -27,7 +27,12 @@ export function indexHandlers(cluster: ClusterAccess) {
       const record = await findIndex();
       if (record === null) return NO_INDEX_REPORT;
       const users = cluster.registry.users();
-      const roles = Object.fromEntries(users.map(({ account, name, role }) => [`${account}:${name}`, role]));
+      const roles = Object.fromEntries(
+        users.map(
+          ({ account, name, role, addedByTenant }) =>
+            [`${account}:${name}`, addedByTenant ? 'tenant-member' : role] as const,
+        ),
+      );
       const request = { record, roles };
       return runTask(job, {
         clock: cluster.clock,

@@ -77,3 +77,17 @@ it('lists a static manifest only for the segments of nested ones, and skips a da
     suspectManifests: [{ path: 'demo/box/nested', segments: 'p%C3%A4rts/1' }],
   });
 });
+
+it.each([
+  ['member', 0],
+  ['tenant-member', 1],
+] as const)('with the ACL entry `*:USER`, the manifest of a %s gives %d suspects', async (role, count) => {
+  const { node, cluster } = await DamagedIndex.create(0);
+  const parts = { account: 'demo', container: 'parts', headers: { 'x-container-read': '*:carl' } };
+  await node.owner.handle('changeContainer', { ...parts, mayCreate: true });
+  const request = await node.upload('large', { headers: { 'x-object-manifest': 'parts/a' }, writer: 'other:carl' });
+  const attempt = { id: `${await node.owner.handle('stamp', {})}${request.upload}`, isRetry: false };
+  await node.owner.handle('once', { attempt, name: 'commit', request });
+  const report = await node.repairs.check(cluster.record, undefined, { 'other:carl': role });
+  expect(report.suspectManifestCount ?? 0).toBe(count);
+});

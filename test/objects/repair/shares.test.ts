@@ -78,3 +78,40 @@ it('forgets the members of groups that are lost', async () => {
   await expectRepair(index, 2);
   expect((await sharingKeys(index)).join()).not.toContain('member');
 });
+
+const FOLDER_LINK = 'dir.folder.4102444800000';
+const FILE_LINK = 'file.4102444800000';
+const unreadable = (key: Uint8Array) => ({ key, value: Buffer.from([1, 0xff]), blocks: [] });
+const WIDER_LINKS = [
+  ...['dir', 'dir.folder', 'dir.folder.9102444800000'].map((link) => linkEntry(link, placeOf('a'))),
+  ...['file', 'file.folder.4102444800000'].map((link) => linkEntry(link, placeOf('file'))),
+];
+
+it.each([
+  ['lost entries', [], [linkKey(FOLDER_LINK), linkKey(FILE_LINK)], true],
+  ['unreadable entries', [unreadable(linkKey(FOLDER_LINK)), unreadable(linkKey(FILE_LINK))], [], true],
+  ['entries with wider terms', WIDER_LINKS, [linkKey(FILE_LINK)], true],
+  ['an entry with another path', [linkEntry(FOLDER_LINK, placeOf('a/secret'))], [], true],
+  ['the loss of a share that hid a file', [], [shareKey(placeOf('a/secret'))], false],
+  ['an unreadable share that hid a file', [unreadable(shareKey(placeOf('a/secret')))], [], false],
+  ['the loss of a linked path', [], [shareKey(placeOf('a'))], false],
+])('keeps the kind and expiry of links, or ends them, after %s', async (_, put, remove, survives) => {
+  const index = await DamagedIndex.create(0);
+  await index.node.put('file');
+  const changes = {
+    a: { link: FOLDER_LINK },
+    file: { link: FILE_LINK },
+    'a/secret': { grants: [{ access: 'read', text: '.none' }] },
+  } as const;
+  for (const [name, change] of Object.entries(changes))
+    await index.node.owner.handle('changeSharing', { ...placeOf(name), conditions: {}, ...change });
+  const read = async () =>
+    (await entriesOf(index))
+      .map(({ key, value }) => String(Buffer.concat([key, value])))
+      .filter((entry) => /^[py]/.test(entry));
+  const before = await read();
+  expect(before.filter((entry) => entry.startsWith('y'))).toHaveLength(2);
+  await tamper(index, put, remove);
+  await expectRepair(index);
+  expect(await read()).toEqual(survives ? before : []);
+});
