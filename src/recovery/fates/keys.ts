@@ -1,6 +1,6 @@
 /** Compares the keys of users in two states of one cluster. */
 import { REVOKED_HASH } from '../../base/index.ts';
-import { type Command, canAdoptKey, type Registry, type User } from '../../registry/index.ts';
+import { type Command, canAdoptKey, keysOf, type Registry, type User } from '../../registry/index.ts';
 import type { States } from './merge.ts';
 
 type KeyDrop = Extract<Command, { type: 'dropKey' }>;
@@ -22,6 +22,32 @@ export function revokedKeys(current: Registry, other: Registry, earlier: Registr
       hashes.push(keyHash);
     return hashes.map((keyHash) => ({ type: 'dropKey', account, name, keyHash }) as const);
   });
+}
+
+/**
+ * Without a base, `other` may be older or newer than the recovered state. Returns the commands that revoke the keys
+ * whose end it proves. They add no key, because a wrong clock would then revive one.
+ */
+export function endedKeys(current: Registry, other: Registry): KeyDrop[] {
+  const advanced = current.users().filter((user) => hasLaterRequest(other.user(user.account, user.name), user));
+  const newerAccounts = new Set(advanced.map(({ account }) => account));
+  const drops = current.users().flatMap((user) => {
+    const { account, name } = user;
+    const later = other.user(account, name);
+    // Tenants add no members between a recovery and its adoption.
+    const hasEnded = later ? later.changedAtMs > user.changedAtMs : user.addedByTenant && newerAccounts.has(account);
+    const hashes = hasEnded ? keysOf(user).map(({ keyHash }) => keyHash) : [];
+    return hashes.flatMap((keyHash) =>
+      keyHash === later?.keyHash ? [] : ({ type: 'dropKey', account, name, keyHash } as const),
+    );
+  });
+  return [...revokedKeys(current, other, null), ...drops];
+}
+
+/** An older record's last request is one of `user`, unless it is so old that they have none in common. */
+function hasLaterRequest(other: User | null, { requestIds: known = [] }: User): boolean {
+  const ids = other?.requestIds ?? [];
+  return ids.some((id) => known.includes(id)) && !known.includes(ids.at(-1)!);
 }
 
 /** Revocations come first, because they free names. */

@@ -2,7 +2,7 @@
 import type { AdoptionView } from '../../api/admin.ts';
 import { assert, DOUBT_LABEL, type Feature, REVOKED_HASH, supports } from '../../base/index.ts';
 import type { Command, CommandValues, Registry, User, VolumeRecord } from '../../registry/index.ts';
-import { keyChanges, revokedKeys } from './keys.ts';
+import { endedKeys, keyChanges } from './keys.ts';
 import { type States, takesNewer } from './merge.ts';
 import type { AdoptionPath } from './table.ts';
 
@@ -53,7 +53,7 @@ const keyRule = (commands: typeof keyChanges) =>
   });
 
 /** A backup can prove these changes by itself, so they apply even if the base is missing. */
-export const MERGES_WITHOUT_BASE = { keys: keyRule(({ current, newer }) => revokedKeys(current, newer, null)) };
+export const MERGES_WITHOUT_BASE = { keys: keyRule(({ current, newer }) => endedKeys(current, newer)) };
 
 /** These rules run in this order, and before those for access. */
 export const SETTING_MERGES = {

@@ -68,6 +68,20 @@ it('an adoption without a base applies the revocations that a backup proves', as
   expect(hashesIn(await adopted(after(base, create('c')), newer, false))).toBe('b c');
 });
 
+it('an adoption without a base ends replaced keys, but not their replacement', async () => {
+  const replaced = after(base, REPLACE);
+  expect(hashesIn(await adopted(base, replaced, false))).toBe('');
+  expect(hashesIn(await adopted(replaced, base, false))).toBe('second');
+});
+
+it('an adoption without a base ends the keys of a member whom only a newer backup lacks', async () => {
+  const change = { kind: 'addMember', name: 'carl', keyHash: 'carl', createdAtMs: 1 } as const;
+  const added = after(base, { ...REQUEST, requestId: 'add', change });
+  const removed = after(added, { ...REQUEST, requestId: 'rm', change: { kind: 'removeMember', name: 'carl' } });
+  expect(hashesIn(await adopted(added, removed, false))).toBe('first a b');
+  expect(hashesIn(await adopted(added, base, false))).toBe('first a b carl');
+});
+
 it('a recovery revokes the keys that a newer backup lacks, and lists all if there is none', () => {
   const { revocations, report } = reviewCredentials(base, () => [after(base, revoke('a'))]);
   expect([hashesIn(after(base, ...revocations)), report]).toEqual([
