@@ -385,6 +385,8 @@ export interface ObjectCalls
     request: AccessFence & {
       readonly account: string;
       readonly headers: Headers;
+      /** Removed keys and group members count as revoked. A purge does not set this, so that a restore can undo it. */
+      readonly revokes?: true;
       /** Sent from feature level 4. */
       readonly quota?: QuotaChange;
     },

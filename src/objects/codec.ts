@@ -2,7 +2,7 @@
 import type { TableEntry } from '../mapper/index.ts';
 import type { DiskLayout, DiskQuery, ListedContainer } from './calls.ts';
 import type { LockConfiguration } from './core/locks.ts';
-import type { AccountRecord, ContainerRecord, Tenure } from './core/records.ts';
+import type { AccessKind, AccountRecord, ContainerRecord, Tenure } from './core/records.ts';
 import { recordCodec } from './record-codec.ts';
 
 /** An entry stores its blocks outside its value. */
@@ -16,6 +16,17 @@ const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
 const limit = (id: number) => ({ id, type: 'double', options: { features: { field_presence: 'EXPLICIT' } } });
 const QUOTA_FIELDS = { bytes: limit(1), objects: limit(2) };
 const VERSION_COUNTS = { versions: { id: 6, type: 'double' }, versionBytes: { id: 7, type: 'double' } };
+const REVOCATIONS = {
+  fields: {
+    link: { id: 1, type: 'double' },
+    share: { id: 2, type: 'double' },
+    group: { id: 3, type: 'double' },
+    urlKey: { id: 4, type: 'double' },
+    acl: { id: 5, type: 'double' },
+    objectAcl: { id: 6, type: 'double' },
+    policy: { id: 7, type: 'double' },
+  } satisfies Record<AccessKind, unknown>,
+};
 const LOCK_MESSAGES = {
   Lock: { fields: { defaultRetention: { id: 1, type: 'DefaultRetention' } } },
   DefaultRetention: {
@@ -40,9 +51,10 @@ const accounts = recordCodec<AccountRecord>(
     postedHashes: { id: 23, type: 'double' },
     hiddenSnapshots: { id: 24, type: 'double' },
     accessResetAtMs: { id: 29, type: 'double' },
+    revokedAtMs: { id: 31, type: 'Revocations' },
     partBytes: { id: 35, type: 'double' },
   },
-  { messages: { Quota: { fields: QUOTA_FIELDS } } },
+  { messages: { Quota: { fields: QUOTA_FIELDS }, Revocations: REVOCATIONS } },
 );
 const containers = recordCodec<ContainerRecord>(
   'container',
@@ -56,6 +68,7 @@ const containers = recordCodec<ContainerRecord>(
     versioning: { id: 8, type: 'string' },
     postedBytes: { id: 20, type: 'double' },
     hasShares: { id: 30, type: 'bool' },
+    revokedAtMs: { id: 31, type: 'Revocations' },
     lock: { id: 50, type: 'Lock' },
     partBytes: { id: 35, type: 'double' },
     uploads: { id: 36, type: 'double' },
@@ -63,7 +76,7 @@ const containers = recordCodec<ContainerRecord>(
     configurations: headers(41),
     deletionPauses: { id: 60, type: 'double' },
   },
-  { messages: LOCK_MESSAGES },
+  { messages: { ...LOCK_MESSAGES, Revocations: REVOCATIONS } },
 );
 const disks = recordCodec<Omit<StoredDisk, 'blocks'>>('disk', {
   size: { id: 1, type: 'double' },
@@ -103,6 +116,7 @@ export function accountOf(entry: TableEntry | null): AccountRecord | null {
     ...(postedBytes && { postedBytes }),
     ...(tenancy && { tenancy }),
     ...(stored.accessResetAtMs && { accessResetAtMs: stored.accessResetAtMs }),
+    ...(stored.revokedAtMs && { revokedAtMs: { ...stored.revokedAtMs } }),
     ...(stored.openUploads && { openUploads: stored.openUploads }),
     ...(stored.postedHashes && { postedHashes: stored.postedHashes }),
     ...(stored.hiddenSnapshots && { hiddenSnapshots: stored.hiddenSnapshots }),
@@ -123,6 +137,7 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...versionCountsOf(stored),
     ...(versioning && { versioning }),
     ...(hasShares && { hasShares }),
+    ...(stored.revokedAtMs && { revokedAtMs: { ...stored.revokedAtMs } }),
     ...(stored.lock && { lock: lockOf(stored.lock) }),
     ...(stored.uploads && { uploads: stored.uploads }),
     ...(stored.partBytes && { partBytes: stored.partBytes }),

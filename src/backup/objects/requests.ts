@@ -44,7 +44,7 @@ export interface ObjectRestoreRequest {
   readonly backupAtMs?: number | undefined;
   /** The accounts that were reset after the backup, according to a later one. */
   readonly resetAccounts?: readonly string[] | undefined;
-  /** The parts of each later backup, newest first. A link that has ended in one does not return. */
+  /** The parts of each later backup, newest first. Access that has ended in one does not return. */
   readonly laterParts?: readonly (readonly string[])[] | undefined;
   /** An object that a later delete marker hides returns as a new version. */
   readonly undelete?: boolean | undefined;

@@ -3,7 +3,7 @@ import type { ObjectRestore } from '../../api/backups/objects.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
 import type { ChunkHashes } from '../manifest.ts';
-import { LaterLinks } from './later-links.ts';
+import { LaterRevocations } from './later/revocations.ts';
 import { rangeOf } from './parts.ts';
 import { encodePieces, type RestoreOptions } from './protocol.ts';
 import type { DiskObject, ObjectRestoreRequest } from './requests.ts';
@@ -29,8 +29,11 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
       throw new ArchipelagoError('unsupported-version', 'the node is too old to restore a folder', {
         hint: 'update the node, or restore the whole bucket',
       });
-    const links = new LaterLinks(request.laterParts ?? [], context);
-    const filtered = selections.map(({ scope, rows }) => ({ scope, rows: links.filter(rows) }));
+    const later = new LaterRevocations(request.laterParts ?? [], context);
+    const filtered = selections.map(({ scope, rows }) => ({
+      scope,
+      rows: later.filter(rows, scope.level === 'account'),
+    }));
     await restoreRows(filtered, stored, context);
     const pending = await call('endBatches', {});
     const problems = pending.map(() => 'its snapshot was not restored');
@@ -44,7 +47,11 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
     await request.restoreDisks(disks);
     const report = await call('finishRestore', { problems });
     // The rows of an object or a folder come with all shares of their bucket.
-    if (request.object === undefined) report.omitted.publicLinks += links.ended;
+    if (request.object === undefined)
+      for (const kind of ['temporaryUrlKeys', 'publicLinks', 'grants'] as const)
+        report.omitted[kind] += later.omitted[kind];
+    if (later.hasGaps)
+      context.onWarning?.('a later backup is incomplete, so revoked links and grants may have returned; review them');
     return report;
   });
   assert(result !== null, 'a restore has a transfer process');

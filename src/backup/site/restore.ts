@@ -24,7 +24,7 @@ import {
   type SiteVolume,
   withoutAccount,
 } from './contents.ts';
-import { afterReset, fullNameOf, keyNamesOf, type SiteUser, withoutRevokedKeys } from './keys.ts';
+import { afterReset, fullNameOf, keyNamesOf, type SiteUser, withoutKeys, withoutRevokedSecrets } from './keys.ts';
 import { readLaterObjects } from './later-objects.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
@@ -283,20 +283,24 @@ class SiteRestorer {
     return { ...volume, description: { ...volume.description, accountId: tenant.accountId } };
   }
 
-  /** A user that an open account lacks has been removed, and returns only on request. */
+  /** A user that an open account lacks has been removed, and returns only on request, without keys. */
   private async restoreUsers(): Promise<void> {
     const { client, signal } = this.context;
     const { accounts = [], secrets, at } = this.contents.site?.catalog ?? {};
     if (!secrets || at === undefined) return;
     const { level } = await client.request('clusterStatus', {}, { signal });
     const backedUp = new Map(secrets.users.map((user) => [fullNameOf(user), user]));
-    const vetted = await withoutRevokedKeys(secrets.users, this.source, this.request.withAccess === true, this.context);
+    const { users: vetted, tokenSecret } = await withoutRevokedSecrets(secrets, this.source, this.context);
     const hasKeys = vetted.some((user) => (user.keys || user.addedByTenant) && this.tenants.has(user.account));
     // A node of version 0.5.0 would drop them silently.
     if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
     const backupAtMs = this.trustedTimeOf(at);
     const { resetAccounts } = await readLaterObjects(backupAtMs, this.source, this.context);
-    const remaining = vetted.map((user) => (resetAccounts.includes(user.account) ? afterReset(user) : user));
+    const inUse = await this.findAccountsInUse();
+    // The node leaves a present user as it is.
+    const remaining = vetted
+      .map((user) => (resetAccounts.includes(user.account) ? afterReset(user) : user))
+      .map((user) => (inUse.has(user.account) ? withoutKeys(user) : user));
     const usersOf = Map.groupBy(remaining, ({ account }) => account);
     // A node of version 0.5.0 refuses the field.
     const resetCheck = supports(level, 'namedKeys') ? { backupAt: new Date(backupAtMs).toISOString() } : {};
@@ -309,7 +313,7 @@ class SiteRestorer {
         const body = {
           name,
           accountId: tenant.accountId ?? accountId,
-          secrets: { users, tokenSecret: this.scope.kind === 'site' ? secrets.tokenSecret : null },
+          secrets: { users, tokenSecret: this.scope.kind === 'site' ? tokenSecret : null },
           isLast: users === batches.at(-1),
           ...resetCheck,
           dryRun: this.dryRun || !isWanted,
@@ -327,6 +331,15 @@ class SiteRestorer {
     }
   }
 
+  /** Returns the accounts that still have their id and a user. One that needs `--reuse` may have lost its users. */
+  private async findAccountsInUse(): Promise<Set<string>> {
+    const { client, signal } = this.context;
+    const open = [...this.tenants.values()].filter(({ isReserved, isReused }) => !isReserved && !isReused);
+    const users = open.length === 0 ? [] : await client.request('listUsers', {}, { signal });
+    const withUsers = new Set(users.map(({ account }) => account));
+    return new Set(open.map(({ name }) => name).filter((name) => withUsers.has(name)));
+  }
+
   /** A backup from the future counts as older than every reset. */
   private trustedTimeOf(at: string): number {
     return isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at);
@@ -341,7 +354,11 @@ class SiteRestorer {
 
   private async restoreTokens(): Promise<void> {
     const { client, signal } = this.context;
-    const body = { secrets: this.contents.site?.catalog.secrets?.tokens ?? [], dryRun: this.dryRun };
+    const secrets = this.contents.site?.catalog.secrets;
+    const valid = secrets ? (await withoutRevokedSecrets(secrets, this.source, this.context)).tokens : [];
+    for (const { name } of secrets?.tokens.filter((token) => !valid.includes(token)) ?? [])
+      this.result.settings.push({ kind: 'token', name, state: 'skipped', problem: 'a later run shows it as revoked' });
+    const body = { secrets: valid, dryRun: this.dryRun };
     this.result.settings.push(...(await client.request('restoreTokens', { body }, { signal })));
   }
 }

@@ -9,7 +9,7 @@ import { type Header, readHeader } from '../manifest.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
 import { type Catalog, readCatalog } from './catalog.ts';
 import { type Cutoff, upToRun, upToTime } from './cutoff.ts';
-import { backedUpIds, isWhole, type Run, runsOf } from './runs.ts';
+import { backedUpIds, isWhole, objectPartsOf, type Run, runsOf } from './runs.ts';
 
 const LIST_HINT = '`archipelago backup runs` lists the runs of a target';
 
@@ -23,8 +23,8 @@ export interface RestoreSource extends Cutoff {
   /** Oldest first: the last run of the whole site, and the last later run of each schedule with labels. */
   readonly runs: readonly CatalogedRun[];
   readonly acceptsLoss: boolean;
-  /** The last catalog of each run of the whole site that lies after the chosen point in time. */
-  readonly laterCatalogIds?: readonly string[];
+  /** The runs of the whole site after the chosen point in time: the last catalog, and the parts of the objects. */
+  readonly laterRuns?: readonly { readonly catalogId: string; readonly parts: readonly string[] }[];
 }
 
 export async function chooseSource(
@@ -61,11 +61,12 @@ export async function chooseSource(
     for (const { id } of listing.unreadable) await refuseUnknown(id, site, context);
   // A short run with labels can lie within a run of the whole site.
   runs.sort((a, b) => timeline.compare(a.catalogs.at(-1)!, b.catalogs.at(-1)!));
-  const laterCatalogIds = runsOf(listing.headers.filter((header) => header.clusterId === clusterId))
-    .flatMap(({ view, catalogs }) => (view.isWholeSite ? catalogs.slice(-1) : []))
-    .filter((catalog) => site !== undefined && timeline.compare(catalog, site.catalogs.at(-1)!) > 0)
-    .map(({ id }) => id);
-  return { clusterId, headers, requested, timeline, runs, laterCatalogIds, acceptsLoss, warnings };
+  const laterRuns = runsOf(listing.headers.filter((header) => header.clusterId === clusterId))
+    .filter(
+      ({ view, catalogs }) => view.isWholeSite && site && timeline.compare(catalogs.at(-1)!, site.catalogs.at(-1)!) > 0,
+    )
+    .map((later) => ({ catalogId: later.catalogs.at(-1)!.id, parts: objectPartsOf(later) }));
+  return { clusterId, headers, requested, timeline, runs, laterRuns, acceptsLoss, warnings };
 }
 
 function limitInTime(headers: readonly Header[], { at, run: id }: SiteRestoreRequest) {

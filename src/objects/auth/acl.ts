@@ -2,7 +2,8 @@
 
 import { aclOf } from '../core/headers.ts';
 import type { Identity } from '../core/identity.ts';
-import type { Headers } from '../core/records.ts';
+import type { AccessKind, Headers } from '../core/records.ts';
+import { GROUP_HEADER } from '../sharing/grants.ts';
 import type { UserRecord } from './authentication.ts';
 
 export const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
@@ -16,6 +17,13 @@ export function withoutSecrets(headers: Headers): Headers {
 /** Whether a change of metadata sets an ACL or a temporary URL key. */
 export const grantsAccess = (change: Headers): boolean =>
   Object.entries(change).some(([name, value]) => value !== '' && SECRET.test(name));
+
+/** Returns null for metadata that gives no access. */
+export function accessKindOf(header: string): AccessKind | null {
+  if (header.startsWith(GROUP_HEADER)) return 'group';
+  if (TEMPORARY_URL_KEY.test(header)) return 'urlKey';
+  return SECRET.test(header) ? 'acl' : null;
+}
 
 export function temporaryUrlKeys(headers: Headers | undefined, level: 'account' | 'container'): string[] {
   return ['', '-2'].flatMap((suffix) => headers?.[`x-${level}-meta-temp-url-key${suffix}`] || []);

@@ -1,7 +1,7 @@
 /** Decides which keys and grants a restore returns. It only ever removes access. */
-import { grantsAccess, TEMPORARY_URL_KEY } from '../auth/acl.ts';
+import { accessKindOf, TEMPORARY_URL_KEY } from '../auth/acl.ts';
 import { mergeAttributes } from '../core/attributes.ts';
-import type { AccountRecord, Headers } from '../core/records.ts';
+import type { AccessKind, AccountRecord, Headers, Revocations } from '../core/records.ts';
 import { userOfWriter } from '../core/writers.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { admitsUsers, audienceOf, GROUP_HEADER, type Grant } from '../sharing/grants.ts';
@@ -27,11 +27,30 @@ export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: nu
 
 export const REVOKED_ACCESS = 'it lacks keys, links or grants of the backup; --with-access restores them';
 
+const ACCESS_NOUNS: Record<AccessKind, string> = {
+  link: 'links',
+  share: 'shares and folder links',
+  group: 'groups',
+  urlKey: 'temporary URL keys',
+  acl: 'ACLs',
+  objectAcl: 'public object ACLs',
+  policy: 'Allow statements',
+};
+
+export const describeRevocation = (kind: AccessKind): string =>
+  `its missing ${ACCESS_NOUNS[kind]} do not return, because access was revoked after the backup; ` +
+  'an account admin can grant it again';
+
+/** Leaves out the keys, ACLs and groups that `present` lacks, if their kind is revoked. */
+export function withoutRevoked(wanted: Headers, present: Headers, isRevoked: (kind: AccessKind) => boolean): Headers {
+  const headers = { ...wanted };
+  for (const [name] of missingAccess(wanted, present)) if (isRevoked(accessKindOf(name)!)) delete headers[name];
+  return headers;
+}
+
 /** Returns the keys, ACLs and groups of `wanted` that `present` has no value for. */
 export function missingAccess(wanted: Headers, present: Headers): [name: string, value: string][] {
-  return Object.entries(wanted).filter(
-    ([name, value]) => !(name in present) && (name.startsWith(GROUP_HEADER) || grantsAccess({ [name]: value })),
-  );
+  return Object.entries(wanted).filter(([name]) => !(name in present) && accessKindOf(name) !== null);
 }
 
 export class AccessFilter {
@@ -60,6 +79,11 @@ export class AccessFilter {
   /** Whether links and temporary URL keys return. After a reset of the account, they count as leaked. */
   admitsSecrets(account: string, present: AccountRecord | null): boolean {
     return this.withAccess && !this.resetAccounts.has(account) && (present?.accessResetAtMs ?? -1) < this.backupAtMs;
+  }
+
+  /** Whether the present record shows that access of this kind was revoked after the backup. */
+  isRevoked(kind: AccessKind, present: Revocations | null): boolean {
+    return (present?.revokedAtMs?.[kind] ?? -1) >= this.backupAtMs;
   }
 
   /** Filters the metadata of an account or a bucket. */

@@ -2,7 +2,7 @@
 import type { ObjectKey } from '../core/keys.ts';
 import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
-import { missingAccess, REVOKED_ACCESS } from './access.ts';
+import { describeRevocation, REVOKED_ACCESS, withoutRevoked } from './access.ts';
 import type { NamedVersion, Placement } from './calls.ts';
 import type { RestoreContext } from './restore-context.ts';
 import type { RestoreScope } from './restore-scope.ts';
@@ -99,15 +99,16 @@ export class RestorePlanner {
     if (scope.level !== 'account') return;
     const { account } = row;
     const present = hasIndex ? (await index('look', { account, container: null, name: null })).account : null;
-    const settings = {
-      ...row.settings,
-      headers: { ...access.headers(row.settings.headers, access.admitsSecrets(account, present)) },
-    };
-    if (present !== null && keepsRevocations(account)) {
-      const revoked = missingAccess(settings.headers, present.headers);
-      for (const [name] of revoked) delete settings.headers[name];
-      if (revoked.length > 0) report('changed', row, REVOKED_ACCESS);
-    }
+    const wanted = access.headers(row.settings.headers, access.admitsSecrets(account, present));
+    const notes = new Set<string>();
+    const headers = withoutRevoked(wanted, present?.headers ?? {}, (kind) => {
+      const isRevoked = access.isRevoked(kind, present);
+      const isLeftOut = isRevoked || (present !== null && keepsRevocations(account));
+      if (isLeftOut) notes.add(isRevoked ? describeRevocation(kind) : REVOKED_ACCESS);
+      return isLeftOut;
+    });
+    for (const note of notes) report('changed', row, note);
+    const settings = { ...row.settings, headers };
     if (!dryRun) await confirmTenant(account);
     if (dryRun || (await index('restoreAccount', { account, settings })))
       totals.addedSettings += Object.keys(settings.headers).filter((name) => !present?.headers[name]).length;

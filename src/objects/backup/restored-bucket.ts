@@ -5,16 +5,22 @@ import { mergeAttributes } from '../core/attributes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { usesLock } from '../core/locks.ts';
 import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
-import { type AccountRecord, type ContainerRecord, type Headers, MAX_NAME_BYTES } from '../core/records.ts';
+import {
+  type AccessKind,
+  type AccountRecord,
+  type ContainerRecord,
+  type Headers,
+  MAX_NAME_BYTES,
+} from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Matcher } from '../policy/wildcards.ts';
-import { parseLink } from '../sharing/links.ts';
+import { isFolderLink, parseLink } from '../sharing/links.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { deletesByAge } from '../trash/retention.ts';
-import { missingAccess, REVOKED_ACCESS } from './access.ts';
+import { describeRevocation, missingAccess, REVOKED_ACCESS, withoutRevoked } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
 import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
 import type { RestoreContext } from './restore-context.ts';
@@ -46,6 +52,8 @@ export class RestoredBucket {
   private record: Pick<ContainerRecord, 'versioning' | 'lock' | 'createdAtMs'>;
   /** The present account, as of the last lookup. */
   private owner: AccountRecord | null = null;
+  /** The present records of this bucket and, for a copy, of its original. They record revocations. */
+  private live: { readonly own: ContainerRecord | null; readonly original: ContainerRecord | null } | null = null;
   private hasLifecycle = false;
   private isPaused = false;
   /** The resources that a Deny of the backup covered, and that the present policy leaves open. */
@@ -68,14 +76,17 @@ export class RestoredBucket {
   async open(lastVersion: number): Promise<void> {
     const { row, key, scope, context } = this;
     const { policy: original, ...others } = row.configurations;
-    const policy = adaptPolicy(original, row.container, key.container, context.access.admits);
+    const admitted = adaptPolicy(original, row.container, key.container, context.access.admits);
     const denials = adaptPolicy(original, row.container, key.container, () => false);
     const { renamedObject: names } = scope;
     if (denials && isRenamed(scope)) this.denials = parsePolicy(denials);
     const problem = names && this.findRenamingProblem(names.from, names.to);
     if (problem) return this.refuse(problem);
     const before = await this.lookUp();
-    const settings = { ...row.settings, headers: context.access.headers(row.settings.headers, this.admitsSecrets) };
+    await this.readRevocations(before);
+    const policy = admitted !== denials && this.withholds('policy') ? denials : admitted;
+    const wanted = context.access.headers(row.settings.headers, this.admitsSecrets);
+    const settings = { ...row.settings, headers: withoutRevoked(wanted, before?.headers ?? {}, this.withholds) };
     if (!context.dryRun) {
       await context.confirmTenant(key.account);
       const configurations = { ...others, ...(policy !== undefined && { policy }) };
@@ -109,6 +120,10 @@ export class RestoredBucket {
       return null;
     }
     let settings = this.context.access.version(row.settings);
+    if (settings.attributes?.isPublic && this.withholds('objectAcl')) {
+      const { attributes, ...rest } = settings;
+      settings = { ...rest, ...mergeAttributes(attributes, { isPublic: null }) };
+    }
     if (scope.level === 'object' && row.isLatest && settings.isMarker)
       this.context.report('changed', row, 'it was deleted before this backup; use --version-id, or an earlier --at');
     if (scope.level === 'folder' && row.isLatest && settings.isMarker)
@@ -179,7 +194,12 @@ export class RestoredBucket {
   async restoreShares(): Promise<void> {
     const { access, index, dryRun, confirmTenant } = this.context;
     if (this.isRefused || this.row.shares === 0) return;
-    const paths = this.shares.select(access, this.admitsSecrets).filter((path) => !this.shares.isPresent(path));
+    // The restore of the objects may have taken hours.
+    await this.readRevocations((await this.look(this.key.container))?.container ?? null);
+    const paths = this.shares
+      .select(access, this.admitsSecrets)
+      .map((path) => this.unrevokedPartOf(path))
+      .filter((path) => !this.shares.isPresent(path));
     if (paths.length === 0) return;
     if (!this.shares.isComplete) return this.note('a share is lost, so none was restored', 'lost');
     if (!this.isOriginal) return this.note('it was created again after the backup, so no share or link was restored');
@@ -200,7 +220,32 @@ export class RestoredBucket {
     }
   }
 
-  /** A revocation leaves no record, so the owner may have revoked any link that the cluster lacks. */
+  /** The link of a folder must not return without the shares that hide its parts. */
+  private unrevokedPartOf(path: SharedPath): SharedPath {
+    const getsGrants = this.shares.lacksGrants(path) && !this.withholds('share');
+    const getsLink =
+      this.shares.lacksLink(path) && !this.withholds('link') && !(isFolderLink(path.link) && this.withholds('share'));
+    return { ...path, grants: getsGrants ? path.grants : [], link: getsLink ? path.link : '' };
+  }
+
+  private async readRevocations(own: ContainerRecord | null): Promise<void> {
+    const { container } = this.row;
+    const original = container === this.key.container ? null : await this.look(container);
+    this.live = { own, original: original?.container ?? null };
+  }
+
+  /** Whether access of this kind was revoked after the backup. Reports it if so. */
+  private readonly withholds = (kind: AccessKind): boolean => {
+    const { access } = this.context;
+    const { own = null, original = null } = this.live ?? {};
+    // A copy lacks any Deny that its original has got since.
+    const isRevoked =
+      access.isRevoked(kind, own) || access.isRevoked(kind, original) || access.isRevoked('policy', original);
+    if (isRevoked) this.note(describeRevocation(kind));
+    return isRevoked;
+  };
+
+  /** The record of a revocation is lost with its bucket, so any link that the cluster lacks may have been revoked. */
   private reportLink(path: SharedPath): void {
     const link = this.shares.lacksLink(path) && parseLink(path.link);
     if (!link) return;
@@ -295,11 +340,14 @@ export class RestoredBucket {
     this.unprotected = unprotectedResources(stored?.text, denials);
   }
 
-  private async lookUp(): Promise<ContainerRecord | null> {
+  private async look(container: string) {
     const { index, dryRun, hasIndex } = this.context;
-    if (dryRun && !hasIndex) return null;
+    return dryRun && !hasIndex ? null : await index('look', { account: this.key.account, container, name: null });
+  }
+
+  private async lookUp(): Promise<ContainerRecord | null> {
     const { account, container } = this.key;
-    const { account: owner, container: record } = await index('look', { account, container, name: null });
+    const { account: owner = null, container: record = null } = (await this.look(container)) ?? {};
     this.owner = owner;
     this.identity = record && { account, container, createdAtMs: record.createdAtMs, tenancy: owner?.tenancy ?? 0 };
     return record;

@@ -22,10 +22,11 @@ export const accountSettings = (record: AccountRecord) =>
     'hiddenSnapshots',
     'tenancy',
     'accessResetAtMs',
+    'revokedAtMs',
   ]);
 
 export const bucketSettings = (record: ContainerRecord) =>
-  omit(record, [...COUNTS, 'hasShares', 'uploads', 'configurations', 'deletionPauses']);
+  omit(record, [...COUNTS, 'hasShares', 'uploads', 'configurations', 'deletionPauses', 'revokedAtMs']);
 
 export const versionSettings = (record: ObjectRecord) => ({
   ...omit(record, ['upload', 'blockBytes', 'blocks', 'pieces', 'list', 'snapshot', 'merkle', 'pausedDeleteAt']),

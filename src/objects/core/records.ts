@@ -30,7 +30,14 @@ export interface Quota {
   readonly objects?: number;
 }
 
-export interface AccountRecord extends Counts {
+export type AccessKind = 'link' | 'share' | 'group' | 'urlKey' | 'acl' | 'objectAcl' | 'policy';
+
+export interface Revocations {
+  /** When access of each kind was last reduced. No older backup restores that kind. From feature level 6. */
+  readonly revokedAtMs?: Readonly<Partial<Record<AccessKind, number>>>;
+}
+
+export interface AccountRecord extends Counts, Revocations {
   readonly containers: number;
   /** Only operators change it. */
   readonly quota?: Quota;
@@ -51,7 +58,7 @@ export interface AccountRecord extends Counts {
   readonly createdAtMs: number;
 }
 
-export interface ContainerRecord extends Counts {
+export interface ContainerRecord extends Counts, Revocations {
   /** Absent if versioning has never been enabled. */
   readonly versioning?: 'enabled' | 'suspended';
   /** Present once object lock has been enabled. */

@@ -10,6 +10,7 @@ import type { ObjectService } from './object-service.ts';
 import { OldVersions, versionKeys } from './old-versions.ts';
 import { setCurrent } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
+import { noteRevocation } from './sharing/revocations.ts';
 
 export function changeAttributes(
   service: ObjectService,
@@ -36,6 +37,7 @@ export function changeAttributes(
     if (target === object) setCurrent(service.clock, step, state, after);
     else old.update(after);
     if (change.isPublic) claimBucket(step, key);
+    if (before?.isPublic && !after.attributes?.isPublic) noteRevocation(step, service.clock, key, 'objectAcl');
     return committed(after);
   });
 }

@@ -13,6 +13,7 @@ import { enforceLimit } from './account-counts.ts';
 import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
 import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
+import { revokedByHeaders, withRevocations } from './sharing/revocations.ts';
 import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import { inheritRetention } from './trash/steps.ts';
@@ -20,7 +21,7 @@ import { inheritRetention } from './trash/steps.ts';
 export function changeAccount(
   step: Step,
   clock: Clock,
-  { account, headers, quota, afterResetAtMs }: Request<'changeAccount'>,
+  { account, headers, quota, revokes, afterResetAtMs }: Request<'changeAccount'>,
 ): Refused | null {
   if (isFenced(step, account, afterResetAtMs)) return { refused: 'revoked' };
   const before = readAccount(step, account, clock);
@@ -33,7 +34,8 @@ export function changeAccount(
   if (exceedsGroupLimits(after.headers)) return { refused: 'sharing-limit' };
   indexGroups(step, clock, account, before.headers, after.headers);
   if (step.get(accountKey(account)) === null || hasGrown(before.headers, after.headers)) step.grow();
-  step.put(accountEntry(accountKey(account), after));
+  const revoked = revokes ? revokedByHeaders(before.headers, after.headers) : [];
+  step.put(accountEntry(accountKey(account), withRevocations(step, clock, after, revoked)));
   return null;
 }
 
@@ -78,7 +80,8 @@ export function changeContainer(
   if (isNew || hasGrown(before.headers, after.headers)) step.grow();
   const wantsClaim =
     isBucket || headers['x-container-read'] || headers['x-container-write'] || headers[CANNED_ACL_HEADER];
-  step.put(containerEntry(key, wantsClaim ? claimName(step, place, after) : after));
+  const record = withRevocations(step, clock, after, revokedByHeaders(before?.headers ?? {}, after.headers));
+  step.put(containerEntry(key, wantsClaim ? claimName(step, place, record) : record));
   if (isNew) countContainer(step, clock, account, 1);
   if (isNew && isVersioning === undefined) inheritRetention(step, place);
   return { isNew };

@@ -127,7 +127,7 @@ export class ObjectService implements ObjectCalls {
     this.tombstones = new Tombstones(options, this.indexClock, this.steps, this.lists, task('tombstones'));
     this.posted = new PostedBlocks(options, this.steps, this.hashes, this.pending, task('posted-blocks'));
     this.shares = new ShareIndex(options, this.steps);
-    this.buckets = new BucketIndex(table, this.steps);
+    this.buckets = new BucketIndex(table, this.steps, this.clock);
     this.recordedMs = this.indexClock.beganMs;
   }
 

@@ -93,7 +93,9 @@ export async function updateAccount(context: RequestContext, headers: Headers): 
   enforce(context, 'administer');
   if (groupsOf(headers).some(([, members]) => members !== '')) await requireObjectFeature(context.core, 'sharing');
   const fence = await fenceOfHeaders(context, headers);
-  unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, headers, ...fence }));
+  unlessRefused(
+    await context.core.index.changeAccount({ account: context.resource.account, headers, revokes: true, ...fence }),
+  );
 }
 
 /** Returns the container's counts and a function that lists its objects. A virtual container has no `record`. */

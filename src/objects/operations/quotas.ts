@@ -10,7 +10,7 @@ export async function setAccountQuota(context: RequestContext, quota: QuotaChang
   enforce(context, 'administer');
   if (!principal.identity?.isOperator) throw new ObjectError('forbidden');
   await requireObjectFeature(core, 'quotas');
-  unlessRefused(await core.index.changeAccount({ account: resource.account, headers, quota }));
+  unlessRefused(await core.index.changeAccount({ account: resource.account, headers, quota, revokes: true }));
 }
 
 /**

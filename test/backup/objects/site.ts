@@ -32,7 +32,7 @@ import { contextOf } from '../support.ts';
 export const MIB = 1 << 20;
 const ACCOUNTS = ['anna', 'bert'];
 /** The fields that a restore need not preserve. */
-const LOCAL_FIELDS = ['upload', 'blocks', 'block', 'list', 'insertions'];
+const LOCAL_FIELDS = ['upload', 'blocks', 'block', 'list', 'insertions', 'revokedAtMs'];
 
 export function keyOf(path: string) {
   const [account = '', container = '', ...name] = path.split('/');
@@ -159,14 +159,20 @@ export class Site extends DamagedIndex {
     return JSON.parse(JSON.stringify(records, (name, value) => (LOCAL_FIELDS.includes(name) ? undefined : value)));
   }
 
-  backUp(request: Partial<ObjectBackupRequest> = {}) {
-    return backupObjects({ schedule: null, previous: [], ...request }, this.connect());
+  async backUp(request: Partial<ObjectBackupRequest> = {}) {
+    this.cluster.clock.advance(1);
+    const backupAtMs = this.cluster.clock.wallMs();
+    return { ...(await backupObjects({ schedule: null, previous: [], ...request }, this.connect())), backupAtMs };
   }
 
-  restore({ parts }: { parts: string[] }, request: Partial<ObjectRestoreRequest> = {}) {
+  restore(
+    { parts, backupAtMs }: { parts: string[]; backupAtMs?: number },
+    request: Partial<ObjectRestoreRequest> = {},
+  ) {
     const accounts = new Map(ACCOUNTS.map((name) => [name, { accountId: name }]));
     const defaults = {
       parts,
+      backupAtMs,
       accounts,
       withAccess: true,
       trusted: new Set(ACCOUNTS),

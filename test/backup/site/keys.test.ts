@@ -30,6 +30,14 @@ const user = (name: string, fields: Partial<SiteUser> = {}): SiteUser => ({
   ...fields,
 });
 
+function contextOf(site: ReturnType<typeof siteTarget>, send: (name: 'restoreUsers', input: never) => unknown) {
+  const request = async (name: string, input: never) =>
+    name === 'clusterStatus' || name === 'whoAmI'
+      ? { level: LATEST_LEVEL, clusterId: 'c' }
+      : send(name as 'restoreUsers', input);
+  return { ...site.context, client: { request } } as never;
+}
+
 test.each([false, true])('an earlier run revives no revoked key; --with-access: %s', async (withAccess) => {
   const { api, commit, registry } = await newSlowCluster(LATEST_LEVEL);
   const account = { name: 'demo', accountId: 'a'.repeat(16) };
@@ -43,22 +51,34 @@ test.each([false, true])('an earlier run revives no revoked key; --with-access: 
   // The account has been purged.
   await run(4);
   commit({ type: 'reserveAccount', ...account, replaces: null });
-  const request = async (name: string, input: never) =>
-    name === 'clusterStatus' || name === 'whoAmI'
-      ? { level: LATEST_LEVEL, clusterId: 'c' }
-      : api(name as 'restoreUsers', input);
-  const result = await restoreSite({ all: true, run: idOf(2), withAccess }, {
-    ...site.context,
-    client: { request },
-  } as never);
+  const result = await restoreSite({ all: true, run: idOf(2), withAccess }, contextOf(site, api));
   expect(result.keys).toEqual([
     { user: 'demo:anna', unconfirmed: ['kept'], revoked: ['default', 'leaked'] },
-    { user: 'demo:carl', unconfirmed: withAccess ? ['default'] : [], revoked: withAccess ? [] : ['default'] },
+    { user: 'demo:carl', unconfirmed: [], revoked: ['default'] },
   ]);
   const anna = registry.user('demo', 'anna')!;
   expect(keysOf(anna)).toMatchObject([{ name: 'kept', ...RESTRICTION }]);
   expect(s3KeysOf(registry.s3Secret!, anna, anna.keys![0]).secretKey).toBe(s3SecretKey);
   expect(siteRestoreReport(result, undefined)).toMatch(/demo:anna +kept +default, leaked/);
+});
+
+test('an earlier run revives neither a revoked API token nor a rotated token secret', async () => {
+  const { api, commit, registry } = await newSlowCluster(LATEST_LEVEL);
+  const account = { name: 'demo', accountId: 'a'.repeat(16) };
+  const site = siteTarget();
+  vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
+  const fields = { role: 'admin', secretHash: 'f'.repeat(64), createdAtMs: 0, expiresAtMs: null } as const;
+  const run = (hour: number, ...names: string[]) => {
+    const tokens = names.map((name) => ({ ...fields, name, tokenId: name.repeat(16) }));
+    const secrets = { users: [user('anna')], tokens, tokenSecret: String(hour).repeat(64) };
+    return site.run(hour, { accounts: [account], secrets });
+  };
+  await run(1, 'a', 'b');
+  await run(2, 'b');
+  commit({ type: 'reserveAccount', ...account, replaces: null });
+  await restoreSite({ all: true, run: idOf(1), withAccess: true }, contextOf(site, api));
+  expect(registry.tokens().map(({ name }) => name)).toEqual(['b']);
+  expect(registry.tokenSecret).not.toBe('1'.repeat(64));
 });
 
 test.each([
@@ -78,13 +98,25 @@ test.each([
   const resets = [{ account: 'demo', at: at(hour) }];
   if (record === 'a later run') await site.run(4, { accounts, objects: { at: at(4), parts: [], accounts, resets } });
   else await objects.markAccessReset({ account: 'demo' });
-  const request = async (name: string, input: never) =>
-    name === 'clusterStatus' || name === 'whoAmI'
-      ? { level: LATEST_LEVEL, clusterId: 'c' }
-      : admin.request(name as 'restoreUsers', input);
-  const context = { ...site.context, client: { request } } as never;
+  const context = contextOf(site, (name, input) => admin.request(name, input));
   const result = await restoreSite({ account: 'demo', reuse: ['demo'], run: idOf(2), withAccess: true }, context);
   const stored = users.map(({ name }) => keysOf(registry.user('demo', name)!).map((each) => each.name));
   expect(stored).toEqual([keys, ['default']]);
   expect(result.keys!.map(({ unconfirmed }) => unconfirmed)).toEqual(stored);
+});
+
+test('a member whom only the live account lacks returns without keys', async () => {
+  const { admin, addUser, registry } = await newAccountCluster();
+  await addUser('demo:anna');
+  const anna = registry.user('demo', 'anna');
+  const body = { accounts: [{ name: 'demo', accountId: 'a'.repeat(16), reuse: true }], dryRun: false };
+  await admin.request('restoreAccounts', { body });
+  const site = siteTarget();
+  vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
+  const users = [user('anna'), user('carl', { role: 'member', keys: [key('spare')] })];
+  await site.run(2, { accounts: [registry.account('demo')!], secrets: { users, tokens: [], tokenSecret: null } });
+  const context = contextOf(site, (name, input) => admin.request(name, input));
+  const { keys } = await restoreSite({ account: 'demo', withAccess: true }, context);
+  expect(keys).toEqual([{ user: 'demo:carl', unconfirmed: [], revoked: ['default', 'spare'] }]);
+  expect([keysOf(registry.user('demo', 'carl')!), registry.user('demo', 'anna')]).toEqual([[], anna]);
 });

@@ -1,19 +1,24 @@
 /** The index owner's side of the calls about bucket claims and configurations. */
+import type { Clock } from '../../../base/index.ts';
 import type { Table } from '../../../mapper/index.ts';
 import type { ConfigurationName } from '../../buckets/calls.ts';
 import { claimantOf } from '../../buckets/records.ts';
 import type { Attempt, Request } from '../../calls.ts';
+import { containerOf } from '../../codec.ts';
 import { bucketKey, configurationKey, containerKey } from '../../core/keys.ts';
+import { noteRevocation } from '../sharing/revocations.ts';
 import type { Steps } from '../step.ts';
 import { changeConfiguration, readConfiguration } from './bucket-steps.ts';
 
 export class BucketIndex {
   private readonly table: Table;
   private readonly steps: Steps;
+  private readonly clock: Clock;
 
-  constructor(table: Table, steps: Steps) {
+  constructor(table: Table, steps: Steps, clock: Clock) {
     this.table = table;
     this.steps = steps;
+    this.clock = clock;
   }
 
   async find({ bucket, account }: Request<'findBucket'>): Promise<string | null> {
@@ -28,7 +33,15 @@ export class BucketIndex {
 
   changeConfiguration(request: Request<'changeConfiguration'>, attempt: Attempt | null) {
     const keys = [...keysOf(request), bucketKey(request.container)];
-    return this.steps.run(attempt, keys, (step) => changeConfiguration(step, request));
+    return this.steps.run(attempt, keys, (step) => {
+      const readPolicy = () =>
+        containerOf(step.get(containerKey(request.account, request.container)))?.configurations?.policy;
+      const before = readPolicy();
+      const refusal = changeConfiguration(step, request);
+      // Any other policy may lack an Allow, or add a Deny.
+      if (readPolicy() !== before) noteRevocation(step, this.clock, request, 'policy');
+      return refusal;
+    });
   }
 }
 

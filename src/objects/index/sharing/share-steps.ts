@@ -27,6 +27,7 @@ import {
 import * as records from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
 import type { Step } from '../step.ts';
+import { noteRevocation } from './revocations.ts';
 
 const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
 
@@ -60,12 +61,20 @@ export function changeSharing(
   const wasFolder = before !== null && before.grants.length > 0 && before.isFolder;
   const count = storePath(step, clock, key, before, { name, grants, link, isFolder: isFolder || wasFolder });
   if (before === null && count > SHARING_LIMITS.paths) return { refused: 'sharing-limit' };
+  if (present !== '' && link !== present) noteRevocation(step, clock, key, 'link');
+  if (reducesAccess(step, key, before?.grants ?? [], grants)) noteRevocation(step, clock, key, 'share');
   // Revoking must work on a full store.
   const isNewLink = link !== '' && parseLink(link)?.token !== parseLink(present)?.token;
   const isRevocation = before !== null && !isNewLink && grants.length <= before.grants.length;
   if (count > 0 && !(isRevocation && grants.every((grant) => isCovered(grant, before.grants)))) step.grow();
   // Grantees in other accounts reach the container over S3 only through its claim.
   return change.grants?.some(({ text }) => text !== NO_GRANT.text) ? claimBucket(step, key) : null;
+}
+
+/** A new share hides its path from those above it. */
+function reducesAccess(step: Step, key: ObjectKey, before: readonly Grant[], after: readonly Grant[]): boolean {
+  if (before.length === 0) return after.length > 0 && isOpenFromAbove(step, key);
+  return !before.every((grant) => isCovered(grant, after));
 }
 
 function isCovered({ access, audience }: Grant, grants: readonly Grant[]): boolean {
