@@ -244,16 +244,20 @@ export class Container {
     await this.send(name, { method: 'DELETE', query: { hashmap: '' }, retries: 1 }).catch(() => undefined);
   }
 
-  /** Stores a block that the hashmap of `name` lacks. The user's hashmaps can refer to it for a day. */
-  async postBlock(name: string, body: Uint8Array, expectedHash: string): Promise<void> {
-    const subject = this.describe(name);
-    const response = await this.session.send({
+  /** Returns the request that posts a block, without its body. */
+  blockRequest(): StorageRequest {
+    return {
       method: 'POST',
       resource: [this.session.account, this.name],
       query: { update: '', format: 'json' },
       headers: { 'content-type': 'application/octet-stream' },
-      body,
-    });
+    };
+  }
+
+  /** Stores a block that the hashmap of `name` lacks. The user's hashmaps can refer to it for a day. */
+  async postBlock(name: string, body: Uint8Array, expectedHash: string): Promise<void> {
+    const subject = this.describe(name);
+    const response = await this.session.send({ ...this.blockRequest(), body });
     const hashes = jsonOf(subject, expectStatus(subject, response, 202));
     if (!isHashList(hashes) || hashes[0] !== expectedHash)
       throw new ArchipelagoError('corrupt', `${subject}: a block was damaged on its way to the server`);

@@ -11,7 +11,8 @@ import { entryOf, type LocalEntry } from './local-tree.ts';
 import { hasMd5Etag } from './metadata.ts';
 import { ignoreUnsupported, PartialFile } from './partial-file.ts';
 import { type Content, temporaryName } from './renames.ts';
-import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
+import { type Advance, PARALLEL_BLOCKS, type SyncRun } from './run.ts';
+import { SMALL_FILE_BYTES } from './upload-steps.ts';
 
 interface Download {
   readonly name: string;

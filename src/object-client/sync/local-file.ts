@@ -9,13 +9,14 @@ import { ArchipelagoError, forEachBounded, isSystemError } from '../../base/inde
 import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap } from '../blocks.ts';
 import type { RemoteObject } from '../container.ts';
 import { hashBlock } from '../hashmap.ts';
-import { type Advance, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
+import { SIGNATURE_BYTES } from './metadata.ts';
+import type { Advance, SyncRun } from './run.ts';
+import { SMALL_FILE_BYTES } from './upload-steps.ts';
 
 /** One block is read while the previous one is hashed. */
 const PARALLEL_READS = 2;
 /** The path may have become a symbolic link or a FIFO since the folder was read. */
 export const SAFE_OPEN = constants.O_NOFOLLOW | constants.O_NONBLOCK;
-const SIGNATURE_BYTES = 4;
 
 const readAsync = promisify(read);
 
@@ -126,12 +127,12 @@ export class LocalFile {
     return { bytes: this.bytes, hashes };
   }
 
-  async md5(run: SyncRun): Promise<Buffer> {
+  async md5(run: SyncRun): Promise<string> {
     const md5 = createHash('md5');
     for (let index = 0; index < countBlocks(this.bytes); index++)
       await run.withBuffer(async (buffer) => md5.update(await this.readBlock(index, buffer)));
     this.checkUnchanged();
-    return md5.digest();
+    return md5.digest('hex');
   }
 
   /** Throws unless all reads so far are of one version of the file. */

@@ -1,7 +1,10 @@
-/** Which metadata of an object outlives a change of its content or its name. */
-import { extname } from 'node:path/posix';
+/** Which metadata of an object outlives a change of its content, and what an upload adds. Browsers run this too. */
 import type { Headers, RemoteObject } from '../container.ts';
 
+export const MTIME = 'x-object-meta-mtime';
+export const SIGNATURE_BYTES = 4;
+/** An MD5 covers the holes and the unchanged blocks too, so it would dominate the delta upload of a larger image. */
+const DEFAULT_MD5_BYTES = 256 << 20;
 const USER_PREFIX = 'x-object-meta-';
 const RCLONE_MD5 = 'x-object-meta-md5chksum';
 const S3CMD_ATTRIBUTES = 'x-object-meta-s3cmd-attrs';
@@ -38,7 +41,7 @@ export function metadataOf({ headers }: RemoteObject): Headers {
 export function metadataAfterChange(object: RemoteObject, signature: string): Headers {
   const checksums = [object.etag, object.merkleHash ?? '']
     .filter((hex) => /^[0-9a-f]{32,}$/.test(hex))
-    .flatMap((hex) => [hex, hex.toUpperCase(), Buffer.from(hex, 'hex').toString('base64')]);
+    .flatMap((hex) => [hex, hex.toUpperCase(), base64Of(hex)]);
   const isStale = (name: string, value: string) => {
     if (name === 'content-encoding') return !hasEncoding(object.name, signature, value);
     if (!name.startsWith(USER_PREFIX)) return false;
@@ -53,7 +56,11 @@ export function hasMd5Etag({ etag, headers }: RemoteObject): boolean {
   return /^[0-9a-f]{32}$/.test(etag) && headers?.etag?.startsWith('"') !== true;
 }
 
-export function hasMd5(object: RemoteObject): boolean {
+export function needsMd5(bytes: number, replaced: RemoteObject | null): boolean {
+  return bytes <= DEFAULT_MD5_BYTES || (replaced !== null && hasMd5(replaced));
+}
+
+function hasMd5(object: RemoteObject): boolean {
   return hasMd5Etag(object) || [RCLONE_MD5, S3CMD_ATTRIBUTES].some((name) => object.headers?.[name] !== undefined);
 }
 
@@ -61,19 +68,18 @@ export function hasMd5(object: RemoteObject): boolean {
  * Returns the metadata in which rclone and s3cmd look for an MD5 if the ETag is none. Without it, `s3cmd sync` and
  * `rclone --checksum` take a file of the same size for unchanged.
  */
-export function md5Metadata(md5: Buffer, mtimeMs: number, replaced: RemoteObject | null): Headers {
+export function md5Metadata(md5Hex: string, mtimeMs: number, replaced: RemoteObject | null): Headers {
   const previous = String(replaced?.headers?.[S3CMD_ATTRIBUTES] ?? '').split('/');
   const ownership = previous.filter((field) => /^([ug]id|[ug]name|mode):/.test(field));
-  const fields = [...ownership, `md5:${md5.toString('hex')}`, `mtime:${Math.floor(mtimeMs / 1000)}`];
-  return { [RCLONE_MD5]: md5.toString('base64'), [S3CMD_ATTRIBUTES]: fields.join('/') };
+  const fields = [...ownership, `md5:${md5Hex}`, `mtime:${Math.floor(mtimeMs / 1000)}`];
+  return { [RCLONE_MD5]: base64Of(md5Hex), [S3CMD_ATTRIBUTES]: fields.join('/') };
 }
 
-/** A copy on the server would keep the content type of the old extension. */
-export async function metadataAfterRename(object: RemoteObject, name: string): Promise<Headers> {
-  if (extname(name) === extname(object.name)) return metadataOf(object);
-  const { default: mime } = await import('mime');
-  return { ...metadataOf(object), 'content-type': mime.getType(extname(name)) ?? 'application/octet-stream' };
+export function fileMetadata(mtimeMs: number): Headers {
+  return { [MTIME]: (mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
 }
+
+const base64Of = (hex: string) => btoa(hex.replace(/../g, (byte) => String.fromCharCode(Number.parseInt(byte, 16))));
 
 function hasEncoding(name: string, signature: string, header: string): boolean {
   const outermost = header.split(',').at(-1)!.trim().toLowerCase();

@@ -4,8 +4,6 @@ import { BLOCK_BYTES } from '../blocks.ts';
 import { Failures } from '../failures.ts';
 import { compileExclusions, type IsExcluded } from './exclusions.ts';
 
-/** Up to this size a file is transferred in one request, because a hashmap would cost more than it can save. */
-export const SMALL_FILE_BYTES = 1 << 20;
 /** The limit for one file, and for all files together. */
 export const PARALLEL_BLOCKS = 6;
 const PARALLEL_FILES = 16;

@@ -1,19 +1,15 @@
 /** The upload of one file: in one request if it is small, and otherwise as a hashmap and the missing blocks. */
-import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
+import { extname } from 'node:path/posix';
+import { ArchipelagoError } from '../../base/index.ts';
 import { blockLength, type Hashmap, indexBlocks, trimZeros } from '../blocks.ts';
 import type { Container, Headers, RemoteObject } from '../container.ts';
 import { isFatal } from '../failures.ts';
 import { hashBlock, isSameContent, md5Of, merkleHash } from '../hashmap.ts';
-import { unexpectedResponse } from '../responses.ts';
 import { type FileVersion, hasContent, isSameVersion, LocalFile, versionOf } from './local-file.ts';
-import { hasMd5, md5Metadata, metadataAfterChange, metadataAfterRename, metadataOf } from './metadata.ts';
+import { fileMetadata, md5Metadata, metadataAfterChange, metadataOf, needsMd5 } from './metadata.ts';
 import type { Content } from './renames.ts';
-import { type Advance, PARALLEL_BLOCKS, SMALL_FILE_BYTES, type SyncRun } from './run.ts';
-
-/** Blocks can be missing again: they expire after a day, and the server may find a stored one damaged. */
-const MAX_ROUNDS = 4;
-/** An MD5 covers the holes and the unchanged blocks too, so it would dominate the delta upload of a larger image. */
-const DEFAULT_MD5_BYTES = 256 << 20;
+import { type Advance, PARALLEL_BLOCKS, type SyncRun } from './run.ts';
+import { SMALL_FILE_BYTES, uploadByHashmap } from './upload-steps.ts';
 
 interface Upload {
   readonly path: string;
@@ -84,7 +80,7 @@ export class FileUpload implements Content {
       if (!isSameVersion(file.stats, this.hashed!.version)) throw file.changedError();
       await this.loadHeaders();
       if (this.existing?.isFolderMarker === false) return this.headersOf(file);
-      return { ...(await metadataAfterRename(origin, this.name)), ...ownHeaders(file) };
+      return { ...(await metadataAfterRename(origin, this.name)), ...fileMetadata(file.stats.mtimeMs) };
     });
   }
 
@@ -154,21 +150,17 @@ export class FileUpload implements Content {
   }
 
   private async commit(file: LocalFile, hashmap: Hashmap): Promise<void> {
-    const [indexes, headers] = [indexBlocks(hashmap), await this.headersOf(file)];
-    for (let round = 1; ; round++) {
-      const missing = await this.container.putHashmap(this.name, hashmap, headers, this.run.options.verifies);
-      if (missing === null) return;
-      const subject = this.container.describe(this.name);
-      if (round === MAX_ROUNDS)
-        throw new ArchipelagoError('io-error', `${subject}: the server still lacks ${missing.length} uploaded blocks`);
-      await forEachBounded(new Set(missing), PARALLEL_BLOCKS, async (hash) => {
-        const index = indexes.get(hash)?.[0];
-        if (index === undefined) throw unexpectedResponse(subject);
-        await this.run.withBuffer((buffer) => this.sendBlock(file, index, hash, buffer));
-        this.advance(1 / missing.length / 2);
-      });
-      file.checkUnchanged();
-    }
+    const headers = await this.headersOf(file);
+    await uploadByHashmap(hashmap, {
+      subject: this.container.describe(this.name),
+      parallelBlocks: PARALLEL_BLOCKS,
+      putHashmap: () => this.container.putHashmap(this.name, hashmap, headers, this.run.options.verifies),
+      sendBlock: async (index, missingBlocks) => {
+        await this.run.withBuffer((buffer) => this.sendBlock(file, index, hashmap.hashes[index]!, buffer));
+        this.advance(1 / missingBlocks / 2);
+      },
+      checkUnchanged: () => file.checkUnchanged(),
+    });
   }
 
   private async sendBlock(file: LocalFile, index: number, hash: string, buffer: Buffer): Promise<void> {
@@ -199,23 +191,26 @@ export class FileUpload implements Content {
     await this.loadHeaders();
     const replaced = this.existing?.isFolderMarker === false ? this.existing : null;
     if (replaced !== null && this.repaired !== null && isSameVersion(this.repaired, file.stats))
-      return { ...metadataOf(replaced), ...ownHeaders(file) };
+      return { ...metadataOf(replaced), ...fileMetadata(file.stats.mtimeMs) };
     return {
       ...(replaced && metadataAfterChange(replaced, await file.readSignature())),
       ...(this.needsMd5(file, replaced) && md5Metadata(await file.md5(this.run), file.stats.mtimeMs, replaced)),
-      ...ownHeaders(file),
+      ...fileMetadata(file.stats.mtimeMs),
     };
   }
 
   /** The ETag of a small file is its MD5. */
   private needsMd5({ bytes }: LocalFile, replaced: RemoteObject | null): boolean {
     if (bytes <= SMALL_FILE_BYTES) return false;
-    return this.run.options.storesMd5 ?? (bytes <= DEFAULT_MD5_BYTES || (replaced !== null && hasMd5(replaced)));
+    return this.run.options.storesMd5 ?? needsMd5(bytes, replaced);
   }
 }
 
-function ownHeaders({ stats }: LocalFile): Headers {
-  return { 'x-object-meta-mtime': (stats.mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
+/** A copy on the server would keep the content type of the old extension. */
+async function metadataAfterRename(object: RemoteObject, name: string): Promise<Headers> {
+  if (extname(name) === extname(object.name)) return metadataOf(object);
+  const { default: mime } = await import('mime');
+  return { ...metadataOf(object), 'content-type': mime.getType(extname(name)) ?? 'application/octet-stream' };
 }
 
 /** A damaged or deleted object must not prevent its own replacement. */
