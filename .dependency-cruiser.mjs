@@ -146,7 +146,7 @@ export default {
           `^${WEB}`,
           '^src/(api|object-client)/',
           LABELS,
-          '(^|/)node_modules/(preact|@preact|uplot|eventsource-parser)/',
+          '(^|/)node_modules/(preact|@preact|@noble/hashes|uplot|eventsource-parser)/',
         ],
         dependencyTypesNot: ['type-only'],
       },

@@ -7,6 +7,7 @@ import { Tasks } from './browse/tasks.tsx';
 import { PAGES } from './pages.ts';
 import { Quota } from './quota.tsx';
 import { signOut } from './session.ts';
+import { UploadPanel } from './uploads/panel.tsx';
 
 export function Frame() {
   if (caller.value === null) return null;
@@ -22,7 +23,12 @@ export function Frame() {
       role={[account, role === 'member' && 'member', key.readOnly && 'read-only'].filter(Boolean).join(' · ')}
       onSignOut={signOut}
       summary={isAdmin() && <Quota />}
-      notices={<Activity />}
+      notices={
+        <>
+          <Activity />
+          <UploadPanel />
+        </>
+      }
     >
       <View />
     </Shell>

@@ -1,8 +1,9 @@
 /** The pages, in the order of the navigation. */
 import type { ComponentType } from 'preact';
 import type { IconName } from '../../web/ui.ts';
-import { isAdmin } from './api.ts';
+import { caller, isAdmin } from './api.ts';
 import { FilesPage } from './browse/page.tsx';
+import { ImagesPage } from './images/page.tsx';
 import { managesAccount, receivesShares } from './rights.ts';
 import { SettingsPage } from './settings/page.tsx';
 import { SharedByMePage, SharedWithMePage } from './sharing/pages.tsx';
@@ -30,6 +31,12 @@ export const PAGES: readonly PageEntry[] = [
     view: SharedByMePage,
     link: { text: 'Shared by me', icon: 'share' },
     isAllowed: managesAccount,
+  },
+  {
+    path: '/images',
+    view: ImagesPage,
+    link: { text: 'Images', icon: 'image' },
+    isAllowed: () => isAdmin() && !caller.value?.key.bucket,
   },
   { path: '/trash', view: TrashPage, link: { text: 'Trash', icon: 'remove' }, isAllowed: isAdmin },
   { path: '/settings', view: SettingsPage, link: { text: 'Settings', icon: 'settings' } },

@@ -4,6 +4,7 @@ import { Badge, Button, Empty, Menu, Page, showDialog } from '../../../web/ui.ts
 import { client } from '../api.ts';
 import { downloadZip } from '../downloads.ts';
 import { ancestorsOf, displayName, hrefOf, type Place, placeAt } from '../places.ts';
+import { DropZone, UploadButtons } from '../uploads/controls.tsx';
 import { useAccess } from './access.ts';
 import { BucketActions, Buckets } from './buckets.tsx';
 import { NewFolderDialog } from './create.tsx';
@@ -36,6 +37,7 @@ export function FilesPage() {
           New folder
         </Button>
       )}
+      {canWrite && <UploadButtons folder={folder} />}
       <Menu
         label="More actions"
         items={[
@@ -52,6 +54,7 @@ export function FilesPage() {
       badges={isListed && !canWrite && <Badge>Read-only</Badge>}
       actions={actions}
     >
+      {isListed && canWrite && <DropZone folder={folder} />}
       <FileList view={view} access={access}>
         <Empty icon="folder" title="This folder is empty">
           {canWrite && 'Drop files here to upload them.'}

@@ -1,0 +1,95 @@
+/** What a user can do with a snapshot or an image. */
+import { Container } from '../../../../object-client/container.ts';
+import { listContainers } from '../../../../object-client/objects/list.ts';
+import { formatBytes } from '../../../web/format.ts';
+import { isSnippetName } from '../../../web/texts.ts';
+import {
+  Dialog,
+  Field,
+  FormDialog,
+  type FormValues,
+  type MenuItem,
+  Notice,
+  Snippet,
+  StrongName,
+  showDialog,
+  toast,
+} from '../../../web/ui.ts';
+import { caller, client } from '../api.ts';
+import { createBucket } from '../buckets.ts';
+import { displayName, type Entry, SNAPSHOTS } from '../places.ts';
+import { notifyChange, useResource } from '../resource.ts';
+import { ganetiOption, IMAGES, isImage, originOf, storageClassFields } from './origins.ts';
+import { saveSnapshot } from './save.ts';
+
+/** The disk in a packed image is larger than its file. This size holds the usual cloud images. */
+const PACKED_GIB = 20;
+
+export function imageActions(entry: Entry): MenuItem[] {
+  if (entry.isFolder || !isImage(entry)) return [];
+  const use = { text: 'Use for a disk…', onClick: () => showDialog(<OriginDialog image={entry} />) };
+  const save = { text: 'Save as image…', onClick: () => showDialog(<SaveDialog snapshot={entry} />) };
+  return entry.bucket === SNAPSHOTS && !caller.value?.key.readOnly ? [save, use] : [use];
+}
+
+function OriginDialog({ image }: { image: Entry }) {
+  const { account } = client();
+  const origin = originOf(image);
+  const isRaw = image.bucket === SNAPSHOTS || image.name.endsWith('.raw');
+  const sizeGiB = Math.max(Math.ceil(image.bytes! / 2 ** 30), isRaw ? 1 : PACKED_GIB);
+  return (
+    <Dialog title="Use for a disk" wide>
+      <p>
+        Give this origin to the person who creates your virtual machines or volumes. Each disk starts as a clone of{' '}
+        <StrongName text={displayName(image)} />, and never changes it.
+      </p>
+      {isSnippetName(origin) && !/\p{Cc}/u.test(origin) ? (
+        <>
+          <Snippet caption label="Origin" text={origin} />
+          <Snippet
+            caption
+            label="Ganeti: option of gnt-instance add -t ext --no-install"
+            text={ganetiOption(image, account, sizeGiB)}
+          />
+          <Snippet caption label="Kubernetes: fields of a StorageClass" text={storageClassFields(image, account)} />
+          <p class="muted">
+            The new disk must be at least as large as the one in the image. With <code>account</code>, its snapshots
+            appear in your account.
+          </p>
+        </>
+      ) : (
+        <Notice tone="warning">
+          Its name has characters that are unsafe in a command. Make a copy with a plain name.
+        </Notice>
+      )}
+    </Dialog>
+  );
+}
+
+function SaveDialog({ snapshot }: { snapshot: Entry }) {
+  const { account } = client();
+  const buckets = useResource((signal) => listContainers(client(signal), account), []).data ?? [];
+  const others = buckets.map(({ name }) => name).filter((name) => name !== IMAGES && name !== SNAPSHOTS);
+  const save = async ({ bucket = IMAGES, name = '' }: FormValues) => {
+    if (name.split('/').some((part) => /^\.{0,2}$/.test(part.trim())))
+      throw new Error('enter a file name, such as debian.raw or templates/debian.raw');
+    if (await new Container(client(), account, bucket).isCreatable()) await createBucket(account, bucket);
+    await saveSnapshot(client(), snapshot, { account, bucket, name }).finally(notifyChange);
+    toast(`Saved “${name}” in ${bucket}.`);
+  };
+  return (
+    <FormDialog title="Save as image" action="Save" onSubmit={save}>
+      <p>
+        The image stays when the snapshot <StrongName text={snapshot.name} /> is deleted. No data is copied, but its{' '}
+        {formatBytes(snapshot.bytes)} count towards your quota.
+      </p>
+      <Field name="name" label="Name" initial={`${snapshot.name}.raw`} required />
+      <Field
+        name="bucket"
+        label="Bucket"
+        options={[IMAGES, ...others]}
+        hint="If the bucket is shared, its readers can read everything on this disk."
+      />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,63 @@
+/** Reads a file block by block, and computes what its upload needs. */
+import { md5 } from '@noble/hashes/legacy.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
+import { BLOCK_BYTES, countBlocks, type Hashmap, trimZeros } from '../../../../object-client/blocks.ts';
+import { SIGNATURE_BYTES } from '../../../../object-client/sync/metadata.ts';
+
+export interface Digests extends Hashmap {
+  /** The length of each block without its trailing zeros. */
+  readonly lengths: readonly number[];
+  readonly md5: string | null;
+  /** The first bytes, in hex. */
+  readonly signature: string;
+}
+
+export interface DigestRequest {
+  readonly file: Blob;
+  readonly withMd5: boolean;
+  /** For a browser that does not report a change of the file. Two equal passes show that it had this content. */
+  readonly readsTwice: boolean;
+}
+
+/** Returns null if the file has changed or is unreadable. */
+export async function digestFile(
+  { file, withMd5, readsTwice }: DigestRequest,
+  onProgress: (fraction: number) => void,
+): Promise<Digests | null> {
+  if (!readsTwice) return readDigests(file, withMd5, onProgress);
+  const first = await readDigests(file, withMd5, (fraction) => onProgress(fraction / 2));
+  const second = first && (await readDigests(file, false, (fraction) => onProgress((1 + fraction) / 2)));
+  return second?.hashes.every((hash, index) => hash === first!.hashes[index]) ? first : null;
+}
+
+async function readDigests(file: Blob, withMd5: boolean, onProgress: (fraction: number) => void) {
+  const count = countBlocks(file.size);
+  const whole = withMd5 ? md5.create() : null;
+  const digests = { bytes: file.size, hashes: [] as string[], lengths: [] as number[], signature: '' };
+  let next = readRange(file, 0, BLOCK_BYTES);
+  for (let index = 0; index < count; index++) {
+    const block = await next;
+    if (block === null) return null;
+    if (index + 1 < count) next = readRange(file, (index + 1) * BLOCK_BYTES, BLOCK_BYTES);
+    if (index === 0) digests.signature = bytesToHex(block.subarray(0, SIGNATURE_BYTES));
+    const { length } = trimZeros(block);
+    whole?.update(block);
+    digests.lengths.push(length);
+    digests.hashes.push(bytesToHex(await hashBytes(block.subarray(0, length))));
+    onProgress((index + 1) / count);
+  }
+  return (await next) && { ...digests, md5: whole && bytesToHex(whole.digest()) };
+}
+
+/** Returns null if the file has changed or is unreadable: browsers do not distinguish the two. */
+export async function readRange(file: Blob, start: number, length: number): Promise<Uint8Array<ArrayBuffer> | null> {
+  const range = file.slice(start, start + length);
+  const bytes = await range.arrayBuffer().catch(() => null);
+  return bytes?.byteLength === range.size ? new Uint8Array(bytes) : null;
+}
+
+/** Browsers offer their own, faster SHA-256 only on HTTPS and loopback. */
+async function hashBytes(bytes: Uint8Array<ArrayBuffer>): Promise<Uint8Array> {
+  return crypto.subtle ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : sha256(bytes);
+}

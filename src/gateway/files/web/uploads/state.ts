@@ -1,0 +1,92 @@
+/** The upload queue of this tab. It outlives a session, so that its user can sign in again and continue. */
+import { signal } from '@preact/signals';
+import { Semaphore } from '../../../../base/portable.ts';
+import { nowMs, setTimer, sleep } from '../../../web/clock.ts';
+import { toastError } from '../../../web/ui.ts';
+import { client } from '../api.ts';
+import type { Place } from '../places.ts';
+import { notifyChange } from '../resource.ts';
+import { expireSession, session } from '../session.ts';
+import { hashInWorker, stopIdleWorkers } from './hashing.ts';
+import { signedOutError } from './problems.ts';
+import { type Source, UploadQueue } from './queue.ts';
+import { sendOnce } from './requests.ts';
+import type { UploadTools } from './transfer.ts';
+
+const RENDER_MS = 150;
+const RELOAD_LISTS_MS = 3000;
+
+/** A browser opens six connections to a server, and the rest of the page needs some. */
+const connections = new Semaphore(4);
+let current: { readonly user: string; readonly queue: UploadQueue } | null = null;
+let dropsBeingRead = 0;
+let isRenderDue = false;
+let listed = { atMs: 0, files: 0 };
+
+/** The queue changes in place, and this signal gets a new value soon after. */
+export const uploads = signal<{ queue: UploadQueue | null; isReading: boolean }>({ queue: null, isReading: false });
+
+export async function startUploads(folder: Place, sources: Source[] | Promise<Source[]>): Promise<void> {
+  current ??= { user: client().user, queue: new UploadQueue(createTools(), renderSoon) };
+  const { queue } = current;
+  dropsBeingRead++;
+  renderSoon();
+  try {
+    queue.add(folder, await sources);
+  } catch (error) {
+    toastError(error);
+  }
+  dropsBeingRead--;
+  render();
+}
+
+function createTools(): UploadTools {
+  const own = client();
+  const sendAsUser: UploadTools['send'] = async (request, signal) => {
+    const token = session.peek()?.token;
+    if (token === undefined || client().user !== own.user) throw signedOutError();
+    const response = await sendOnce(request, token, signal);
+    if (response?.status === 401) expireSession(token);
+    return response;
+  };
+  return {
+    session: own,
+    send: (request, signal) => connections.run(() => sendAsUser(request, signal), { signal }),
+    hash: hashInWorker,
+    pause: sleep,
+  };
+}
+
+const isBusy = () => dropsBeingRead > 0 || (current?.queue.count('running', 'waiting') ?? 0) > 0;
+
+function renderSoon(): void {
+  if (isRenderDue) return;
+  isRenderDue = true;
+  setTimer(RENDER_MS, () => {
+    isRenderDue = false;
+    render();
+  });
+}
+
+function render(): void {
+  uploads.value = { queue: current?.queue ?? null, isReading: dropsBeingRead > 0 };
+  const files = current?.queue.count('stored', 'unchanged') ?? 0;
+  if (!isBusy()) stopIdleWorkers();
+  else if (files === listed.files) return;
+  if (isBusy() && nowMs() - listed.atMs < RELOAD_LISTS_MS) renderSoon();
+  else {
+    listed = { atMs: nowMs(), files };
+    notifyChange();
+  }
+}
+
+session.subscribe((started) => {
+  if (started === null || current === null || client().user === current.user) return;
+  current.queue.cancel();
+  current = null;
+  render();
+});
+
+addEventListener('beforeunload', (event) => {
+  if (isBusy() || current?.queue.count('conflict')) event.preventDefault();
+});

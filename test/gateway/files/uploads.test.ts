@@ -1,0 +1,230 @@
+/** The upload queue of the files page against the real gateway, without a browser. */
+import { appendFileSync, openAsBlob, statSync, utimesSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { digestFile } from '../../../src/gateway/files/web/uploads/digests.ts';
+import { describeProblem } from '../../../src/gateway/files/web/uploads/problems.ts';
+import { type Decision, MAX_UPLOADS, UploadQueue } from '../../../src/gateway/files/web/uploads/queue.ts';
+import type { UploadRequest, UploadTools } from '../../../src/gateway/files/web/uploads/transfer.ts';
+import type { Response, Session } from '../../../src/object-client/protocol.ts';
+import { image, startGateway } from '../../object-client/support.ts';
+import { send } from '../swift/client.ts';
+
+type Fault = (request: UploadRequest, deliver: () => Promise<Response>) => Promise<Response | null>;
+
+const BOX = { account: 'demo', bucket: 'box', name: '' };
+/** The smallest file that goes by hashmap. */
+const large = (text: string) => Buffer.concat([Buffer.from(text)], (1 << 20) + 1);
+const SIZES = [
+  ['small', (text: string) => Buffer.from(text)],
+  ['large', large],
+] as const;
+
+async function setUp(user = 'demo:dora') {
+  const gateway = await startGateway();
+  await gateway.store({});
+  const token = await gateway.users.add(user, 'owner');
+  const network = { fault: ((_, deliver) => deliver()) as Fault, blocks: [] as string[] };
+  const deliver = async ({ method, resource, query, headers = {}, body = new Blob([]) }: UploadRequest) => {
+    const bytes = Buffer.from(body instanceof Blob ? await body.bytes() : body);
+    if (method === 'POST') network.blocks.push(String(bytes));
+    const path = `${resource.map(encodeURIComponent).join('/')}?${new URLSearchParams(query)}`;
+    return (await send(gateway.swift, { method, path, headers, body: bytes }, token)) as Response;
+  };
+  const tools: UploadTools = {
+    session: { account: user.split(':')[0], maxHashes: 100 } as Session,
+    send: (request) => network.fault(request, () => deliver(request)).catch(() => null),
+    hash: (file, { withMd5, onProgress }) => digestFile({ file, withMd5, readsTwice: false }, onProgress),
+    pause: async () => {},
+  };
+  let onIdle = () => {};
+  const queue: UploadQueue = new UploadQueue(tools, () => queue.count('running', 'waiting') === 0 && onIdle());
+  /** Returns the state or the problem of each upload, once none is running. */
+  const settle = async (action: () => void) => {
+    await new Promise<void>((resolve) => {
+      action();
+      onIdle = resolve;
+      if (queue.count('running', 'waiting') === 0) resolve();
+    });
+    const uploads = queue.first(100).sort((a, b) => a.id - b.id);
+    return uploads.map(({ state, error }) => (state === 'failed' ? describeProblem(error) : state));
+  };
+  const sourceOf = ([path, content]: [string, string | Buffer | File]) => {
+    const file = content instanceof Blob ? content : new File([Buffer.from(content)], path);
+    return { path, bytes: file.size, open: async () => file };
+  };
+  return {
+    ...gateway,
+    network,
+    queue,
+    upload: (files: Record<string, string | Buffer | File>) =>
+      settle(() => queue.add(BOX, Object.entries(files).map(sourceOf))),
+    retry: () => settle(() => queue.retry(queue.byState.failed)),
+    decide: (decision: Decision) =>
+      settle(() => {
+        for (const each of [...queue.byState.conflict]) queue.decide(each, decision, each.existing);
+      }),
+    text: async (name: string) =>
+      String((await gateway.request('GET', `box/${name}`)).body.subarray(0, 9)).replaceAll('\0', ''),
+    openUploads: async () => JSON.parse(String((await gateway.request('GET', 'box?hashmap')).body)),
+    /** Like a browser's, it becomes unreadable when the file changes. */
+    open: async (name: string) =>
+      Object.assign(await openAsBlob(gateway.path(name)), {
+        lastModified: statSync(gateway.path(name)).mtimeMs,
+      }) as File,
+  };
+}
+
+/** Loses the response of the first commit. */
+function loseCommit(meanwhile: () => Promise<unknown>): Fault {
+  let isLost = false;
+  return async (_, deliver) => {
+    const response = await deliver();
+    if (response.status !== 201 || isLost) return response;
+    isLost = true;
+    await meanwhile();
+    return null;
+  };
+}
+
+describe.each(SIZES)('the upload of a %s file', (_, content) => {
+  it('asks before it replaces, unless the content is the same', async () => {
+    const { store, upload, decide, text, names } = await setUp();
+    await store({ 'a.tar.gz': content('old'), 'a (2).tar.gz': 'taken', same: content('same') });
+    expect(await upload({ 'a.tar.gz': content('new'), same: content('same') })).toEqual(['conflict', 'unchanged']);
+    expect(await decide('keep-both')).toEqual(['stored', 'unchanged']);
+    expect(await Promise.all((await names()).map(text))).toEqual(['taken', 'new', 'old', 'same']);
+    for (const [decision, expected] of [
+      ['skip', 'old'],
+      ['replace', 'new'],
+    ] as const) {
+      await upload({ 'a.tar.gz': content('new') });
+      await decide(decision);
+      expect(await text('a.tar.gz')).toBe(expected);
+    }
+  });
+
+  it('asks again after a change that the user has not seen', async () => {
+    const { store, upload, decide, text, network } = await setUp();
+    await store({ a: 'first' });
+    await upload({ a: content('mine') });
+    await store({ a: 'second' });
+    expect([await decide('replace'), await text('a')]).toEqual([['conflict'], 'second']);
+    network.fault = async ({ method }, deliver) => (method === 'PUT' ? store({ a: 'third' }).then(deliver) : deliver());
+    expect([await decide('replace'), await text('a')]).toEqual([['conflict'], 'third']);
+  });
+
+  it('recognizes its own commit after a lost response, and never repeats it over a later change', async () => {
+    const { store, upload, decide, text, network } = await setUp();
+    network.fault = loseCommit(async () => {});
+    expect(await upload({ a: content('mine') })).toEqual(['unchanged']);
+    network.fault = loseCommit(() => store({ b: 'later' }));
+    expect([await upload({ b: content('mine') }), await text('b')]).toEqual([['conflict'], 'later']);
+    network.fault = loseCommit(() => store({ b: 'latest' }));
+    expect([await decide('replace'), await text('b')]).toEqual([['conflict'], 'latest']);
+  });
+
+  it('stores the same metadata as sync', async () => {
+    const { request, write, path, sync, upload, decide, open } = await setUp();
+    const old = { 'x-object-meta-os': 'debian', 'x-object-meta-sha256': 'stale', 'content-encoding': 'gzip' };
+    for (const name of ['a.txt', 'b.txt']) await request('PUT', `box/${name}`, 'old', old);
+    write({ file: content('new') });
+    utimesSync(path('file'), 1e9, 1e9);
+    await sync('file', 'object:/demo/box/a.txt');
+    await upload({ 'b.txt': await open('file') });
+    await decide('replace');
+    const metadataOf = async (name: string) =>
+      Object.entries((await request('HEAD', `box/${name}`)).headers)
+        .filter(([key]) => /meta|^content|etag/.test(key))
+        .sort();
+    expect(await metadataOf('b.txt')).toEqual(await metadataOf('a.txt'));
+    expect(await metadataOf('b.txt')).toContainEqual(['x-object-meta-os', 'debian']);
+  });
+
+  it('stores nothing if the file changes', async () => {
+    const { write, path, upload, open, network, names, openUploads } = await setUp();
+    write({ file: content('text') });
+    network.fault = ({ body }, deliver) => {
+      if (body instanceof Blob) appendFileSync(path('file'), 'more');
+      return deliver();
+    };
+    expect(await upload({ a: await open('file') })).toEqual([expect.stringContaining('has changed')]);
+    // Firefox sends the new bytes instead of failing.
+    network.fault = (request, deliver) => {
+      if (request.body instanceof Blob) Object.assign(request, { body: new Blob(['TEXT']) });
+      return deliver();
+    };
+    expect((await upload({ a: content('text') }))[1]).toContain('has changed');
+    expect([await names(), await openUploads()]).toEqual([[], []]);
+  });
+
+  it('reaches a folder that another account shares for writing, and no other', async () => {
+    const { request, upload, decide, text } = await setUp('third:eve');
+    await request('POST', 'box/inbox?update', '', { 'x-object-sharing': 'write=third' });
+    const refusal = 'You may not upload to this folder.';
+    expect(await upload({ 'inbox/a': content('one'), b: content('one') })).toEqual(['stored', refusal]);
+    await upload({ 'inbox/a': content('two') });
+    await decide('replace');
+    expect(await text('inbox/a')).toBe('two');
+  });
+
+  it('does not replace what the user may write but not read', async () => {
+    const { request, store, upload, decide, text, names } = await setUp('third:eve');
+    await store({ a: 'hidden' });
+    await request('POST', 'box', '', { 'x-container-write': 'third' });
+    expect([await upload({ a: content('one') }), await decide('replace')]).toEqual([['conflict'], ['conflict']]);
+    await decide('keep-both');
+    expect(await Promise.all((await names()).map(text))).toEqual(['hidden', 'one']);
+  });
+
+  it('reports a full quota, stores what fits, and can be retried', async () => {
+    const { request, upload, retry } = await setUp();
+    await request('POST', 'box', '', { 'x-container-meta-quota-bytes': '3' });
+    expect(await upload({ a: content('too long'), b: 'ok' })).toEqual([expect.stringContaining('quota'), 'stored']);
+    await request('POST', 'box', '', { 'x-container-meta-quota-bytes': '' });
+    expect(await retry()).toEqual(['stored', 'stored']);
+  });
+});
+
+describe('the upload queue', () => {
+  it('resumes after an outage, and sends only changed blocks', async () => {
+    const { upload, retry, decide, network, request } = await setUp();
+    let posts = 0;
+    network.fault = async ({ method }, deliver) => (method === 'POST' && posts++ > 0 ? null : deliver());
+    expect(await upload({ a: image('one', 'two') })).toEqual([expect.stringContaining('cannot be reached')]);
+    network.fault = (_, deliver) => deliver();
+    expect(await retry()).toEqual(['stored']);
+    await upload({ a: image('one', 'new') });
+    await decide('replace');
+    expect(network.blocks).toEqual(['one', 'two', 'new']);
+    expect((await request('GET', 'box/a')).body.equals(image('one', 'new'))).toBe(true);
+  });
+
+  it('frees the blocks of a cancelled upload, and reports a commit that the cancellation has missed', async () => {
+    const { upload, queue, network, names, openUploads } = await setUp();
+    network.fault = ({ body }, deliver) => deliver().finally(() => body instanceof Blob && queue.cancel());
+    expect(await upload({ a: large('a') })).toEqual(['cancelled']);
+    expect(await upload({ b: 'b' })).toEqual(['stored']);
+    expect([await names(), await openUploads()]).toEqual([['b'], []]);
+  });
+
+  it('does not try each waiting file while the server is unreachable', async () => {
+    const { upload, retry, network } = await setUp();
+    const tried = new Set();
+    network.fault = async ({ resource }) => tried.add(resource[2]) && null;
+    await upload(Object.fromEntries([...'abcdefgh'].map((name) => [name, name])));
+    expect(tried.size).toBe(4);
+    network.fault = (_, deliver) => deliver();
+    expect(await retry()).toEqual(Array(8).fill('stored'));
+  });
+
+  it('refuses too many files', async () => {
+    const { queue } = await setUp();
+    expect(() => queue.add(BOX, Array(MAX_UPLOADS + 1))).toThrow('at most 100,000');
+  });
+
+  it('detects a change by a second pass where the browser does not report it', async () => {
+    const versions = ['old', 'new'];
+    const file = { size: 3, slice: () => new Blob([versions.shift()!]) } as Blob;
+    expect(await digestFile({ file, withMd5: false, readsTwice: true }, () => {})).toBeNull();
+  });
+});
