@@ -7,6 +7,8 @@ import type { UploadRequest } from './transfer.ts';
 const IDLE_TIMEOUT_MS = 120_000;
 /** The server reads the 4 MiB of each hash, and browsers hide its interim responses. This allows for 10 MiB/s. */
 const MS_PER_HASHMAP_BYTE = 6;
+/** A browser would add its own values to a conditional PUT, which the server cannot tell from the object's metadata. */
+const NO_CACHE_HEADERS = { 'cache-control': '', pragma: 'none' };
 
 /** See `UploadTools.send`. */
 export function sendOnce(request: UploadRequest, token: string, signal: AbortSignal): Promise<Response | null> {
@@ -15,8 +17,7 @@ export function sendOnce(request: UploadRequest, token: string, signal: AbortSig
   const xhr = new XMLHttpRequest();
   xhr.open(method, urlOf(request));
   xhr.responseType = 'arraybuffer';
-  // The server ignores `Cache-Control: no-cache` beside the `Pragma` that a browser adds to a conditional request.
-  const all = { ...headers, ...('cache-control' in headers && { pragma: 'metadata' }), 'x-auth-token': token };
+  const all = { ...(method === 'PUT' && NO_CACHE_HEADERS), ...headers, 'x-auth-token': token };
   for (const [name, value] of Object.entries(all)) xhr.setRequestHeader(name, value);
   const abort = () => xhr.abort();
   const timeoutMs = IDLE_TIMEOUT_MS + (body instanceof Uint8Array ? body.length * MS_PER_HASHMAP_BYTE : 0);
