@@ -21,6 +21,7 @@ packages=(
   etcd-server etcd-client         # the peer of the raft benchmark
   python3-swiftclient rclone      # clients of object storage
   tinyproxy-bin                   # an HTTP proxy; no service is started
+  unzip                           # unpacks the gateway's ZIP downloads
   awscli python3-boto3 s3cmd restic # clients of S3
   procps iproute2 iptables        # ps, pgrep; ip, tc and iptables, for hosts that exist for one test
   chromium fonts-liberation       # the browser for the tests of the dashboard

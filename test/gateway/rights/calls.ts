@@ -177,11 +177,25 @@ const CREDENTIAL_CALLS: Call[] = [
   ...plain('GET /v1/members', 'PUT /v1/members/new', 'DELETE /v1/members/carl', 'POST /v1/members/carl/key'),
 ];
 
-export const CALLS = [...S3_CALLS, ...SWIFT_CALLS, ...CREDENTIAL_CALLS];
+const ticket = (fields: object): Call => [
+  'POST /v1/tickets',
+  {},
+  JSON.stringify({ account: 'demo', bucket: 'bucket', ...fields }),
+];
+
+const PAGE_CALLS: Call[] = [
+  ticket({ name: 'd/key' }),
+  ticket({ folder: 'd/linked/' }),
+  ticket({ bucket: 'snapshots', folder: '' }),
+  [`GET ${SWIFT}/bucket?search=listed&times`],
+];
+
+export const CALLS = [...S3_CALLS, ...SWIFT_CALLS, ...CREDENTIAL_CALLS, ...PAGE_CALLS];
 
 /** These need versioning and object lock. */
 export const VERSION_CALLS: Call[] = [
   ...s3ObjectCalls('versionId={old}'),
+  ticket({ name: 'd/key', versionId: '{old}' }),
   [`GET ${SWIFT}/bucket?trash=list`],
   ...['restore&name=d/trashed', 'restore&expose=true', 'empty', 'empty&all-versions=true'].map(
     (operation): Call => [`POST ${SWIFT}/bucket?trash=${operation}`],
@@ -232,6 +246,7 @@ export const URL_CALLS: Call[] = [
 /** These must have no effect on the bucket, even for its owner. */
 export const IDLE_CALLS: Call[] = [
   ...plain('GET /info', 'GET /healthcheck', 'GET /auth/v1.0', 'POST /auth/v2.0/tokens', 'GET /v1/', 'PUT /bucket'),
+  ['DELETE /v1/session'],
   ...plain('GET /v1/whoami', 'POST /auth/account/v1.0/user_catalogs', `PUT ${SWIFT}/bucket`),
   [`POST ${SWIFT}`, { 'x-account-meta-quota-bytes': '9' }],
   [`POST ${SWIFT}/bucket?move=check`, {}, '{"names":[["d/key","d/new"]]}'],

@@ -34,6 +34,7 @@ const NEUTRAL = [
     'prefix',
     'reverse',
     'version_marker',
+    'x-object-meta-mtime',
   ],
   ...['x-auth-key', 'x-auth-token', 'x-auth-user', 'x-storage-pass', 'x-storage-token', 'x-storage-user'],
   ...['x-detect-content-type', 'x-if-delete-at', 'x-object-shared-by', 'x-static-large-object', 'x-storage-policy'],

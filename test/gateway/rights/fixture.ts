@@ -10,6 +10,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
+import { TicketDownloads } from '../../../src/gateway/swift/tickets/downloads.ts';
 import type { TableEntry } from '../../../src/mapper/index.ts';
 import type { CredentialService } from '../../../src/objects/auth/credential-service.ts';
 import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
@@ -106,7 +107,10 @@ export class Fixture {
     const table = new SortedTable(entries);
     const credentialService = recordingService(this.credentialCalls);
     this.world = newWorld(this.clock, { authentication: users.authentication, blockStore, table, credentialService });
-    this.handler = eitherProtocol(new S3(this.world.core, { domain: null }), this.world.swift);
+    this.handler = eitherProtocol(
+      new TicketDownloads(this.world.core),
+      eitherProtocol(new S3(this.world.core, { domain: null }), this.world.swift),
+    );
   }
 
   async addKey(user: User, restriction: Partial<KeyRestriction>): Promise<void> {
@@ -131,7 +135,13 @@ export class Fixture {
     async function* body() {
       if (content.byteLength > 0) yield content;
     }
-    const response = await this.handler.handle({ method, url, origin: 'http://gateway.test', headers, body: body() });
+    const origin = 'http://gateway.test';
+    let response = await this.handler.handle({ method, url, origin, headers, body: body() });
+    // The effect of a ticket is that of its download.
+    if (url === '/v1/tickets' && response.status === 201) {
+      const { pathname } = new URL(JSON.parse(String(response.body)).url);
+      response = await this.handler.handle({ method: 'GET', url: pathname, origin, headers: {} });
+    }
     let text = typeof response.body === 'string' ? response.body : '';
     if (typeof response.body === 'object') for await (const chunk of response.body) text += Buffer.from(chunk);
     return { status: response.status, headers: response.headers, text };
