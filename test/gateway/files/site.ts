@@ -16,6 +16,7 @@ import { FilesSite } from '../../../src/gateway/files/site.ts';
 import { eitherProtocol, type HttpRequest, type HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
 import { type ObjectServerOptions, startObjectServer } from '../../../src/gateway/object-http/server.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
+import { TicketDownloads } from '../../../src/gateway/swift/tickets/downloads.ts';
 import type { FilesOptions } from '../../e2e/support/files-page.ts';
 import { newAccountCluster } from '../../services/accounts/account-cluster.ts';
 import type { RequestHeaders } from '../swift/client.ts';
@@ -65,7 +66,9 @@ export async function startSite() {
     tokens[name] = { 'x-auth-token': (issued as { token: string }).token };
   }
 
-  const gatewayPort = await listen(eitherProtocol(new S3(cluster.core, { domain: null }), swift));
+  const gatewayPort = await listen(
+    eitherProtocol(new TicketDownloads(cluster.core), eitherProtocol(new S3(cluster.core, { domain: null }), swift)),
+  );
   const gatewayOrigin = `http://${HOST}:${gatewayPort}`;
   const files = new FilesSite({
     swift,

@@ -3,6 +3,7 @@ import { formatCount } from '../../../web/format.ts';
 import { Button, type MenuItem, showDialog } from '../../../web/ui.ts';
 import { caller, client } from '../api.ts';
 import { downloadFile, downloadZip } from '../downloads.ts';
+import { imageActions } from '../images/dialogs.tsx';
 import { ancestorsOf, type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { canShare, showShareDialog } from '../sharing/dialog.tsx';
 import { canListVersions, showVersionsDialog } from '../trash/versions.tsx';
@@ -31,6 +32,7 @@ export function actionsOf(entry: Entry, access: Access): (MenuItem | false)[] {
   const canWrite = access.canWrite(entry);
   return [
     { text: entry.isFolder ? 'Download as ZIP' : 'Download', onClick: () => download(entry) },
+    ...imageActions(entry),
     canShare(entry) && { text: 'Share…', onClick: () => showShareDialog(entry) },
     canListVersions(entry) && { text: 'Versions…', onClick: () => showVersionsDialog(entry) },
     canWrite &&

@@ -66,6 +66,10 @@ function OriginDialog({ image }: { image: Entry }) {
   );
 }
 
+export async function ensureBucket(account: string, bucket: string): Promise<void> {
+  if (await new Container(client(), account, bucket).isCreatable()) await createBucket(account, bucket);
+}
+
 function SaveDialog({ snapshot }: { snapshot: Entry }) {
   const { account } = client();
   const buckets = useResource((signal) => listContainers(client(signal), account), []).data ?? [];
@@ -73,7 +77,7 @@ function SaveDialog({ snapshot }: { snapshot: Entry }) {
   const save = async ({ bucket = IMAGES, name = '' }: FormValues) => {
     if (name.split('/').some((part) => /^\.{0,2}$/.test(part.trim())))
       throw new Error('enter a file name, such as debian.raw or templates/debian.raw');
-    if (await new Container(client(), account, bucket).isCreatable()) await createBucket(account, bucket);
+    await ensureBucket(account, bucket);
     await saveSnapshot(client(), snapshot, { account, bucket, name }).finally(notifyChange);
     toast(`Saved “${name}” in ${bucket}.`);
   };

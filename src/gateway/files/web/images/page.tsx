@@ -3,12 +3,13 @@ import type { ComponentChildren } from 'preact';
 import { gatewayCodeOf } from '../../../../object-client/responses.ts';
 import { formatBytes, formatCount } from '../../../web/format.ts';
 import { Button, Card, type Column, Empty, Icon, Loaded, Menu, Name, Page, Table, Time } from '../../../web/ui.ts';
-import { client } from '../api.ts';
+import { caller, client } from '../api.ts';
 import { downloadFile } from '../downloads.ts';
 import { listEntries } from '../listing.ts';
 import { displayName, type Entry, hrefOf, keyOf, type Place, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
-import { imageActions } from './dialogs.tsx';
+import { UploadButton } from '../uploads/controls.tsx';
+import { ensureBucket, imageActions } from './dialogs.tsx';
 import { IMAGES } from './origins.ts';
 
 const NEWEST_FIRST = { key: 'modified', isDescending: true };
@@ -16,8 +17,20 @@ const NEWEST_FIRST = { key: 'modified', isDescending: true };
 const REFRESH_MS = 15_000;
 
 export function ImagesPage() {
+  const { account } = client();
+  const upload = !caller.value?.key.readOnly && (
+    <UploadButton
+      text="Upload image"
+      folder={{ account, bucket: IMAGES, name: '' }}
+      prepare={() => ensureBucket(account, IMAGES)}
+    />
+  );
   return (
-    <Page title="Images" description="New disks of virtual machines can start from an image or a snapshot.">
+    <Page
+      title="Images"
+      actions={upload}
+      description="New disks of virtual machines can start from an image or a snapshot."
+    >
       <Section title="Snapshots" bucket={SNAPSHOTS}>
         <Empty icon="snapshot" title="No snapshots">
           The snapshots of your account’s disks appear here.
@@ -25,7 +38,7 @@ export function ImagesPage() {
       </Section>
       <Section title="Saved images" bucket={IMAGES}>
         <Empty icon="image" title="No images">
-          Save a snapshot as an image, or upload one to a bucket named “{IMAGES}”.
+          Upload an image, or save a snapshot as one.
         </Empty>
       </Section>
     </Page>

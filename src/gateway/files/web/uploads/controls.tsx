@@ -9,27 +9,36 @@ import { startUploads } from './state.ts';
 export function UploadButtons({ folder }: { folder: Place }) {
   return (
     <>
-      <Picker folder={folder} picksFolder />
-      <Picker folder={folder} />
+      <UploadButton text="Upload folder" folder={folder} picksFolder />
+      <UploadButton text="Upload files" folder={folder} />
     </>
   );
 }
 
-function Picker({ folder, picksFolder = false }: { folder: Place; picksFolder?: boolean }) {
+interface UploadButtonProps {
+  text: string;
+  folder: Place;
+  picksFolder?: boolean;
+  /** Runs between the user's choice and the uploads. */
+  prepare?(): Promise<void>;
+}
+
+export function UploadButton({ text, folder, picksFolder = false, prepare }: UploadButtonProps) {
   const input = useRef<HTMLInputElement>(null);
   const open = () => {
     input.current!.webkitdirectory = picksFolder;
     input.current!.click();
   };
   const start = () => {
-    void startUploads(folder, [...input.current!.files!].map(pickedSource));
+    const sources = [...input.current!.files!].map(pickedSource);
+    void startUploads(folder, prepare?.().then(() => sources) ?? sources);
     // Otherwise the same choice would not be a change.
     input.current!.value = '';
   };
   return (
     <>
       <Button kind={picksFolder ? undefined : 'primary'} icon="upload" onClick={open}>
-        {picksFolder ? 'Upload folder' : 'Upload files'}
+        {text}
       </Button>
       <input ref={input} type="file" multiple={!picksFolder} hidden onChange={start} />
     </>

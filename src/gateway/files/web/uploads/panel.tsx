@@ -24,8 +24,9 @@ export function UploadPanel() {
   const showMore = () => {
     limit.value += 10 * ROWS_PER_STEP;
   };
+  const rows = queue.first(limit.value);
   // Rows keep their order while their states change, so that a button stays under the pointer.
-  const rows = queue.first(limit.value).sort((a, b) => a.id - b.id);
+  if (isBusy) rows.sort((a, b) => a.id - b.id);
   return (
     <section class="uploads" aria-label="Uploads" ref={publishHeight}>
       <header>
