@@ -25,6 +25,11 @@ interface CopyOptions extends ChangeOptions, MoveOptions {
   readonly keepsExisting?: boolean;
 }
 
+interface RemoveOptions extends ChangeOptions {
+  /** Receives all names before the first is deleted. */
+  onSelect?(names: readonly string[]): void;
+}
+
 /** What a path stands for. */
 interface Selection {
   /** What has the path's own name. `forbidden` is an object that the user may be allowed to change, but not to read. */
@@ -119,10 +124,11 @@ function unfinishedError(error: unknown): unknown {
 export async function removeObjects(
   session: Session,
   location: ObjectLocation,
-  options: ChangeOptions,
+  options: RemoveOptions,
 ): Promise<number> {
   const container = new Container(session, location.account, location.container);
   const { names } = await select(container, location, options, false);
+  options.onSelect?.(names);
   const deleteOne = (name: string) => container.delete(name, options.versionId);
   // A bulk delete would report the read-only snapshots as missing.
   if (names.length <= PARALLEL_REQUESTS || container.name === 'snapshots')

@@ -1,9 +1,10 @@
 /** What the page offers in a folder. This only hides useless controls: the gateway decides about each request. */
 import { listPages } from '../../../../object-client/protocol.ts';
-import { caller, client, isAdmin, isRestrictedKey } from '../api.ts';
+import { client, isAdmin, isRestrictedKey } from '../api.ts';
 import { ignoreRefusal } from '../errors.ts';
 import { keyOf, type Place, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
+import { isReadOnly } from '../rights.ts';
 
 interface ShareRow {
   readonly name: string;
@@ -13,6 +14,8 @@ interface ShareRow {
 }
 
 export interface Access {
+  /** False while the listing or the shares are loading. */
+  readonly isKnown: boolean;
   canWrite(place: Place): boolean;
   /** Returns the labels for the share and the link of exactly this place. */
   badgesOf(place: Place): string[];
@@ -25,8 +28,9 @@ export function useAccess(folder: Place, isFiltered: boolean | undefined): Acces
     [keyOf(folder)],
   );
   return {
+    isKnown: isFiltered !== undefined && shares !== undefined,
     canWrite({ account, bucket, name }) {
-      if (caller.value?.key.readOnly !== false || bucket === SNAPSHOTS || isFiltered === undefined) return false;
+      if (isReadOnly() || bucket === SNAPSHOTS || isFiltered === undefined) return false;
       // What an ACL or a policy allows is not visible to its user.
       if (isAdmin(account) || !isFiltered || shares === null || error !== null) return true;
       for (let path = name; path !== ''; path = path.replace(/(\/|[^/]+)$/, '')) {
@@ -39,7 +43,7 @@ export function useAccess(folder: Place, isFiltered: boolean | undefined): Acces
       const rows = [name, name.replace(/\/$/, '')].flatMap((path) => shares?.get(path) ?? []);
       const sharing = rows.find((row) => row.x_object_sharing)?.x_object_sharing;
       return [
-        ...(sharing ? [/=\.none\b/.test(sharing) ? 'Private' : 'Shared'] : []),
+        ...(sharing ? [sharing === 'read=.none' ? 'Private' : 'Shared'] : []),
         ...(rows.some((row) => row.x_object_public) ? ['Link'] : []),
       ];
     },

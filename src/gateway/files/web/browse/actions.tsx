@@ -1,17 +1,17 @@
 /** What the user can do with one row, and with a selection. */
 import { formatCount } from '../../../web/format.ts';
 import { Button, type MenuItem, showDialog } from '../../../web/ui.ts';
-import { caller, client } from '../api.ts';
+import { client } from '../api.ts';
 import { downloadFile, downloadZip } from '../downloads.ts';
 import { imageActions } from '../images/dialogs.tsx';
+import { imageActions } from '../images/dialogs.tsx';
 import { ancestorsOf, type Entry, keyOf, type Place, parentOf } from '../places.ts';
+import { isReadOnly } from '../rights.ts';
 import { canShare, showShareDialog } from '../sharing/dialog.tsx';
 import { canListVersions, showVersionsDialog } from '../trash/versions.tsx';
 import type { Access } from './access.ts';
 import { deleteEntries } from './delete.tsx';
 import { RenameDialog, TransferDialog } from './transfer-dialogs.tsx';
-
-const canCopy = () => caller.value?.key.readOnly === false;
 
 function showTransfer(verb: 'Move' | 'Copy', entries: readonly Entry[], access: Access): void {
   const parent = parentOf(entries[0]!);
@@ -35,13 +35,14 @@ export function actionsOf(entry: Entry, access: Access): (MenuItem | false)[] {
     ...imageActions(entry),
     canShare(entry) && { text: 'Share…', onClick: () => showShareDialog(entry) },
     canListVersions(entry) && { text: 'Versions…', onClick: () => showVersionsDialog(entry) },
+    ...imageActions(entry),
     canWrite &&
       access.canWrite(parentOf(entry)) && {
         text: 'Rename…',
         onClick: () => showDialog(<RenameDialog entry={entry} />),
       },
     canWrite && { text: 'Move…', onClick: () => showTransfer('Move', [entry], access) },
-    canCopy() && { text: 'Copy…', onClick: () => showTransfer('Copy', [entry], access) },
+    !isReadOnly() && { text: 'Copy…', onClick: () => showTransfer('Copy', [entry], access) },
     canWrite && { text: 'Delete', danger: true, onClick: () => deleteEntries([entry]) },
   ];
 }
@@ -68,7 +69,7 @@ export function SelectionActions(props: {
           Move
         </Button>
       )}
-      {canCopy() && (
+      {!isReadOnly() && (
         <Button small icon="copy" onClick={() => showTransfer('Copy', entries, access)}>
           Copy
         </Button>

@@ -21,9 +21,10 @@ import { downloadZip } from '../downloads.ts';
 import { ignoreRefusal } from '../errors.ts';
 import { displayName, hrefOf, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
+import { isReadOnly } from '../rights.ts';
 import { confirmBucketRemoval, NewBucketDialog } from './create.tsx';
 
-const canCreate = (account: string) => isAdmin(account) && caller.value?.key.readOnly === false;
+const canCreate = (account: string) => isAdmin(account) && !isReadOnly();
 
 export function BucketActions({ account }: { account: string }) {
   if (caller.value?.key.bucket !== null) return null;

@@ -1,9 +1,10 @@
 /** The page of an account, a bucket or a folder. */
-import { path } from '../../../web/router.ts';
+import { navigate, path } from '../../../web/router.ts';
 import { Badge, Button, Empty, Menu, Page, showDialog } from '../../../web/ui.ts';
-import { client } from '../api.ts';
+import { client, isAdmin } from '../api.ts';
 import { downloadZip } from '../downloads.ts';
-import { ancestorsOf, displayName, hrefOf, type Place, placeAt } from '../places.ts';
+import { ancestorsOf, displayName, hrefOf, type Place, placeAt, SNAPSHOTS } from '../places.ts';
+import { canShare, showShareDialog } from '../sharing/dialog.tsx';
 import { DropZone, UploadButtons } from '../uploads/controls.tsx';
 import { useAccess } from './access.ts';
 import { BucketActions, Buckets } from './buckets.tsx';
@@ -30,8 +31,14 @@ export function FilesPage() {
     );
   const isListed = view.listing.data !== undefined;
   const canWrite = access.canWrite(folder);
+  const hasTrash = isAdmin() && folder.account === client().account && folder.bucket !== SNAPSHOTS;
   const actions = isListed && (
     <>
+      {canShare(folder) && (
+        <Button icon="share" label="Share this folder" onClick={() => showShareDialog(folder)}>
+          Share
+        </Button>
+      )}
       {canWrite && (
         <Button icon="plus" onClick={() => showDialog(<NewFolderDialog folder={folder} />)}>
           New folder
@@ -42,6 +49,10 @@ export function FilesPage() {
         label="More actions"
         items={[
           { text: 'Download as ZIP', onClick: () => downloadZip(folder) },
+          hasTrash && {
+            text: 'Open trash',
+            onClick: () => navigate(`/trash?${new URLSearchParams({ bucket: folder.bucket, folder: folder.name })}`),
+          },
           { text: 'Refresh', onClick: view.listing.reload },
         ]}
       />
@@ -51,10 +62,10 @@ export function FilesPage() {
     <Page
       title={titleOf(folder)}
       parents={ancestorsOf(folder).map((place) => [titleOf(place), hrefOf(place)])}
-      badges={isListed && !canWrite && <Badge>Read-only</Badge>}
+      badges={access.isKnown && !canWrite && <Badge>Read-only</Badge>}
       actions={actions}
     >
-      {isListed && canWrite && <DropZone folder={folder} />}
+      {canWrite && <DropZone folder={folder} />}
       <FileList view={view} access={access}>
         <Empty icon="folder" title="This folder is empty">
           {canWrite && 'Drop files here to upload them.'}
