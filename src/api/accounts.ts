@@ -2,6 +2,7 @@
 import { REVIEW_KINDS } from '../base/index.ts';
 import { accountName, flag, revocationFields, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
+import { personFields } from './sso-fields.ts';
 
 export type UserView = Infer<typeof userView>;
 const userView = (z: Zod) =>
@@ -11,6 +12,17 @@ const userView = (z: Zod) =>
     operator: z.boolean().describe('a superuser, who may access every account'),
     member: z.boolean().describe('a restricted user, who has only what ACLs, bucket policies and shares grant'),
     keyChangedAt: timestamp(z),
+    suspendedAt: timestamp(z).exactOptional().describe('absent unless the user is suspended; since 0.6.0'),
+    sso: z
+      .object({ ...personFields(z), linkedAt: timestamp(z) })
+      .exactOptional()
+      .describe('the person who signs in as this user; since 0.6.0'),
+  });
+
+const suspensionView = (z: Zod) =>
+  userView(z).extend({
+    accountClosed: z.boolean().describe('all its admins are suspended, so links, shares and members are refused'),
+    temporaryUrlsRefused: z.boolean().describe('an admin of the account is suspended'),
   });
 
 export type S3KeysView = Infer<typeof s3KeysView>;
@@ -145,6 +157,46 @@ export const accountOperations = {
     role: 'admin',
     params: userParams,
     response: (z) => userView(z).extend(revocationFields(z)),
+  },
+  suspendUser: {
+    route: 'POST /v1/users/:account/:user/suspend',
+    summary: "Suspend a user; after the response, no node accepts the user's keys or sessions",
+    role: 'admin',
+    params: userParams,
+    response: (z) => suspensionView(z).extend(revocationFields(z)),
+    olderNodeHint: UPGRADE_HINT,
+  },
+  resumeUser: {
+    route: 'POST /v1/users/:account/:user/resume',
+    summary: 'End the suspension of a user',
+    role: 'admin',
+    params: userParams,
+    response: suspensionView,
+    olderNodeHint: UPGRADE_HINT,
+  },
+  linkUser: {
+    route: 'POST /v1/users/:account/:user/sso',
+    summary: 'Link a user to a person at an OpenID Connect provider',
+    role: 'admin',
+    params: userParams,
+    body: (z) => {
+      const { issuer, subject, displayName } = personFields(z);
+      return z.strictObject({
+        issuer: issuer.optional().describe("default: the node's `files.oidc.issuer`"),
+        subject,
+        displayName: displayName.default(null),
+      });
+    },
+    response: userView,
+    olderNodeHint: UPGRADE_HINT,
+  },
+  unlinkUser: {
+    route: 'DELETE /v1/users/:account/:user/sso',
+    summary: "End a user's single sign-on and its sessions",
+    role: 'admin',
+    params: userParams,
+    response: (z) => userView(z).extend(revocationFields(z)),
+    olderNodeHint: UPGRADE_HINT,
   },
   rotateSecret: {
     route: 'POST /v1/cluster/rotate-secret',

@@ -89,12 +89,22 @@ const adoptionView = (z: Zod) =>
       .array(z.object({ account: z.string(), name: z.string(), key: z.string() }))
       .exactOptional()
       .describe('valid, but possibly revoked in the lost history; absent if empty; since 0.6.0'),
+    unconfirmedSignOns: z
+      .array(z.object({ account: z.string(), name: z.string() }))
+      .exactOptional()
+      .describe('users whose single sign-on the lost history may have ended; absent if empty; since 0.6.0'),
     unconfirmedUsers: z
       .array(z.object({ account: z.string(), name: z.string() }))
       .exactOptional()
       .describe('valid, but possibly removed or given a new key in the lost history; absent if empty; since 0.5.0'),
     users: z
-      .array(z.object({ account: z.string(), name: z.string(), change: z.enum(['added', 'key', 'removed']) }))
+      .array(
+        z.object({
+          account: z.string(),
+          name: z.string(),
+          change: z.enum(['added', 'key', 'removed', 'suspended', 'resumed', 'linked', 'unlinked']),
+        }),
+      )
       .exactOptional()
       .describe('changes from a registry backup that is newer than the recovered state; since 0.4.0'),
     secretRotated: z.boolean().exactOptional().describe('that backup has a newer token signing secret; since 0.4.0'),

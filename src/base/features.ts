@@ -164,6 +164,10 @@ export const FEATURES = {
   accessReset: 6,
   /** Users have named keys, and manage these and their account's members through the object gateway. */
   namedKeys: 6,
+  /** Users are linked to people at an OpenID Connect provider. */
+  singleSignOn: 6,
+  /** `account suspend` blocks a user until `account resume`. */
+  userSuspension: 6,
   /** Users sign in to the files page and out of it, and download with tickets. */
   sessions: 6,
 } as const;

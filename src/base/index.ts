@@ -137,6 +137,7 @@ export {
   type ResetReport,
   type ReviewItem,
   type Revocation,
+  SSO_KEY,
 } from './user-keys.ts';
 export { pause, type RetryOptions, retryUntil, withTimeout } from './waiting.ts';
 export { Windows } from './windows.ts';

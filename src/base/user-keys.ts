@@ -3,6 +3,9 @@
 /** The name of the key that a user gets at creation, or from `account key`. */
 export const DEFAULT_KEY = 'default';
 
+/** Stands for the key in a session from single sign-on. No real key, and no S3 access key, can have this name. */
+export const SSO_KEY = '@sso';
+
 /** Replaces the hash of a revoked default key. It matches no key, also in versions that lack named keys. */
 export const REVOKED_HASH = `sha256:${'-'.repeat(43)}`;
 
@@ -49,6 +52,8 @@ export interface CallerDescription {
   readonly role: 'owner' | 'operator' | 'member';
   readonly key: KeyDescription;
   readonly s3?: S3Credentials;
+  /** The name of the person who has signed in by single sign-on. */
+  readonly displayName?: string;
 }
 
 export const REVIEW_KINDS = [

@@ -20,6 +20,8 @@ import type {
   DiskQuery,
   KeyReset,
   ListedContainer,
+  PersonQuery,
+  PersonResult,
   RequestGrant,
   SignOut,
   UserChanges,
@@ -47,6 +49,7 @@ export const GATEWAY_CONTROL = {
     changeCredentials: method<CredentialCall, CredentialResult>({ timeoutMs: Number.POSITIVE_INFINITY }),
     resetAccountKeys: method<KeyReset, AccountReset>({ timeoutMs: Number.POSITIVE_INFINITY }),
     signOut: method<SignOut, unknown>({ timeoutMs: Number.POSITIVE_INFINITY }),
+    findLinkedUser: method<PersonQuery, PersonResult>({ timeoutMs: Number.POSITIVE_INFINITY }),
     members: method<{ account: string }, MemberDescription[]>(LOOKUP),
     /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
     level: method<{ feature?: Feature }, number>(LOOKUP),
@@ -56,7 +59,7 @@ export const GATEWAY_CONTROL = {
     takeRequests: method<{ budget: string }, RequestGrant>({ timeoutMs: Number.POSITIVE_INFINITY }),
     /** An upload that heals a block waits for this call, and continues after its timeout. */
     changeDamage: method<DamageCommand, unknown>({ timeoutMs: 10_000 }),
-    hasUsers: method<{ account: string }, boolean>(LOOKUP),
+    hasUsers: method<{ account: string; forTemporaryUrl?: boolean }, boolean>(LOOKUP),
     /** Returns null while the cluster has no user. */
     tokenSecret: method<None, string | null>(LOOKUP),
     /** Lists the snapshots of an account or, with null, of the cluster: one page, after the name `after`. */

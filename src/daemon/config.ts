@@ -17,6 +17,7 @@ import type { AccountLimits } from '../objects/index.ts';
 import type { MutualTlsFiles, TlsFiles } from '../sockets/certificates.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
+import { oidcSchema, resolveOidc } from './oidc-config.ts';
 
 /** The minimum number of renewals per lease, so that two may be lost. */
 const MIN_RENEWALS_PER_LEASE = 3;
@@ -190,6 +191,7 @@ const filesSchema = z.strictObject({
     )
     .optional()
     .describe('The URL of the page behind a proxy. Its host or port must differ from that of `objects.publicUrl`'),
+  oidc: oidcSchema.optional().describe('Single sign-on with OpenID Connect. Off when absent'),
 });
 
 const raftSchema = z.strictObject({
@@ -380,7 +382,7 @@ export interface NodeConfig
       })
     | null;
   /** Null if this node does not serve the files page. */
-  files: (HostPort & { publicUrl: string | null }) | null;
+  files: (HostPort & { publicUrl: string | null; oidc?: ReturnType<typeof resolveOidc> }) | null;
   /** They apply while this node owns the object index, even if it runs no gateway. */
   accountLimits: AccountLimits;
   bootstrap: NodeFile['bootstrap'] | null;
@@ -467,7 +469,11 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       documentMemoryBytes: given.objects.documentMemoryBytes,
       accessLog: given.objects.accessLog === undefined ? null : absolute(given.objects.accessLog),
     },
-    files: files && { ...files, publicUrl: URL.parse(given.files.publicUrl ?? '')?.origin ?? null },
+    files: files && {
+      ...files,
+      publicUrl: URL.parse(given.files.publicUrl ?? '')?.origin ?? null,
+      ...(given.files.oidc && { oidc: resolveOidc(given.files.oidc, absolute) }),
+    },
     accountLimits: {
       containers: given.objects.accountContainers,
       openUploads: given.objects.accountOpenUploads,
@@ -500,6 +506,7 @@ function nbdProblem({ listen, cert, key, clientCa, crl, insecure }: NodeFile['nb
 
 function filesProblem({ files, objects }: NodeFile): string | null {
   const address = hostPort(files.listen);
+  if (address === null && files.oidc !== undefined) return "'files.oidc' needs 'files.listen'";
   if (address === null) return files.publicUrl === undefined ? null : "'files.publicUrl' needs 'files.listen'";
   if (address.port > 65_535) return `there is no port ${address.port}`;
   if (files.listen === objects.listen && address.port !== 0) return "'files.listen' and 'objects.listen' must differ";

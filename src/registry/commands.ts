@@ -9,6 +9,8 @@ import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
 import { keyCommands } from './accounts/keys.ts';
 import { sessionCommands } from './accounts/sessions.ts';
+import { ssoCommands } from './accounts/sso-links.ts';
+import { suspensionCommands } from './accounts/suspensions.ts';
 import { tokenCommands } from './accounts/tokens.ts';
 import { userCommands } from './accounts/users.ts';
 import { type Basis, type BoundType, hasBasis } from './basis.ts';
@@ -69,6 +71,8 @@ export const COMMANDS = {
   ...accountCommands,
   ...siteRestoreCommands,
   ...keyCommands,
+  ...ssoCommands,
+  ...suspensionCommands,
 };
 
 type Commands = typeof COMMANDS;
@@ -88,8 +92,8 @@ export type CommandValues = { readonly [Type in keyof Commands]: Frozen<z.output
 
 export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorResponse };
 
-const hasKeyFields = ({ keys, requestIds, signOuts, addedByTenant }: User) =>
-  (keys ?? requestIds ?? signOuts ?? addedByTenant) !== undefined;
+const hasKeyFields = ({ keys, requestIds, signOuts, addedByTenant, sso, suspension }: User) =>
+  (keys ?? requestIds ?? signOuts ?? addedByTenant ?? sso ?? suspension) !== undefined;
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {

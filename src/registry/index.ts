@@ -1,5 +1,6 @@
-export { canAdoptKey, isRestrictedKey, keysOf, planCredentialChange } from './accounts/keys.ts';
+export { canAdoptKey, isRestrictedKey, keysOf, planCredentialChange, ssoKeyOf } from './accounts/keys.ts';
 export { isSignedOut } from './accounts/sessions.ts';
+export { isAccountOpen, isBlocked, isSuspended, withoutCredentials } from './accounts/suspensions.ts';
 export type { Token } from './accounts/tokens.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';

@@ -286,6 +286,18 @@ export const sessionRecord = z.strictObject({ key: z.string(), id: z.string(), i
 
 export type SessionRecord = Frozen<z.output<typeof sessionRecord>>;
 
+/** The person who signs in as a user; see `accounts/sso-links.ts`. */
+export const ssoLink = z.strictObject({
+  /** Random, so that linking the same person again revives no session. */
+  id: z.string(),
+  issuer: z.string(),
+  subject: z.string(),
+  displayName: z.string().nullable(),
+  linkedAtMs: counter,
+});
+
+export type SsoSubject = Pick<z.output<typeof ssoLink>, 'issuer' | 'subject'>;
+
 /** A user of the object gateway. */
 export const userRecord = z.strictObject({
   account: z.string(),
@@ -298,11 +310,14 @@ export const userRecord = z.strictObject({
   changedAtMs: counter,
   /** Lets a restored user keep the S3 secret key of another cluster; see `objects/auth/access-keys.ts`. */
   s3KeyMask: z.string().optional(),
-  /** An account admin has chosen this member's name, so the name alone must open nothing. */
+  /** An account admin or a first sign-in has created this user, so its name alone must open nothing. */
   addedByTenant: z.literal(true).optional(),
   /** The ended sessions of each key, oldest first; see `accounts/sessions.ts`. */
   signOuts: z.array(sessionRecord).optional(),
   keys: z.array(namedKey).optional(),
+  sso: ssoLink.optional(),
+  /** The last suspension or resumption. It stays, because tokens are bound to it. */
+  suspension: z.strictObject({ isActive: z.boolean(), changedAtMs: counter }).optional(),
   /** The user's last changes of keys and members, oldest first. */
   requestIds: z.array(z.string()).optional(),
 });

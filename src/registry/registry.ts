@@ -33,6 +33,7 @@ import type {
   Removal,
   RemovedNode,
   Revisions,
+  SsoSubject,
   User,
   VolumeRecord,
 } from './records.ts';
@@ -342,6 +343,10 @@ export class Registry implements StateMachine {
 
   hasUsers(account: string): boolean {
     return this.state.hasUsers(account);
+  }
+
+  linkedUser(subject: SsoSubject): User | null {
+    return this.state.linkedUser(subject) ?? null;
   }
 
   user(account: string, name: string): User | null {

@@ -24,6 +24,7 @@ import type {
   Removal,
   RemovedNode,
   Revisions,
+  SsoSubject,
   StoredVolume,
   User,
   VolumeRecord,
@@ -79,6 +80,8 @@ export class State {
   /** Indexed by entry key. */
   /** By account and name. An account without users has no entry. */
   private readonly users = new Map<string, Map<string, User>>();
+  /** By issuer and subject. */
+  private readonly linkedUsers = new Map<string, User>();
   /** Indexed by `tokenId`. */
   private readonly tokens = new Map<string, Token>();
   private readonly removedMaps = new Map<VolumeId, Removal>();
@@ -449,8 +452,15 @@ export class State {
     return this.users.has(account);
   }
 
+  linkedUser(subject: SsoSubject): User | undefined {
+    return this.linkedUsers.get(subjectKey(subject));
+  }
+
   private setUser({ account, name }: User, value: User | undefined): void {
     const users = this.users.get(account) ?? new Map<string, User>();
+    const previousLink = users.get(name)?.sso;
+    if (previousLink) this.undo.set(this.linkedUsers, subjectKey(previousLink), undefined);
+    if (value?.sso) this.undo.set(this.linkedUsers, subjectKey(value.sso), value);
     this.undo.set(users, name, value);
     this.undo.set(this.users, account, users.size === 0 ? undefined : users);
   }
@@ -646,3 +656,5 @@ function freeze<Value extends object>(value: Value): Value {
   for (const inner of Object.values(value)) if (typeof inner === 'object' && inner !== null) freeze(inner);
   return Object.freeze(value);
 }
+
+const subjectKey = ({ issuer, subject }: SsoSubject) => JSON.stringify([issuer, subject]);

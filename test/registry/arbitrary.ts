@@ -390,6 +390,11 @@ const TYPES: [Command['type'], number][] = [
   ['dropKey', 1],
   ['signOut', 1],
   ['adoptKey', 2],
+  ['linkUser', 2],
+  ['unlinkUser', 1],
+  ['enrollUser', 1],
+  ['suspendUser', 1],
+  ['resumeUser', 2],
   ['grantAccess', 4],
   ['revokeAccess', 4],
   ['trash', 4],
@@ -666,6 +671,20 @@ export function commandFor(intent: Intent, registry: Registry): Command {
         { kind: flag ? 'revokeKey' : 'removeMember', name },
       ] as const;
       return { type, account, by, requestId: `${name}${intent.size}`, change: changes[intent.size % 3]! };
+    }
+    case 'linkUser':
+    case 'unlinkUser':
+    case 'enrollUser':
+    case 'suspendUser':
+    case 'resumeUser': {
+      const user = registry.users().at(-1);
+      const named = { account: user?.account ?? node, name: user?.name ?? name };
+      const link = { id: `l${intent.size}`, issuer: 'i', subject: name, displayName: null, linkedAtMs: intent.size };
+      if (type === 'linkUser') return { type, ...named, link };
+      if (type === 'unlinkUser') return { type, ...named, linkId: user?.sso?.id ?? '' };
+      if (type === 'enrollUser') return { type, account: node, name, link, tokenSecret: hashOf(name) };
+      if (type === 'suspendUser') return { type, ...named, atMs: intent.size };
+      return { type, ...named, atMs: intent.size, suspendedAtMs: user?.suspension?.changedAtMs ?? 0 };
     }
     case 'noteAccountChange':
       return { type, account: node, change: flag ? 'purged' : 'quotaChanged' };

@@ -3,6 +3,7 @@
 import { accountName, errorBody, flag } from '../fields.ts';
 import type { Infer, Operations, Zod } from '../operation.ts';
 import { ROLES } from '../roles.ts';
+import { personFields } from '../sso-fields.ts';
 import { volumeDescription } from '../volumes/descriptions.ts';
 import { lastKnownId, nextVolumeId } from './sessions.ts';
 
@@ -36,8 +37,16 @@ const siteUser = (z: Zod) =>
     keyHash: z.string().regex(/^(sha256|scrypt:\d{1,6}:[\w-]{22}):[\w-]{43}$/),
     changedAtMs: wallMs(z),
     s3SecretKey: hex(z, 40).nullable(),
-    addedByTenant: z.literal(true).optional().describe('an account admin has added this member; since 0.6.0'),
+    addedByTenant: z.literal(true).optional().describe('the operator has not added this user; since 0.6.0'),
     keys: z.array(siteKey(z)).max(MAX_SITE_BATCH).exactOptional().describe('the named keys; since 0.6.0'),
+    sso: z
+      .object({ ...personFields(z), linkedAtMs: wallMs(z) })
+      .optional()
+      .describe('since 0.6.0'),
+    suspension: z
+      .object({ isActive: z.boolean(), changedAtMs: wallMs(z) })
+      .optional()
+      .describe('since 0.6.0'),
   });
 
 const siteToken = (z: Zod) =>
@@ -75,6 +84,10 @@ export const siteState = (z: Zod) =>
     secrets: z
       .object({
         users: z.array(siteUser(z)),
+        blockedUsers: z
+          .array(siteUser(z))
+          .exactOptional()
+          .describe('those that a suspension blocks; a separate list, so that version 0.5.0 does not restore them'),
         tokens: z.array(siteToken(z)).max(MAX_SITE_BATCH),
         tokenSecret: hex(z, 64).nullable(),
       })

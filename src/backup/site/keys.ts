@@ -1,5 +1,5 @@
-/** A restore of an earlier point in time must not undo the revocations of keys that later catalogs record. */
-import { DEFAULT_KEY, REVOKED_HASH } from '../../base/index.ts';
+/** A restore of an earlier point in time must not undo the revocations and suspensions that later catalogs record. */
+import { DEFAULT_KEY, REVOKED_HASH, SSO_KEY } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
 import { type Catalog, readCatalog } from './catalog.ts';
@@ -10,8 +10,21 @@ export type SiteUser = Secrets['users'][number];
 
 export const fullNameOf = ({ account, name }: SiteUser): string => `${account}:${name}`;
 
-export function keyNamesOf({ keyHash, keys = [] }: SiteUser): string[] {
-  return [...(keyHash === REVOKED_HASH ? [] : [DEFAULT_KEY]), ...keys.map(({ name }) => name)];
+export const usersIn = (secrets: Catalog['secrets'] | undefined): SiteUser[] => [
+  ...(secrets?.users ?? []),
+  ...(secrets?.blockedUsers ?? []),
+];
+
+/** Whether the user has fields that a node of version 0.5.0 would drop silently. */
+export const needsNamedKeys = ({ keys, addedByTenant, sso, suspension }: SiteUser): boolean =>
+  (keys ?? addedByTenant ?? sso ?? suspension) !== undefined;
+
+export function keyNamesOf({ keyHash, keys = [], sso }: SiteUser): string[] {
+  return [
+    ...(keyHash === REVOKED_HASH ? [] : [DEFAULT_KEY]),
+    ...keys.map(({ name }) => name),
+    ...(sso ? [SSO_KEY] : []),
+  ];
 }
 
 /** The removal of a whole account is what a restore undoes. That of one user revokes its keys. */
@@ -20,7 +33,8 @@ export async function withoutRevokedSecrets(
   { laterRuns = [], warnings }: Pick<RestoreSource, 'laterRuns' | 'warnings'>,
   context: TargetContext,
 ): Promise<Secrets> {
-  let { users, tokens, tokenSecret } = secrets;
+  let { tokens, tokenSecret } = secrets;
+  let users = usersIn(secrets);
   for (const { catalogId } of laterRuns) {
     const catalog = await readCatalog(catalogId, context).catch((error) => {
       if (!isUnreadable(error) && !hasCode(error, 'not-found')) throw error;
@@ -28,19 +42,29 @@ export async function withoutRevokedSecrets(
     });
     const later = catalog?.secrets;
     if (!later) continue;
-    const byName = new Map(later.users.map((user) => [fullNameOf(user), user]));
-    const accounts = new Set(later.users.map(({ account }) => account));
-    users = users.map((user) => (accounts.has(user.account) ? withKeysOf(user, byName.get(fullNameOf(user))) : user));
+    const byName = new Map(usersIn(later).map((user) => [fullNameOf(user), user]));
+    const accounts = new Set(usersIn(later).map(({ account }) => account));
+    users = users.map((user) => (accounts.has(user.account) ? withAccessOf(user, byName.get(fullNameOf(user))) : user));
     tokens = tokens.filter(({ tokenId }) => later.tokens.some((token) => token.tokenId === tokenId));
     if (later.tokenSecret !== tokenSecret) tokenSecret = null;
   }
-  return { ...secrets, users, tokens, tokenSecret };
+  // No batch may open an account to its members before its suspended admins are there.
+  users.sort((a, b) => Number(!a.suspension?.isActive) - Number(!b.suspension?.isActive));
+  return { users, tokens, tokenSecret };
 }
 
-export const withoutKeys = (user: SiteUser): SiteUser => withKeysOf(user, undefined);
+/** It also removes the single sign-on. */
+export const withoutKeys = (user: SiteUser): SiteUser => withAccessOf(user, undefined);
 
 /** Returns a user as `account reset` leaves it. */
-export const afterReset = (user: SiteUser): SiteUser => (user.role === 'operator' ? user : withoutKeys(user));
+export const afterReset = (user: SiteUser): SiteUser => (user.role === 'operator' ? user : withKeysOf(user, undefined));
+
+function withAccessOf({ sso, ...user }: SiteUser, later: SiteUser | undefined): SiteUser {
+  const isLinked = sso && later?.sso?.issuer === sso.issuer && later.sso.subject === sso.subject;
+  const suspension = later?.suspension;
+  const isLater = suspension && suspension.changedAtMs > (user.suspension?.changedAtMs ?? -1);
+  return { ...withKeysOf(user, later), ...(isLinked && { sso }), ...(isLater && { suspension }) };
+}
 
 function withKeysOf({ keys = [], ...user }: SiteUser, later: SiteUser | undefined): SiteUser {
   const kept = keys.filter((key) => later?.keys?.some(({ keyHash }) => keyHash === key.keyHash));

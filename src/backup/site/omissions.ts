@@ -4,6 +4,7 @@ import type { SiteRestore } from '../../api/backups/site.ts';
 import { FEATURES, plural } from '../../base/index.ts';
 import type { Catalog } from './catalog.ts';
 import type { SiteContents } from './contents.ts';
+import { usersIn } from './keys.ts';
 import type { Scope } from './scope.ts';
 import type { Selection } from './selection.ts';
 
@@ -49,7 +50,7 @@ export function omissionsOfRestore(facts: RestoreFacts): string[] {
   const { temporaryUrlKeys, publicLinks, grants } = objects?.omitted ?? {};
   const access = { 'temporary URL key': temporaryUrlKeys, 'public link': publicLinks, grant: grants };
   const secrets = contents.site?.catalog.secrets;
-  const users = secrets?.users.filter(({ account }) => 'account' in scope && account === scope.account).length;
+  const users = usersIn(secrets).filter(({ account }) => 'account' in scope && account === scope.account).length;
   const nbdGrants = selection.volumes.flatMap(({ description }) => description.access).length;
   return [
     ...(withAccess

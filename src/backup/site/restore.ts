@@ -24,7 +24,16 @@ import {
   type SiteVolume,
   withoutAccount,
 } from './contents.ts';
-import { afterReset, fullNameOf, keyNamesOf, type SiteUser, withoutKeys, withoutRevokedSecrets } from './keys.ts';
+import {
+  afterReset,
+  fullNameOf,
+  keyNamesOf,
+  needsNamedKeys,
+  type SiteUser,
+  usersIn,
+  withoutKeys,
+  withoutRevokedSecrets,
+} from './keys.ts';
 import { readLaterObjects } from './later-objects.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
@@ -289,10 +298,9 @@ class SiteRestorer {
     const { accounts = [], secrets, at } = this.contents.site?.catalog ?? {};
     if (!secrets || at === undefined) return;
     const { level } = await client.request('clusterStatus', {}, { signal });
-    const backedUp = new Map(secrets.users.map((user) => [fullNameOf(user), user]));
+    const backedUp = new Map(usersIn(secrets).map((user) => [fullNameOf(user), user]));
     const { users: vetted, tokenSecret } = await withoutRevokedSecrets(secrets, this.source, this.context);
-    const hasKeys = vetted.some((user) => (user.keys || user.addedByTenant) && this.tenants.has(user.account));
-    // A node of version 0.5.0 would drop them silently.
+    const hasKeys = vetted.some((user) => needsNamedKeys(user) && this.tenants.has(user.account));
     if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
     const backupAtMs = this.trustedTimeOf(at);
     const { resetAccounts } = await readLaterObjects(backupAtMs, this.source, this.context);
@@ -346,7 +354,7 @@ class SiteRestorer {
   }
 
   private reportKeys(backedUp: SiteUser, restored: SiteUser, isReset = false): void {
-    const unconfirmed = isReset ? [] : keyNamesOf(restored);
+    const unconfirmed = keyNamesOf(isReset ? afterReset(restored) : restored);
     const revoked = keyNamesOf(backedUp).filter((name) => !unconfirmed.includes(name));
     this.result.keys ??= [];
     this.result.keys.push({ user: fullNameOf(restored), unconfirmed, revoked });

@@ -113,6 +113,7 @@ function adoptionReport({
   unconfirmedUsers,
   keys = [],
   unconfirmedKeys,
+  unconfirmedSignOns,
   secretRotated,
   s3SecretChanged,
   revokedTokens = [],
@@ -156,7 +157,7 @@ function adoptionReport({
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
     collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
     ...unconfirmedUserLines(unconfirmedUsers),
-    ...keyReviewLines({ unconfirmedKeys }),
+    ...keyReviewLines({ unconfirmedKeys, unconfirmedSignOns }),
     ...unprunedScheduleLines(unprunedSchedules),
   ].join('\n');
 }

@@ -17,6 +17,7 @@ import { LINK_PREFIX } from '../swift/public-links.ts';
 import { errorResponse, notAllowed, unauthorized } from '../swift/responses.ts';
 import { SESSION_PATH } from '../swift/sessions.ts';
 import { findFilesAsset } from './assets.ts';
+import type { SingleSignOn } from './oidc/routes.ts';
 import { ASSET_POLICY, NO_STORE, OPAQUE_CONTENT, PROTECTION, pagePolicy } from './policy.ts';
 
 const SIGNATURE_PARAMETERS = ['temp_url_sig', 'temp_url_expires', 'X-Amz-Signature', 'AWSAccessKeyId'];
@@ -28,6 +29,7 @@ const SHARED_ORIGIN =
 
 interface FilesSiteOptions {
   readonly swift: ProtocolHandler;
+  readonly signOn?: SingleSignOn | undefined;
   /** The address on which the page listens. */
   readonly host?: string;
   readonly gateway: {
@@ -37,6 +39,8 @@ interface FilesSiteOptions {
     readonly publicUrl: string | null;
   };
 }
+
+const SIGN_ON_PREFIX = '/v1/oidc/';
 
 const isPagePath = (path: string) => path === '/' || path.startsWith('/assets/');
 
@@ -49,6 +53,7 @@ export class FilesSite implements ProtocolHandler {
 
   classify(request: Pick<HttpRequest, 'method' | 'url' | 'headers'>) {
     const [path] = split(request.url, '?');
+    if (path.startsWith(SIGN_ON_PREFIX)) return { account: SIGN_ON_PREFIX, operation: 'files_sign_on' };
     return isPagePath(path) ? { account: '/', operation: 'files_page' } : this.options.swift.classify(request);
   }
 
@@ -68,9 +73,15 @@ export class FilesSite implements ProtocolHandler {
     const gatewayUrl = this.gatewayUrlFor(page);
     if (new URL(gatewayUrl).origin === page.origin) return withCode('shared-origin', text(421, SHARED_ORIGIN));
     if (isPagePath(path)) return pageResponse(request, path === '/' ? pagePolicy(gatewayUrl) : ASSET_POLICY);
+    const { signOn } = this.options;
+    if (path.startsWith(SIGN_ON_PREFIX))
+      return signOn?.handle(request, path) ?? text(404, 'This node has no single sign-on.');
     const response = refusalOf(request, path, new URLSearchParams(query)) ?? (await this.forward(request, gatewayUrl));
     if (path !== '/info' || response.status !== 200) return response;
-    return json({ ...JSON.parse(String(response.body)), files: { gateway_url: gatewayUrl } });
+    return json({
+      ...JSON.parse(String(response.body)),
+      files: { gateway_url: gatewayUrl, oidc: signOn && { label: signOn.label } },
+    });
   }
 
   /** A client reaches both listeners of one address under the same name, for which the certificate is valid. */

@@ -6,6 +6,7 @@ import { INDEX_PROBE } from '../../cluster/index-methods.ts';
 import { type GatewayControlMethods, gatewayFeatureCheck } from '../../cluster/objects-methods.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { VERSION } from '../../daemon/version.ts';
+import { SingleSignOn } from '../../gateway/files/oidc/routes.ts';
 import { FilesSite } from '../../gateway/files/site.ts';
 import { AccessLog } from '../../gateway/object-http/access-log.ts';
 import { eitherProtocol } from '../../gateway/object-http/exchange.ts';
@@ -99,6 +100,9 @@ export async function startGateway(
   const turns = new FairTurns(clock, scheduler.turns);
   const server = await startObjectServer({ ...objects, ...listener, handler, log, monitor, turns });
   const gateway = { ...objects, scheme: objects.tls === null ? 'http' : 'https', port: server.port };
+  const settings = config.files?.oidc;
+  const signOn =
+    settings && new SingleSignOn({ settings, authentication, findUser: credentialService.findLinkedUser, clock, log });
   const filesServer =
     config.files &&
     (await startObjectServer({
@@ -106,7 +110,7 @@ export async function startGateway(
       ...config.files,
       ...(filesFd !== undefined && { fd: filesFd }),
       table: 'files',
-      handler: new FilesSite({ swift: eitherProtocol(readiness, swift), host: config.files.host, gateway }),
+      handler: new FilesSite({ swift: eitherProtocol(readiness, swift), host: config.files.host, gateway, signOn }),
       log,
       monitor,
       turns,
@@ -117,7 +121,7 @@ export async function startGateway(
 function userCalls(send: Caller<GatewayControlMethods>) {
   const users = {
     user: (account: string, name: string) => send('user', { account, name }),
-    hasUsers: (account: string) => send('hasUsers', { account }),
+    hasUsers: (account: string, forTemporaryUrl = false) => send('hasUsers', { account, forTemporaryUrl }),
     tokenSecret: () => send('tokenSecret', {}),
     // During an upgrade, the parent may be a control process of 0.5.0, which lacks the method.
     changesSince: async (since: number | null) =>
@@ -129,6 +133,7 @@ function userCalls(send: Caller<GatewayControlMethods>) {
     change: (call) => send('changeCredentials', call),
     reset: (reset) => send('resetAccountKeys', reset),
     signOut: (call) => send('signOut', call),
+    findLinkedUser: (query) => send('findLinkedUser', query),
     members: (account) => send('members', { account }),
   };
   return { users, credentialService };

@@ -39,7 +39,8 @@ export interface UserSecrets {
 export interface UserDirectory {
   /** Returns null for an unknown user. Fails with `unavailable` without a quorum. */
   user(account: string, name: string): Promise<UserSecrets | null>;
-  hasUsers(account: string): Promise<boolean>;
+  /** False also if suspensions have closed the account, or its temporary URLs. */
+  hasUsers(account: string, forTemporaryUrl?: boolean): Promise<boolean>;
   /** Null while the cluster has no user. */
   tokenSecret(): Promise<string | null>;
   /** Without it, each cached lookup is repeated after `REVOCATION_MS`. */
@@ -197,14 +198,15 @@ export class Authentication {
     return { ...s3KeysOf(found.s3Secret, found.user, key), identity: identityFor(found.user, key) };
   }
 
-  /** Whether the account has a user. The removal of its last user is noticed within `REVOCATION_MS`. */
-  async isOpen(account: string): Promise<boolean> {
+  /** Whether the account has an active user. A removal or a suspension is noticed within `REVOCATION_MS`. */
+  async isOpen(account: string, forTemporaryUrl = false): Promise<boolean> {
     const { freshness } = this;
-    const known = this.openAccounts.get(account);
+    const cacheKey = forTemporaryUrl ? `${account}/` : account;
+    const known = this.openAccounts.get(cacheKey);
     if (known && (freshness.isFresh(account, known) || (await freshness.renew(account, known)))) return true;
     const stamp = freshness.stamp();
-    if (!(await this.users.hasUsers(account))) return false;
-    this.openAccounts.set(account, stamp);
+    if (!(await this.users.hasUsers(account, forTemporaryUrl))) return false;
+    this.openAccounts.set(cacheKey, stamp);
     return true;
   }
 
@@ -235,6 +237,12 @@ export class Authentication {
   }
 }
 
-function keySignOf({ tokenSecret, history }: UserSecrets, { keyHash }: UserKey, sessionId: string | undefined): string {
-  return fingerprintKey(tokenSecret, sessionId === undefined ? keyHash : `${keyHash} ${history}`);
+function keySignOf(
+  { user, tokenSecret, history }: UserSecrets,
+  { keyHash }: UserKey,
+  sessionId: string | undefined,
+): string {
+  // A resumption revives no token from before the suspension.
+  const issue = user.suspension ? `${keyHash} ${user.suspension.changedAtMs}` : keyHash;
+  return fingerprintKey(tokenSecret, sessionId === undefined ? issue : `${issue} ${history}`);
 }

@@ -2,6 +2,7 @@
 import type { AccountReset, IssuedKey, MemberDescription, Revocation } from '../../base/index.ts';
 import type { SessionRecord } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
+import type { PersonQuery, PersonResult } from './people.ts';
 
 export type CredentialChange =
   | {
@@ -42,5 +43,6 @@ export interface CredentialService {
   signOut(call: SignOut): Promise<unknown>;
   change(call: CredentialCall): Promise<CredentialResult>;
   reset(reset: KeyReset): Promise<AccountReset>;
+  findLinkedUser(query: PersonQuery): Promise<PersonResult>;
   members(account: string): Promise<MemberDescription[]>;
 }

@@ -1,7 +1,7 @@
 /** What each key of a user stands for: its identity in requests, and its description. */
 import { hash } from 'node:crypto';
-import { DEFAULT_KEY, type KeyDescription } from '../../base/index.ts';
-import { isRestrictedKey, keysOf, type User } from '../../registry/index.ts';
+import { DEFAULT_KEY, type KeyDescription, SSO_KEY } from '../../base/index.ts';
+import { isRestrictedKey, keysOf, ssoKeyOf, type User } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
 
 const KEY_ID_LENGTH = 12;
@@ -28,7 +28,7 @@ export function identityFor(
 }
 
 export const findKey = (user: User, keyName = DEFAULT_KEY): UserKey | undefined =>
-  keysOf(user).find(({ name }) => name === keyName);
+  keyName === SSO_KEY ? ssoKeyOf(user) : keysOf(user).find(({ name }) => name === keyName);
 
 /** Returns undefined if the key has been revoked since it was authenticated. */
 export function keyOfIdentity(user: User, { keyName, keyId }: Identity): UserKey | undefined {

@@ -228,8 +228,8 @@ function principalOf({ credentials, resource, found }: Request, identity: Identi
 async function admit<Target extends Resource>(request: Request<Target>): Promise<RequestContext<Target>> {
   const { core, principal, action, resource } = request;
   const verdict = isPerObject(request.permission, resource) ? null : admissionOf(request, action);
-  // An account without users serves only operators: its ACLs, policies and temporary URLs have no effect.
-  if (verdict === 'granted' && !(await core.authentication.isOpen(resource.account))) {
+  // An account without active users serves only operators: its ACLs, policies and temporary URLs have no effect.
+  if (verdict === 'granted' && !(await core.authentication.isOpen(resource.account, principal.temporaryUrl !== null))) {
     const isAnonymous = principal.identity === null || principal.temporaryUrl !== null;
     throw new ObjectError(isAnonymous ? 'unauthenticated' : 'forbidden', resource.account);
   }

@@ -11,6 +11,7 @@ import {
   type KeyDescription,
   type MemberDescription,
   type Revocation,
+  SSO_KEY,
 } from '../../base/index.ts';
 import { s3KeysOf } from '../auth/access-keys.ts';
 import type { CredentialCall, CredentialService } from '../auth/credential-service.ts';
@@ -26,6 +27,7 @@ export async function describeCaller(core: ObjectCore, by: Identity, withS3: boo
   await countRequest(core, by.account);
   const { user, key, s3Secret } = await recordsOf(core, by);
   const caller = { account: by.account, user: by.user, role: user.role, key: describeKey(key, core.clock.wallMs()) };
+  if (key.name === SSO_KEY) return user.sso?.displayName ? { ...caller, displayName: user.sso.displayName } : caller;
   return withS3 && s3Secret ? { ...caller, s3: s3KeysOf(s3Secret, user, key) } : caller;
 }
 

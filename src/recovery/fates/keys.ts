@@ -29,19 +29,26 @@ export function revokedKeys(current: Registry, other: Registry, earlier: Registr
  * whose end it proves. They add no key, because a wrong clock would then revive one.
  */
 export function endedKeys(current: Registry, other: Registry): KeyDrop[] {
-  const advanced = current.users().filter((user) => hasLaterRequest(other.user(user.account, user.name), user));
-  const newerAccounts = new Set(advanced.map(({ account }) => account));
+  const removed = removedMembers(current, other);
   const drops = current.users().flatMap((user) => {
     const { account, name } = user;
     const later = other.user(account, name);
-    // Tenants add no members between a recovery and its adoption.
-    const hasEnded = later ? later.changedAtMs > user.changedAtMs : user.addedByTenant && newerAccounts.has(account);
+    const hasEnded = later ? later.changedAtMs > user.changedAtMs : removed.has(user);
     const hashes = hasEnded ? keysOf(user).map(({ keyHash }) => keyHash) : [];
     return hashes.flatMap((keyHash) =>
       keyHash === later?.keyHash ? [] : ({ type: 'dropKey', account, name, keyHash } as const),
     );
   });
   return [...revokedKeys(current, other, null), ...drops];
+}
+
+/** Returns the members whose removal `other` proves. Tenants add none between a recovery and its adoption. */
+export function removedMembers(current: Registry, other: Registry): Set<User> {
+  const advanced = current.users().filter((user) => hasLaterRequest(other.user(user.account, user.name), user));
+  const newerAccounts = new Set(advanced.map(({ account }) => account));
+  const isRemoved = ({ account, name, addedByTenant }: User) =>
+    addedByTenant && newerAccounts.has(account) && other.user(account, name) === null;
+  return new Set(current.users().filter(isRemoved));
 }
 
 /** An older record's last request is one of `user`, unless it is so old that they have none in common. */

@@ -1,14 +1,30 @@
 /** For everything that `table.ts` merges in an adoption: the commands that apply a newer value, and their report. */
 import type { AdoptionView } from '../../api/admin.ts';
 import { assert, DOUBT_LABEL, type Feature, REVOKED_HASH, supports } from '../../base/index.ts';
-import type { Command, CommandValues, Registry, User, VolumeRecord } from '../../registry/index.ts';
+import {
+  type Command,
+  type CommandValues,
+  isSuspended,
+  type Registry,
+  type User,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { endedKeys, keyChanges } from './keys.ts';
 import { type States, takesNewer } from './merge.ts';
 import type { AdoptionPath } from './table.ts';
+import { linkChanges, missedSuspensions, removedLinks, suspensionChanges } from './users.ts';
 
 /** In the order in which a report lists them. */
 const SUBJECTS = ['users or keys', 'tokens', 'NBD grants', 'secrets', 'labels', 'I/O limits'] as const;
-const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
+const USER_CHANGES = {
+  addUser: 'added',
+  changeKey: 'key',
+  removeUser: 'removed',
+  suspendUser: 'suspended',
+  resumeUser: 'resumed',
+  linkUser: 'linked',
+  unlinkUser: 'unlinked',
+} as const;
 
 type CommandOf<Type> = Extract<Command, { type: Type }>;
 type UserChange = CommandOf<keyof typeof USER_CHANGES>;
@@ -52,8 +68,39 @@ const keyRule = (commands: typeof keyChanges) =>
     subject: 'users or keys',
   });
 
+const reportUser = ({ outcome }: MergeReport, { account, name }: User, { type }: UserChange) =>
+  outcome.users.push({ account, name, change: USER_CHANGES[type] });
+
+const suspensionRule = (commands: typeof suspensionChanges) =>
+  rule<'suspendUser' | 'resumeUser'>({
+    commands,
+    report: reportUser,
+    needs: {
+      feature: 'userSuspension',
+      loss: 'users were suspended after the recovered state, and that is undone',
+      isLost: (newer) => newer.users().some(isSuspended),
+    },
+    subject: 'users or keys',
+  });
+
+const linkRule = (commands: typeof linkChanges) =>
+  rule<'linkUser' | 'unlinkUser'>({
+    commands,
+    report: reportUser,
+    needs: {
+      feature: 'singleSignOn',
+      loss: 'users got single sign-on after the recovered state, and lose it',
+      isLost: (newer) => newer.users().some(({ sso }) => sso),
+    },
+    subject: 'users or keys',
+  });
+
 /** A backup can prove these changes by itself, so they apply even if the base is missing. */
-export const MERGES_WITHOUT_BASE = { keys: keyRule(({ current, newer }) => endedKeys(current, newer)) };
+export const MERGES_WITHOUT_BASE = {
+  keys: keyRule(({ current, newer }) => endedKeys(current, newer)),
+  suspensions: suspensionRule(({ current, newer }) => missedSuspensions(current, newer)),
+  links: linkRule(({ current, newer }) => removedLinks(current, newer, null)),
+};
 
 /** These rules run in this order, and before those for access. */
 export const SETTING_MERGES = {
@@ -161,15 +208,18 @@ export const ACCESS_MERGES = {
     subject: 'NBD grants',
   }),
 
+  /** It precedes the rules that give a user new keys. An added user brings its suspension along. */
+  'user.suspension': suspensionRule(suspensionChanges),
+
   user: rule<UserChange['type']>({
     commands: userChanges,
-    report: ({ outcome }, { account, name }, { type }) =>
-      outcome.users.push({ account, name, change: USER_CHANGES[type] }),
+    report: reportUser,
     subject: 'users or keys',
     lacks: (backup, current) => backup.users().some(({ account, name }) => !current.user(account, name)),
   }),
 
   'user.keys': keyRule(keyChanges),
+  'user.sso': linkRule(linkChanges),
 } satisfies Record<Exclude<MergedPath, keyof typeof SETTING_MERGES>, unknown>;
 
 type MergedPath = AdoptionPath<'merge' | 'revoke'>;
@@ -239,9 +289,22 @@ function userChanges(states: States): UserChange[] {
       return [{ type: 'changeKey', account, name, keyHash: wanted.keyHash, changedAtMs: wanted.changedAtMs }];
     const { tokenSecret } = newer;
     assert(tokenSecret !== null, 'a registry with users has a token secret');
-    if (wanted.addedByTenant && !supports(current.level, 'namedKeys')) return now ? [removal] : [];
-    const { keys: _keys, requestIds: _requestIds, signOuts: _signOuts, ...adopted } = wanted;
-    const user = { ...adopted, ...(now?.signOuts && { signOuts: now.signOuts }) };
+    const isUpgraded = supports(current.level, 'namedKeys');
+    if ((wanted.addedByTenant || isSuspended(wanted)) && !isUpgraded) return now ? [removal] : [];
+    const {
+      keys: _keys,
+      requestIds: _requestIds,
+      signOuts: _signOuts,
+      sso: _sso,
+      suspension: lost,
+      ...adopted
+    } = wanted;
+    const suspension = now && isSuspended(now) ? now.suspension : lost;
+    const user = {
+      ...adopted,
+      ...(suspension && isUpgraded && { suspension }),
+      ...(now?.signOuts && { signOuts: now.signOuts }),
+    };
     return [...(now ? [removal] : []), { type: 'addUser', user, tokenSecret }];
   });
 }

@@ -92,6 +92,13 @@ export const FATES = {
       ...same('id', 'name', 'keyHash', 'createdAtMs', 'isReadOnly', 'bucket', 'expiresAtMs'),
       s3KeyMask: ['keep', 'update', 'translate'],
     }],
+    // A link that a newer state lacks is removed. A restored one has a new id, which ends its sessions.
+    sso: ['report', 'merge', 'restore', {
+      ...same('issuer', 'subject', 'displayName', 'linkedAtMs'),
+      id: ['keep', 'update', 'translate'],
+    }],
+    // A recovery repeats the suspensions of newer states.
+    suspension: ['keep', 'merge', 'restore', same('isActive', 'changedAtMs')],
     // An adoption adds the ids of its keys, so that its repetition undoes no revocation.
     requestIds: ['keep', 'reset', 'omit'],
   }],

@@ -3,15 +3,16 @@
  * backup in the store, so a credential is confirmed only if the store's backups are intact, and each newer one has it.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { DEFAULT_KEY, supports } from '../../base/index.ts';
+import { DEFAULT_KEY, SSO_KEY, supports } from '../../base/index.ts';
 import type { Recovery } from '../../gateway/cli/cluster/recover.ts';
-import type { Command, Registry, User } from '../../registry/index.ts';
+import { type Command, isSuspended, type Registry, type User } from '../../registry/index.ts';
 import { hasNamedKey, revokedKeys } from './keys.ts';
 import type { RecoveryPath } from './table.ts';
+import { missedSuspensions, removedLinks } from './users.ts';
 
 type CredentialReport = Pick<
   Recovery,
-  'tokens' | 'revokedGrants' | 'unconfirmedUsers' | 'unconfirmedKeys' | 'revokedKeys'
+  'tokens' | 'revokedGrants' | 'unconfirmedUsers' | 'unconfirmedKeys' | 'unconfirmedSignOns' | 'revokedKeys'
 >;
 
 interface ReportRule<Credential> {
@@ -59,7 +60,10 @@ const REVOKED: Record<RecoveryPath<'revoke'>, RevocationRule<unknown>> = {
 const REPORTED: Record<RecoveryPath<'report'>, ReportRule<unknown>> = {
   user: reporting<User>({
     list: (registry) => registry.users(),
-    isIn: (registry, { account, name, keyHash }) => registry.user(account, name)?.keyHash === keyHash,
+    isIn(registry, user) {
+      const other = registry.user(user.account, user.name);
+      return other?.keyHash === user.keyHash && (isSuspended(user) || !isSuspended(other));
+    },
     report: (users) =>
       users.length === 0 ? {} : { unconfirmedUsers: users.map(({ account, name }) => ({ account, name })) },
   }),
@@ -70,6 +74,13 @@ const REPORTED: Record<RecoveryPath<'report'>, ReportRule<unknown>> = {
     isIn: (registry, { account, name, key }) => hasNamedKey(registry.user(account, name), key.keyHash),
     report: (keys) =>
       keys.length === 0 ? {} : { unconfirmedKeys: keys.map(({ key, ...user }) => ({ ...user, key: key.name })) },
+  }),
+
+  'user.sso': reporting<User>({
+    list: (registry) => registry.users().filter(({ sso }) => sso),
+    isIn: (registry, { account, name, sso }) => registry.user(account, name)?.sso?.id === sso?.id,
+    report: (users) =>
+      users.length === 0 ? {} : { unconfirmedSignOns: users.map(({ account, name }) => ({ account, name })) },
   }),
 };
 
@@ -98,7 +109,7 @@ export function reviewCredentials(
   for (const rule of Object.values(REPORTED)) review(rule);
   if (newer === null || !supports(state.level, 'namedKeys')) return { revocations, report };
   // Intact backups leave no doubt about a key: each one either confirms it or records its revocation.
-  const { unconfirmedKeys: _, ...certain } = report;
+  const { unconfirmedKeys: _keys, unconfirmedSignOns: _links, ...certain } = report;
   const drops = new Map(
     newer.flatMap((backup) => revokedKeys(state, backup, state)).map((drop) => [drop.keyHash, drop]),
   );
@@ -106,8 +117,13 @@ export function reviewCredentials(
     const key = state.user(account, name)?.keys?.find((each) => each.keyHash === keyHash);
     return { account, name, key: key?.name ?? DEFAULT_KEY };
   });
+  const unlinks = new Map(
+    newer.flatMap((backup) => removedLinks(state, backup, state)).map((unlink) => [unlink.linkId, unlink]),
+  );
+  for (const { account, name } of unlinks.values()) keys.push({ account, name, key: SSO_KEY });
+  const suspensions = newer.flatMap((backup) => missedSuspensions(state, backup));
   return {
-    revocations: [...revocations, ...drops.values()],
+    revocations: [...revocations, ...drops.values(), ...unlinks.values(), ...suspensions],
     report: { ...certain, ...(keys.length > 0 && { revokedKeys: keys }) },
   };
 }

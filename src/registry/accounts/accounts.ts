@@ -71,7 +71,11 @@ export const accountCommands = {
       if (users.length === 0) return [];
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
       if (isLast) state.putAccount({ name, accountId });
-      return users.flatMap((user) => (state.user(user) === undefined ? state.putUser(user) : []));
+      return users.flatMap(({ sso, ...user }) => {
+        if (state.user(user) !== undefined) return [];
+        // A person who has got another user since the backup keeps that one.
+        return state.putUser(sso && !state.linkedUser(sso) ? { ...user, sso } : user);
+      });
     },
     FEATURES.siteBackups,
   ),

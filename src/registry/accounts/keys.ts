@@ -3,15 +3,18 @@
  * nothing that a key has requested commits after its revocation.
  */
 import { z } from 'zod';
-import { CREDENTIAL_LIMITS, DEFAULT_KEY, FEATURES, REVOKED_HASH } from '../../base/index.ts';
+import { CREDENTIAL_LIMITS, DEFAULT_KEY, FEATURES, REVOKED_HASH, SSO_KEY } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
 import { counter, type Frozen, type NamedKey, namedKey, type User } from '../records.ts';
+import { isBlocked, isSuspended } from './suspensions.ts';
 import { checkKeyHash, userOf, withOnlyKey } from './users.ts';
 
 /** A repetition of one of a user's last requests has no effect, however late it arrives. */
 const REMEMBERED_REQUESTS = 100;
+
+const UNRESTRICTED = { isReadOnly: false, bucket: null, expiresAtMs: null };
 
 const name = z.string();
 const actor = z.strictObject({ name, keyHash: z.string() });
@@ -107,8 +110,14 @@ export function canAdoptKey(user: User, changedAtMs: number, key: NamedKey): boo
 export function keysOf(user: Omit<User, 'account' | 'name' | 'role'>): Omit<NamedKey, 'id'>[] {
   const { keyHash, changedAtMs: createdAtMs, s3KeyMask, keys = [] } = user;
   if (keyHash === REVOKED_HASH) return [...keys];
-  const unrestricted = { isReadOnly: false, bucket: null, expiresAtMs: null };
-  return [{ name: DEFAULT_KEY, keyHash, createdAtMs, ...unrestricted, s3KeyMask }, ...keys];
+  return [{ name: DEFAULT_KEY, keyHash, createdAtMs, ...UNRESTRICTED, s3KeyMask }, ...keys];
+}
+
+/** Returns what stands for the key in single sign-on. It changes with a reset or a new default key, as sessions must. */
+export function ssoKeyOf({ sso, changedAtMs }: User): Omit<NamedKey, 'id'> | undefined {
+  return (
+    sso && { name: SSO_KEY, keyHash: `sso:${sso.id}:${changedAtMs}`, createdAtMs: sso.linkedAtMs, ...UNRESTRICTED }
+  );
 }
 
 export const isRestrictedKey = ({ isReadOnly, bucket, expiresAtMs }: Omit<NamedKey, 'id'>): boolean =>
@@ -143,14 +152,15 @@ export function planCredentialChange(
 
 function actorOf(users: readonly User[], by: Actor) {
   const user = users.find(({ name }) => name === by.name);
-  const key = user && keysOf(user).find(({ keyHash }) => keyHash === by.keyHash);
-  if (!user || !key) throw refusal('forbidden', 'the key of this request has been revoked');
+  const key = user && [...keysOf(user), ssoKeyOf(user)].find((each) => each?.keyHash === by.keyHash);
+  if (!user || !key || isBlocked(user, () => users))
+    throw refusal('forbidden', 'the key of this request has been revoked');
   return { user, keyName: key.name, isRestricted: isRestrictedKey(key) };
 }
 
 const notPermitted = () => refusal('forbidden', 'the key of this request does not permit the change');
 
-function remember(user: User, requestId: string): User {
+export function remember(user: User, requestId: string): User {
   return { ...user, requestIds: [...(user.requestIds ?? []), requestId].slice(-REMEMBERED_REQUESTS) };
 }
 
@@ -188,7 +198,7 @@ function revokeKey(user: User, keyName: string): User {
   if (key === undefined)
     throw refusal('not-found', `there is no key ${quote(keyName)}`, 'list them with `archipelago key ls`');
   const changed = withoutKey(user, keyName);
-  if (isRestrictedKey(key) || !keysOf(changed).every(isRestrictedKey)) return changed;
+  if (user.sso || isRestrictedKey(key) || !keysOf(changed).every(isRestrictedKey)) return changed;
   const message = `${quote(keyName)} is the last unrestricted key of user ${quote(user.name)}`;
   throw refusal('conflict', message, 'first create another one with `archipelago key create NAME`');
 }
@@ -197,6 +207,8 @@ function memberOf(users: readonly User[], name: string): User {
   const user = users.find((each) => each.name === name);
   if (user === undefined)
     throw refusal('not-found', `there is no member ${quote(name)}`, 'list them with `archipelago member ls`');
+  // The removal would let the person get a new account at the next sign-in.
+  if (isSuspended(user)) throw refusal('forbidden', `user ${quote(name)} is suspended`, 'ask the operator');
   if (user.role === 'member') return user;
   throw refusal('forbidden', `user ${quote(name)} is not a member`, 'only the operator changes admins and superusers');
 }

@@ -4,7 +4,7 @@ import { ACCOUNT_LABEL, FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
-import { counter, type User, userRecord, volumeRecord } from '../records.ts';
+import { counter, type SsoSubject, type User, userRecord, volumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
 import { volumeCommands } from '../volumes/volumes.ts';
 
@@ -27,6 +27,7 @@ export const userCommands = {
           'give the user a new key, or choose another name',
         );
       }
+      if (user.sso) refuseLinked(state, user.sso);
       // No account has an id below level 5.
       const account = state.accounts.get(user.account);
       if (account?.reserved) {
@@ -106,6 +107,14 @@ export function checkNewUser(user: User, tokenSecret: string): void {
   checkUserName('user', user.name);
   checkKeyHash(user.keyHash);
   checkTokenSecret(tokenSecret);
+}
+
+export function refuseLinked(state: State, subject: SsoSubject): void {
+  const holder = state.linkedUser(subject);
+  if (holder === undefined) return;
+  const name = `${holder.account}:${holder.name}`;
+  const hint = `first run \`archipelago account sso unlink ${name}\``;
+  throw refusal('exists', `subject ${quote(subject.subject)} is linked to user ${name}`, hint);
 }
 
 export function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>): User {

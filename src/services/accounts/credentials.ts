@@ -15,6 +15,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RevocationOptions } from '../../cluster/revocations.ts';
 import * as objects from '../../objects/index.ts';
 import { type Command, planCredentialChange, type User } from '../../registry/index.ts';
+import { Enrollment } from './enrollment.ts';
 import { finishReset } from './reset.ts';
 import { AccountShares } from './shares.ts';
 import { endAccess, ensureS3Secret, newSecret, prepareKey } from './users.ts';
@@ -36,11 +37,17 @@ type ChangeCommand = Extract<Command, { type: 'changeCredentials' }>;
 export class TenantCredentials implements objects.CredentialService {
   private readonly cluster: ClusterAccess;
   private readonly options: CredentialOptions;
+  private readonly enrollment: Enrollment;
   private readonly budgets = new BoundedMap<string, TokenBucket>(MAX_BUDGETS);
 
   constructor(cluster: ClusterAccess, options: CredentialOptions) {
     this.cluster = cluster;
     this.options = options;
+    this.enrollment = new Enrollment(cluster, options.files);
+  }
+
+  findLinkedUser(query: objects.PersonQuery): Promise<objects.PersonResult> {
+    return this.enrollment.findUser(query);
   }
 
   async members(account: string): Promise<MemberDescription[]> {

@@ -15,6 +15,8 @@ import { recordChange } from './changes.ts';
 import { TenantCredentials } from './credentials.ts';
 import { quotaHandlers } from './quotas.ts';
 import { AccountRemoval } from './removal.ts';
+import { ssoHandlers } from './sso-links.ts';
+import { suspensionHandlers } from './suspensions.ts';
 import { type UserOptions, userHandlers } from './users.ts';
 
 /** How long `listAccounts` waits for the object index. */
@@ -45,6 +47,8 @@ export function accountHandlers(cluster: ClusterAccess, options: AccountOptions)
   const removal = new AccountRemoval(cluster, files);
   return {
     ...userHandlers(cluster, options, removal, new TenantCredentials(cluster, options)),
+    ...suspensionHandlers(cluster, options),
+    ...ssoHandlers(cluster, options),
     ...bucketHandlers(cluster, files),
     ...quotaHandlers(cluster, files),
     async listAccounts() {

@@ -39,7 +39,10 @@ export class AccessReview {
   }
 
   addUsers(users: readonly User[]): void {
-    for (const { name, role } of users) this.add(USERS[role][0], `${this.account}:${name}`, USERS[role][1]);
+    for (const { name, role, sso } of users) {
+      const [kind, detail] = USERS[role];
+      this.add(kind, `${this.account}:${name}`, sso ? `keeps single sign-on, and ${detail}` : detail);
+    }
   }
 
   async addStored(): Promise<void> {

@@ -131,7 +131,7 @@ export async function endAccess<View extends object>(cluster: ClusterAccess, opt
   return (await Promise.all([confirmRevocation(cluster, options, view), cachesExpired]))[0];
 }
 
-async function findUser(cluster: ClusterAccess, account: string, name: string): Promise<User> {
+export async function findUser(cluster: ClusterAccess, account: string, name: string): Promise<User> {
   await cluster.barrier();
   const user = cluster.registry.user(account, name);
   if (user !== null) return user;
@@ -141,9 +141,13 @@ async function findUser(cluster: ClusterAccess, account: string, name: string): 
 
 function requireDefaultKey(user: User): User {
   if (findKey(user) !== undefined) return user;
-  throw new ArchipelagoError('conflict', `the default key of ${user.account}:${user.name} has been revoked`, {
-    hint: 'the user gets S3 keys with `archipelago key create`; `archipelago account key` replaces all keys',
-  });
+  throw new ArchipelagoError(
+    'conflict',
+    `the default key of ${user.account}:${user.name} has been revoked, or was never issued`,
+    {
+      hint: 'the user gets S3 keys with `archipelago key create`; `archipelago account key` replaces all keys',
+    },
+  );
 }
 
 function findAdmin(users: readonly User[], account: string, wanted: string | undefined): User {
@@ -193,12 +197,21 @@ export async function prepareKey(supplied: string | null, level: number): Promis
 
 export const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');
 
-function userView({ account, name, role, changedAtMs }: User): UserView {
+export function userView({ account, name, role, changedAtMs, suspension, sso }: User): UserView {
   return {
     account,
     user: name,
     operator: role === 'operator',
     member: role === 'member',
     keyChangedAt: new Date(changedAtMs).toISOString(),
+    ...(suspension?.isActive && { suspendedAt: new Date(suspension.changedAtMs).toISOString() }),
+    ...(sso && {
+      sso: {
+        issuer: sso.issuer,
+        subject: sso.subject,
+        displayName: sso.displayName,
+        linkedAt: new Date(sso.linkedAtMs).toISOString(),
+      },
+    }),
   };
 }

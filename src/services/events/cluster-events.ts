@@ -5,6 +5,7 @@ import type { RegistryChange, VolumeRecord } from '../../registry/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import type { Describers, Description } from './description.ts';
 import { KEY_EVENTS } from './key-events.ts';
+import { USER_EVENTS } from './user-events.ts';
 import type { LostOwners } from './lost-owners.ts';
 import { isVisible } from './volume-events.ts';
 
@@ -228,4 +229,10 @@ const CREDENTIAL_EVENTS = {
   }),
 } satisfies Partial<Describers>;
 
-export const CLUSTER_EVENTS = { ...NODE_EVENTS, ...MAINTENANCE_EVENTS, ...CREDENTIAL_EVENTS, ...KEY_EVENTS };
+export const CLUSTER_EVENTS = {
+  ...NODE_EVENTS,
+  ...MAINTENANCE_EVENTS,
+  ...CREDENTIAL_EVENTS,
+  ...KEY_EVENTS,
+  ...USER_EVENTS,
+};

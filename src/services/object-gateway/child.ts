@@ -13,6 +13,7 @@ import { isSnapshotOf, snapshotPage, snapshotTotals } from '../accounts/snapshot
 import type { NodeReadiness } from './node-readiness.ts';
 import type { GatewaySocket } from './socket.ts';
 import { UserChangeLog } from './user-changes.ts';
+import { hasActiveUsers, lookUpUser } from './user-lookups.ts';
 
 export interface ObjectChildOptions {
   readonly config: NodeConfig;
@@ -118,10 +119,9 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   protected readonly handlers: Handlers<GatewayControlMethods> = {
     user: async ({ account, name }) => {
       const registry = await this.current();
-      const user = registry.user(account, name);
-      const { tokenSecret, s3Secret, incarnation } = registry;
-      const history = `${this.options.config.clusterId} ${incarnation}`;
-      return user === null || tokenSecret === null ? null : { user, tokenSecret, s3Secret, history };
+      const found = lookUpUser(registry, account, name);
+      const history = `${this.options.config.clusterId} ${registry.incarnation}`;
+      return found && { ...found, history };
     },
     userChanges: async ({ since }) => {
       const registry = await this.current();
@@ -131,6 +131,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     changeCredentials: (call) => this.group!.credentials().change(call),
     resetAccountKeys: (reset) => this.group!.credentials().reset(reset),
     signOut: (call) => this.group!.credentials().signOut(call),
+    findLinkedUser: (query) => this.group!.credentials().findLinkedUser(query),
     members: ({ account }) => this.group!.credentials().members(account),
     readiness: () => this.group!.readiness.problem(),
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
@@ -140,7 +141,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
       if (feature !== undefined && !supports(registry.level, feature)) await barrier();
       return registry.level;
     },
-    hasUsers: async ({ account }) => (await this.current()).hasUsers(account),
+    hasUsers: async ({ account, forTemporaryUrl }) => hasActiveUsers(await this.current(), account, forTemporaryUrl),
     tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account, after }) => snapshotPage(await this.current(), account, after),
     snapshotTotals: async ({ account }) => snapshotTotals(await this.current(), account),

@@ -10,10 +10,12 @@ import { commandBatches, type User } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { AccountRemoval } from '../accounts/removal.ts';
+import { newLinkId } from '../accounts/sso-links.ts';
 import { ensureS3Secret, newSecret } from '../accounts/users.ts';
 
 type AccountRequest = Input<'restoreAccounts'>['body']['accounts'][number];
 type SiteUser = Input<'restoreUsers'>['body']['secrets']['users'][number];
+type UserWithKeys = Omit<SiteUser, 'sso'>;
 type AccountResult = Output<'restoreAccounts'>[number];
 
 export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayStarted }: AccountOptions) {
@@ -61,23 +63,29 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
     },
     async restoreUsers({ body: { name, accountId, secrets, isLast, backupAt, dryRun } }) {
       await cluster.barrier();
-      if (secrets.users.some(({ keys, addedByTenant }) => keys || addedByTenant))
+      if (secrets.users.some(({ keys, addedByTenant, sso, suspension }) => keys || addedByTenant || sso || suspension))
         requireFeature(registry.level, 'namedKeys', 'the restore of named keys and members');
       const wasReset = await wasResetSince(name, backupAt);
-      const losesKeys = ({ role }: SiteUser) => wasReset && role !== 'operator';
+      const losesKeys = ({ role }: UserWithKeys) => wasReset && role !== 'operator';
       const results = secrets.users.map((user): RestoredSetting & { isReset?: boolean } => {
         const state = registry.user(name, user.name) ? 'present' : dryRun ? 'planned' : 'restored';
+        const holder = state !== 'present' && user.sso && registry.linkedUser(user.sso);
         return {
           kind: 'user',
           name: `${name}:${user.name}`,
           state,
-          problem: null,
+          problem: holder
+            ? `without single sign-on: its person has the user ${holder.account}:${holder.name} now`
+            : null,
           ...(losesKeys(user) && { isReset: true }),
         };
       });
       if (dryRun) return results;
       const s3Secret = await ensureS3Secret(cluster);
-      const users = secrets.users.map((user) => (losesKeys(user) ? withoutKeys(user) : withS3Masks(user, s3Secret)));
+      const users = secrets.users.map(({ sso, ...user }) => ({
+        ...(losesKeys(user) ? withoutKeys(user) : withS3Masks(user, s3Secret)),
+        ...(sso && { sso: { id: newLinkId(), ...sso } }),
+      }));
       const tokenSecret = secrets.tokenSecret ?? newSecret();
       // Even without users, the command checks that the name has not passed to another tenant.
       const batches = users.length === 0 ? [[]] : commandBatches(users);
@@ -91,12 +99,12 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
   } satisfies Partial<AdminHandlers>;
 }
 
-function withoutKeys({ s3SecretKey: _secret, keys: _keys, ...user }: SiteUser): User {
+function withoutKeys({ s3SecretKey: _secret, keys: _keys, ...user }: UserWithKeys): User {
   return { ...user, keyHash: REVOKED_HASH };
 }
 
 /** Returns the record with which each key of a user keeps its S3 secret key in this cluster. */
-function withS3Masks({ s3SecretKey, keys, ...user }: SiteUser, s3Secret: string): User {
+function withS3Masks({ s3SecretKey, keys, ...user }: UserWithKeys, s3Secret: string): User {
   const named = keys?.map(({ s3SecretKey, ...key }) =>
     s3SecretKey === null ? key : { ...key, s3KeyMask: s3KeyMaskFor(s3Secret, user, s3SecretKey, key) },
   );

@@ -12,7 +12,14 @@ import {
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { findKey, type IndexCaller, s3KeysOf, storedAccounts, type UserKey } from '../../objects/index.ts';
-import { type Registry, type Schedule, scheduleDefinition, type VolumeRecord } from '../../registry/index.ts';
+import {
+  isBlocked,
+  type Registry,
+  type Schedule,
+  scheduleDefinition,
+  type User,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { belongsToSite, describeVolume } from '../backups/descriptions.ts';
@@ -118,16 +125,33 @@ function definitionOf(schedule: Schedule): SiteState['schedules'][number] {
   return scheduleDefinition.strip().parse({ ...schedule, ...(schedule.pruningSuspended && { paused: true }) });
 }
 
+const withoutId = ({ id: _, ...link }: NonNullable<User['sso']>) => link;
+
 function secretsOf(registry: Registry): SiteState['secrets'] {
   const { s3Secret, tokenSecret } = registry;
-  const users = registry.users().map((user) => {
-    const { s3KeyMask: _mask, requestIds: _requestIds, signOuts: _signOuts, keys, ...fields } = user;
+  const describe = (user: User) => {
+    const { s3KeyMask: _mask, requestIds: _requestIds, signOuts: _signOuts, keys, sso, ...fields } = user;
     const secretOf = (key: UserKey | undefined) => (key && s3Secret ? s3KeysOf(s3Secret, user, key).secretKey : null);
     const named = keys?.map((key) => {
       const { s3KeyMask: _, ...stored } = key;
       return { ...stored, s3SecretKey: secretOf(key) };
     });
-    return { ...fields, s3SecretKey: secretOf(findKey(user)), ...(named && { keys: named }) };
-  });
-  return { users, tokens: registry.tokens(), tokenSecret };
+    return {
+      ...fields,
+      ...(sso && { sso: withoutId(sso) }),
+      s3SecretKey: secretOf(findKey(user)),
+      ...(named && { keys: named }),
+    };
+  };
+  const all = registry.users();
+  const byAccount = Map.groupBy(all, ({ account }) => account);
+  const { active = [], blocked } = Object.groupBy(all, (user) =>
+    isBlocked(user, () => byAccount.get(user.account)!) ? 'blocked' : 'active',
+  );
+  return {
+    users: active.map(describe),
+    ...(blocked && { blockedUsers: blocked.map(describe) }),
+    tokens: registry.tokens(),
+    tokenSecret,
+  };
 }

@@ -337,6 +337,10 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     checkObjects: async () => NO_INDEX_REPORT,
     repairObjects: async () => NO_INDEX_REPORT,
     objectsProgress: async () => null,
+    suspendUser: async () => ({ ...anna, accountClosed: true, temporaryUrlsRefused: true }),
+    resumeUser: async () => ({ ...anna, accountClosed: false, temporaryUrlsRefused: false }),
+    linkUser: async () => anna,
+    unlinkUser: async () => anna,
     resetAccount: async ({ account }) => ({
       ...anna,
       account,

@@ -1,12 +1,9 @@
 /** Recovery and adoption keep named keys, and every revocation that a surviving state records. */
 import { expect, it } from 'vitest';
-import { AdoptionDraft } from '../../../src/recovery/adoption/draft.ts';
-import { ACCESS_MERGES, MERGES_WITHOUT_BASE } from '../../../src/recovery/fates/merge-rules.ts';
 import { reviewCredentials } from '../../../src/recovery/fates/unconfirmed.ts';
-import { encodeCommand } from '../../../src/registry/codec.ts';
-import { type Command, keysOf, LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
-import { versionOf } from '../../../src/registry/levels.ts';
+import { type Command, keysOf, type Registry } from '../../../src/registry/index.ts';
 import { setUp } from '../lost-node.ts';
+import { adoptionFrom, after, emptyState } from './states.ts';
 
 const ANNA = { account: 'demo', name: 'anna' };
 const REQUEST = { type: 'changeCredentials', account: 'demo', by: { name: 'anna', keyHash: 'first' } } as const;
@@ -24,15 +21,7 @@ const START: Command[] = [
   create('b'),
 ];
 
-function after(state: Registry | null, ...commands: Command[]): Registry {
-  const registry = new Registry();
-  if (state !== null) registry.load(state.entries());
-  for (const command of commands) registry.apply(encodeCommand(command), 1, 1);
-  return registry;
-}
-
-const NODE = { name: 'n1', peerId: 'peer', controlAddresses: [], dataAddresses: [], version: versionOf(LATEST_LEVEL) };
-const base = after(null, { type: 'startNode', ...NODE }, { type: 'raiseLevel', level: LATEST_LEVEL }, ...START);
+const base = after(emptyState(), ...START);
 const hashesIn = (registry: Registry) =>
   registry
     .users()
@@ -40,11 +29,7 @@ const hashesIn = (registry: Registry) =>
     .map(({ keyHash }) => keyHash)
     .join(' ');
 
-async function adopted(registry: Registry, newer: Registry, hasBase = true): Promise<Registry> {
-  const draft = new AdoptionDraft({ registry } as never);
-  await draft.merge(hasBase ? ACCESS_MERGES : MERGES_WITHOUT_BASE, { base, newer, current: draft.registry });
-  return draft.registry;
-}
+const adopted = adoptionFrom(base);
 
 it.each<[string, lost: Command[], since: Command[], string]>([
   ['revocations on both sides', [revoke('a'), create('c')], [revoke('b')], 'first c'],

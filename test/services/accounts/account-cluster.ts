@@ -24,6 +24,7 @@ import { isSnapshotOf, snapshotPage, snapshotTotals } from '../../../src/service
 import { DiskLayouts } from '../../../src/services/disk-objects/disk-layouts.ts';
 import { SnapshotObjects } from '../../../src/services/disk-objects/snapshot-objects.ts';
 import { UserChangeLog } from '../../../src/services/object-gateway/user-changes.ts';
+import { hasActiveUsers, lookUpUser } from '../../../src/services/object-gateway/user-lookups.ts';
 import { type Request, type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld } from '../../gateway/swift/world.ts';
 import { Interceptor, settle, TestClock } from '../../objects/support.ts';
@@ -93,11 +94,8 @@ export async function newAccountCluster(level: number = LATEST_LEVEL, { servesSn
   const changes = new UserChangeLog(registry);
   const authentication = new Authentication(
     {
-      user: async (account, name) => {
-        const user = await calls.run('user', () => registry.user(account, name));
-        return user && { user, tokenSecret: registry.tokenSecret!, s3Secret: registry.s3Secret };
-      },
-      hasUsers: async (account) => registry.hasUsers(account),
+      user: (account, name) => calls.run('user', () => lookUpUser(registry, account, name)),
+      hasUsers: async (...query) => hasActiveUsers(registry, ...query),
       changesSince: (revision) => calls.run('userChanges', () => changes.since(revision)),
       tokenSecret: async () => registry.tokenSecret,
     },
@@ -116,6 +114,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL, { servesSn
       change: (call) => credentials.change(call),
       reset: (reset) => credentials.reset(reset),
       signOut: (call) => credentials.signOut(call),
+      findLinkedUser: (query) => credentials.findLinkedUser(query),
       members: (account) => credentials.members(account),
     },
     supports: async () => registry.level >= 4,
@@ -208,6 +207,8 @@ export async function newAccountCluster(level: number = LATEST_LEVEL, { servesSn
     swift,
     core,
     credentials,
+    access,
+    files,
     table,
     objects,
     blockStore,

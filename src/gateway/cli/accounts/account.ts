@@ -14,11 +14,12 @@ import { progressOf } from '../progress.ts';
 import { removeEach, revokeEach } from '../removals.ts';
 import { addQuotaCommand, describeQuota } from './quota.ts';
 import { addResetCommand } from './reset.ts';
+import { addSsoCommands } from './sso.ts';
+import { addSuspensionCommands } from './suspend.ts';
+import { findUser, fullName, USER_SYNTAX, userOption } from './user-names.ts';
 
 const FIRST_USER = 'admin';
-const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
 
-const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
 const keyOption = () =>
   new Option('--key-file <file>', 'read the key from a file (- for standard input) instead of generating one');
 
@@ -85,12 +86,14 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
       warn(view.warnings);
       const notice = `Replaced the key of ${fullName(view)}. All earlier keys of this user no longer work.`;
-      return { json: view, text: `${notice}\n\n${keySheet(view)}` };
+      return { json: view, text: [notice, ...accessNotes(view), '', keySheet(view)].join('\n') };
     },
   });
   addInfoCommand(account, session);
   addResetCommand(account, session);
   addS3Command(account, session);
+  addSuspensionCommands(account, session);
+  addSsoCommands(account, session);
   addRemoveCommand(account, session);
 }
 
@@ -138,7 +141,8 @@ function addInfoCommand(account: Command, session: CliSession): void {
       const view = await api('getUser', findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER));
       const name = fullName(view);
       const none = `User ${name} has no key. Issue one with \`archipelago account key ${name}\`.`;
-      return { json: view, text: view.keys.length === 0 ? none : `Keys of ${name}:\n${keyTable(view.keys)}` };
+      const keys = view.keys.length === 0 ? none : `Keys of ${name}:\n${keyTable(view.keys)}`;
+      return { json: view, text: [...accessNotes(view), keys].join('\n') };
     },
   });
 }
@@ -203,33 +207,6 @@ async function purge(
   return { json: { account, ...total, warnings }, text: `Purged account ${account}.\n${counts}` };
 }
 
-/**
- * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `defaultUser`
- * applies to an account with several users.
- */
-function findUser(
-  users: readonly UserView[],
-  named: string,
-  option: string | undefined,
-  defaultUser: string | null,
-): Pick<UserView, 'account' | 'user'> {
-  if (option !== undefined) return { account: named, user: option };
-  const ofAccount = users.filter(({ account }) => account === named);
-  const matching =
-    ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
-  const selected = matching.length === 1 ? matching[0] : ofAccount.find(({ user }) => user === defaultUser);
-  if (selected !== undefined) return selected;
-  if (matching.length === 0)
-    throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
-      hint: 'list them with `archipelago account ls`',
-    });
-  throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it matches ${matching.length} users`, {
-    hint: `specify one as ACCOUNT:USER, for example ${fullName(matching[0]!)}`,
-  });
-}
-
-const fullName = ({ account, user }: UserView) => `${account}:${user}`;
-
 /** Reads a key from a file. Keys are never arguments, because every local user can read the command line. */
 function keyFrom(file: string | undefined): string | null {
   if (file === undefined) return null;
@@ -268,15 +245,27 @@ async function accountRows(api: AdminRequest): Promise<AccountRow[]> {
   );
 }
 
+const describeRole = ({ operator, member, suspendedAt }: UserView) =>
+  `${operator ? 'operator' : member ? 'member' : 'owner'}${suspendedAt ? ',suspended' : ''}`;
+
+/** What decides a user's access, besides the keys. */
+function accessNotes(user: UserView): string[] {
+  const { suspendedAt, sso } = user;
+  const resume = `archipelago account resume ${fullName(user)}`;
+  return [
+    ...(suspendedAt
+      ? [`The user was suspended at ${displayTime(suspendedAt)}. No key works until \`${resume}\`.`]
+      : []),
+    ...(sso ? [`The user has single sign-on, as subject ${sso.subject} of ${sso.issuer}.`] : []),
+  ];
+}
+
 function accountTable(rows: readonly AccountRow[]): string {
   if (rows.length === 0) return 'No accounts. Create one with `archipelago account create NAME`.';
   const shown = (value: number | null | undefined, format: (value: number) => string) =>
     typeof value === 'number' ? format(value) : '?';
   const cells = rows.map((row, place) => {
-    const user =
-      row.user === null
-        ? ['-', '-', '-']
-        : [row.user, row.operator ? 'operator' : row.member ? 'member' : 'owner', displayTime(row.keyChangedAt)];
+    const user = row.user === null ? ['-', '-', '-'] : [row.user, describeRole(row), displayTime(row.keyChangedAt)];
     const usage = [
       shown(row.objects, String),
       shown(row.bytes, formatSize),

@@ -10,7 +10,7 @@ export function unconfirmedUserLines(users: readonly UnconfirmedUser[] = []): st
   return [
     '',
     'No intact registry backup in the store confirms these users. A removed user or a replaced key may be valid again.',
-    'Repeat any such removal or key change:',
+    'Repeat any such removal or key change, and any suspension that `account ls` lacks:',
     ...users.map(({ account, name }) => `  ${account}:${name}`),
   ];
 }
@@ -23,17 +23,25 @@ interface UserKeyName extends UnconfirmedUser {
 export interface KeyReview {
   /** Valid, but possibly revoked in the lost history. */
   readonly unconfirmedKeys?: readonly UserKeyName[] | undefined;
+  /** Users whose single sign-on the lost history may have ended. */
+  readonly unconfirmedSignOns?: readonly UnconfirmedUser[] | undefined;
   readonly revokedKeys?: readonly UserKeyName[] | undefined;
 }
 
-export function keyReviewLines({ unconfirmedKeys, revokedKeys }: KeyReview): string[] {
-  const section = (title: string, keys: readonly UserKeyName[] = []) =>
-    keys.length === 0 ? [] : ['', title, ...keys.map(({ account, name, key }) => `  ${account}:${name}, key ${key}`)];
+export function keyReviewLines({ unconfirmedKeys, unconfirmedSignOns, revokedKeys }: KeyReview): string[] {
+  const section = (title: string, keys: readonly (UnconfirmedUser & { key?: string })[] = []) =>
+    keys.length === 0
+      ? []
+      : ['', title, ...keys.map(({ account, name, key }) => `  ${account}:${name}${key ? `, key ${key}` : ''}`)];
   return [
     ...section('These keys stay revoked, as a newer registry backup records:', revokedKeys),
     ...section(
       'No intact registry backup confirms these keys. Ask their users to repeat any revocation:',
       unconfirmedKeys,
+    ),
+    ...section(
+      'No intact registry backup confirms the single sign-on of these users. Repeat any `account sso unlink`:',
+      unconfirmedSignOns,
     ),
   ];
 }

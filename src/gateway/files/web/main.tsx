@@ -6,10 +6,12 @@ import { rewordError } from './errors.ts';
 import { Frame } from './frame.tsx';
 import { resumeSession, session, storedToken } from './session.ts';
 import { ResumePage, SignInPage } from './sign-in.tsx';
+import { finishSignOn, isFinishingSignOn } from './single-sign-on.ts';
 
 const user = computed(() => session.value && `${session.value.account}:${session.value.user}`);
 
 function App() {
+  if (isFinishingSignOn.value) return <ResumePage />;
   if (user.value !== null) return <Frame key={user.value} />;
   return storedToken.value === null ? <SignInPage /> : <ResumePage />;
 }
@@ -21,4 +23,5 @@ user.subscribe(() => {
 });
 setErrorWording(rewordError);
 storedToken.subscribe(() => void resumeSession());
+void finishSignOn();
 render(<App />, document.getElementById('app')!);

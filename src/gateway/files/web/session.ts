@@ -17,6 +17,8 @@ const SUBJECT = 'cannot sign in';
 const LIMITS = { retries: 4, idleTimeoutMs: 10_000 };
 
 export const storedToken = storedSignal('archipelago.files.session');
+/** Set after a sign-out, so that the provider's own session does not admit the next person at this browser. */
+export const mustReauthenticate = storedSignal('archipelago.files.reauthenticate');
 /** Null until the gateway has accepted the token. */
 export const session = signal<PageSession | null>(null);
 /** The error that keeps the stored token from being checked. */
@@ -70,6 +72,7 @@ export function expireSession(token: string): void {
 
 /** The browser discards the token even if no node can be reached. */
 export async function signOut(): Promise<void> {
+  mustReauthenticate.value = 'true';
   const headers = { 'x-auth-token': storedToken.value ?? '' };
   const response = await send('./v1/session', { method: 'DELETE', headers, ...LIMITS }).catch(() => null);
   endNotice.value = [204, 401].includes(response?.status ?? 0)

@@ -1,8 +1,9 @@
 /** The pages for a browser without a session. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { Button, ErrorNotice, Field, Loading, Logo, Notice } from '../../web/ui.ts';
+import { Button, ErrorNotice, Field, Loading, Logo, Notice, Snippet } from '../../web/ui.ts';
 import { endNotice, resumeFailure, resumeSession, signIn, signOut } from './session.ts';
+import { fetchProviderLabel, NotLinkedError, signInFailure as failure, startSignOn } from './single-sign-on.ts';
 
 function Brand() {
   return (
@@ -13,12 +14,29 @@ function Brand() {
   );
 }
 
+function Failure({ error }: { error: unknown }) {
+  if (!(error instanceof NotLinkedError)) return <ErrorNotice error={error} />;
+  return (
+    <div class="stack" role="alert">
+      <Notice>{error.message}</Notice>
+      <Snippet text={error.subject} label="your ID" />
+    </div>
+  );
+}
+
 export function SignInPage() {
   const isBusy = useSignal(false);
-  const failure = useSignal<unknown>(null);
+  const provider = useSignal<string | null>(null);
   useEffect(() => {
     document.title = 'Sign in · Archipelago';
     if (document.activeElement === document.body) document.querySelector('input')?.focus();
+    // Signing in with a key does not depend on this request, and reports the same outage.
+    fetchProviderLabel().then(
+      (label) => {
+        provider.value = label;
+      },
+      () => undefined,
+    );
   }, []);
   const submit = async (event: SubmitEvent) => {
     event.preventDefault();
@@ -42,11 +60,23 @@ export function SignInPage() {
         {failure.value === null ? (
           endNotice.value && <Notice>{endNotice.value}</Notice>
         ) : (
-          <ErrorNotice error={failure.value} />
+          <Failure error={failure.value} />
+        )}
+        {provider.value !== null && (
+          <>
+            <Button kind="primary" onClick={startSignOn}>
+              Continue with {provider.value}
+            </Button>
+            <p class="muted small centered">or sign in with a key</p>
+          </>
         )}
         <Field label="User" name="user" placeholder="account:user" autocomplete="username" required maxlength={512} />
         <Field label="Key" name="key" type="password" autocomplete="current-password" required maxlength={1024} />
-        <button type="submit" class="button primary" aria-disabled={isBusy.value || undefined}>
+        <button
+          type="submit"
+          class={provider.value === null ? 'button primary' : 'button'}
+          aria-disabled={isBusy.value || undefined}
+        >
           Sign in
         </button>
       </form>

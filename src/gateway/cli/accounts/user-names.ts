@@ -1,0 +1,35 @@
+/** How the `account` commands name a user. */
+import { Option } from 'commander';
+import type { UserView } from '../../../api/admin.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
+
+export const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
+
+export const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
+
+/**
+ * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `defaultUser`
+ * applies to an account with several users.
+ */
+export function findUser(
+  users: readonly UserView[],
+  named: string,
+  option: string | undefined,
+  defaultUser: string | null,
+): Pick<UserView, 'account' | 'user'> {
+  if (option !== undefined) return { account: named, user: option };
+  const ofAccount = users.filter(({ account }) => account === named);
+  const matching =
+    ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
+  const selected = matching.length === 1 ? matching[0] : ofAccount.find(({ user }) => user === defaultUser);
+  if (selected !== undefined) return { account: selected.account, user: selected.user };
+  if (matching.length === 0)
+    throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
+      hint: 'list them with `archipelago account ls`',
+    });
+  throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it matches ${matching.length} users`, {
+    hint: `specify one as ACCOUNT:USER, for example ${fullName(matching[0]!)}`,
+  });
+}
+
+export const fullName = ({ account, user }: UserView) => `${account}:${user}`;

@@ -1,0 +1,61 @@
+/** Finds the user of a person at sign-in, and creates an account at the first one (ADR 60). */
+import { randomInt } from 'node:crypto';
+import { ArchipelagoError, SerialQueue, supports } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { IndexCaller, Person, PersonQuery, PersonResult } from '../../objects/index.ts';
+import { isBlocked } from '../../registry/index.ts';
+import { newLink } from './sso-links.ts';
+import { newSecret } from './users.ts';
+
+/** Crockford's base 32, which omits the letters that people confuse. */
+const ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz';
+/** 70 random bits: no earlier tenant has had the name, and no ACL can have foreseen it. */
+const NAME_LENGTH = 14;
+
+const newAccountName = () =>
+  `u-${Array.from({ length: NAME_LENGTH }, () => ALPHABET[randomInt(ALPHABET.length)]).join('')}`;
+
+export class Enrollment {
+  private readonly cluster: ClusterAccess;
+  private readonly files: IndexCaller;
+  /** The gateways limit their sign-ins in flight, and thereby this queue. */
+  private readonly creations = new SerialQueue();
+
+  constructor(cluster: ClusterAccess, files: IndexCaller) {
+    this.cluster = cluster;
+    this.files = files;
+  }
+
+  async findUser({ person, quota }: PersonQuery): Promise<PersonResult> {
+    const { registry } = this.cluster;
+    await this.cluster.barrier();
+    if (!supports(registry.level, 'singleSignOn')) return 'needs-upgrade';
+    if (quota !== null && registry.linkedUser(person) === null) {
+      // The person's account may still return, and an empty one would take its link.
+      const { awaitsAdoption, siteRestore } = registry;
+      if (awaitsAdoption || (siteRestore !== null && !siteRestore.isConfirmed)) return 'recovering';
+      await this.creations.run(() => this.create(person, quota));
+    }
+    const user = registry.linkedUser(person);
+    if (user === null) return 'not-linked';
+    return isBlocked(user, () => registry.usersOf(user.account))
+      ? 'suspended'
+      : { account: user.account, name: user.name, linkId: user.sso!.id };
+  }
+
+  /** The quota comes first, so that no failure leaves an account without one. */
+  private async create(person: Person, quota: NonNullable<PersonQuery['quota']>): Promise<void> {
+    const { cluster, files } = this;
+    if (cluster.registry.linkedUser(person) !== null) return;
+    const account = newAccountName();
+    await files('changeAccount', { account, headers: {}, quota });
+    const link = newLink(person, cluster.clock);
+    const user = await cluster.propose({ type: 'enrollUser', account, name: 'admin', link, tokenSecret: newSecret() });
+    await cluster.barrier();
+    if (user.account === account) return;
+    await files('changeAccount', { account, headers: {}, quota: { bytes: null, objects: null } }).catch((error) => {
+      // The quota of a name that no one has is harmless, and must not fail the sign-in.
+      if (!(error instanceof ArchipelagoError)) throw error;
+    });
+  }
+}
