@@ -243,6 +243,16 @@ describe('node.toml', () => {
       `${TOP}[store]\nkind = "memory"\n[objects]\nprocesses = 2`,
       "'objects.processes' must be 1",
     ],
+    [
+      'a provider without TLS',
+      `${TOP}${STORE}[files.oidc]\nissuer = "http://id.example.org"\nclientId = "a"`,
+      'must use HTTPS',
+    ],
+    [
+      'a provider without a page',
+      `${TOP}${STORE}[files.oidc]\nissuer = "http://[::1]:1"\nclientId = "a"`,
+      "needs 'files.listen'",
+    ],
     ['a member twice', TOP + STORE + MEMBER('n1') + MEMBER('n1'), "'bootstrap.members' has a name twice"],
     ['itself not a member', TOP + STORE + MEMBER('n2'), "'bootstrap.members' lacks this node, 'n1'"],
     ['itself not a member it joined as', TOP + STORE + JOINED('n2'), "'join.members' lacks this node, 'n1'"],

@@ -66,6 +66,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/instant-recovery.md': { '*': { test: 'e2e/manual/instant-recovery.system.test.ts' } },
   'docs/guides/objects.md': { '*': GUIDES },
   'docs/guides/sync-and-sharing.md': { '*': GUIDES },
+  'docs/guides/single-sign-on.md': { '*': { test: 'e2e/files/single-sign-on.system.test.ts' } },
   'docs/guides/security.md': {
     usermod: { notRun: 'it changes the users and services of an installed hypervisor' },
     'Replace the Ceph key': { notRun: 'it would lock the other tests out of the Ceph cluster that they share' },

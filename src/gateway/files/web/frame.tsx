@@ -11,7 +11,7 @@ import { UploadPanel } from './uploads/panel.tsx';
 
 export function Frame() {
   if (caller.value === null) return null;
-  const { account, user, role, key } = caller.value;
+  const { account, user, displayName, role, key } = caller.value;
   const pages = PAGES.filter((page) => page.isAllowed?.() !== false);
   const section = `/${path.value.split('/')[1] || 'files'}`;
   const View = pages.find((page) => page.path === section)?.view ?? NoPage;
@@ -19,7 +19,7 @@ export function Frame() {
     <Shell
       pages={pages}
       section={section}
-      user={user}
+      user={displayName ?? user}
       role={[account, role === 'member' && 'member', key.readOnly && 'read-only'].filter(Boolean).join(' · ')}
       onSignOut={signOut}
       summary={isAdmin() && <Quota />}

@@ -195,6 +195,15 @@ function userColumns(users: readonly UserView[], changed: Changed): (Column<User
   return [
     { header: 'User', sortBy: fullName, kind: 'main', cell: (view) => <Name text={fullName(view)} /> },
     { header: 'Rights', cell: ({ operator, member }) => (operator ? 'Operator' : member ? 'Member' : 'Owner') },
+    users.some(({ suspendedAt }) => suspendedAt) && {
+      header: 'State',
+      cell: ({ suspendedAt }) => (suspendedAt ? <Badge tone="warning">Suspended</Badge> : 'Active'),
+    },
+    users.some(({ sso }) => sso) && {
+      header: 'Single sign-on',
+      hide: 'narrow',
+      cell: ({ sso }) => sso && <Name text={sso.displayName ?? sso.subject} />,
+    },
     { header: 'Key changed', hide: 'narrow', cell: ({ keyChangedAt }) => <Time value={keyChangedAt} /> },
     can('changeKey') && {
       header: 'Actions',
