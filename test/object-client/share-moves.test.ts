@@ -302,6 +302,8 @@ it.each([{ shares: { 'box/pics': 'read=other' } }, { shares: {}, links: { 'box/p
 
 it.each([
   [true, {}],
+  [false, {}],
+  [false, { 'in/private/kept': 'box/notes/private/kept' }],
   [false, { 'in/open/kept': 'box/notes/private/kept' }],
 ])('sync leaves out an edited hidden file that moves into an existing folder (--delete: %s)', async (deletes, more) => {
   const { write, sync, paths } = await startMovers({
@@ -312,4 +314,15 @@ it.each([
   write({ 'in/open/x': 'box/notes/open/x', 'in/open/pay': 'edited', ...more });
   await expect(sync('in', 'object:/demo/box/notes', { deletes })).rejects.toThrow('notes/open/pay');
   expect(await paths()).toEqual(before);
+});
+
+it('sync finds a hidden file among many namesakes, and one that replaces a shared file', async () => {
+  const { write, sync, put } = await startMovers({
+    files: [...Array.from({ length: 20 }, (_, each) => `box/notes/${each}/pay`), 'box/notes/private/pay'],
+    shares: { 'box/notes': 'read=other', 'box/notes/private': 'read=.none' },
+  });
+  write({ 'in/pay': 'edited' });
+  await expect(sync('in', 'object:/demo/box/notes')).rejects.toThrow('private/pay ->');
+  await put('box/notes/pay');
+  await expect(sync('in', 'object:/demo/box/notes', { deletes: true })).rejects.toThrow('private/pay ->');
 });

@@ -6,7 +6,7 @@ import { describeExposures, findExposures, type Rename } from '../exposure.ts';
 import { foldersAbove } from './local-tree.ts';
 import type { SyncRun } from './run.ts';
 
-/** Bounds the pairs for a file name that many folders have. */
+/** Bounds the pairs for a file name that many folders have lost, and many have gained. */
 const MAX_NAMESAKES = 16;
 
 /** All names are those of objects. */
@@ -34,14 +34,16 @@ export async function findWithheld(run: SyncRun, container: Container, changes: 
   const isInOneSidedFolder = (name: string, other: Set<string>) => name.includes('/') && !other.has(dirname(name));
   const vanished = extraneous.filter((name) => !sources.has(name));
   const added = uploads.filter((name) => !targets.has(name) && !remote.has(name));
-  // Without `--delete`, a name may have vanished long ago, so a namesake alone shows no rename.
+  // Without `--delete`, a vanished name stays for good, and must not stop every later edit of a namesake.
+  const arrived = run.options.deletes ? uploads.filter((name) => !targets.has(name)) : added;
+  // The first two find the likeliest pairs among more namesakes than the limit.
   const edited = [
     ...pairNamesakes(
       vanished.filter((name) => isInOneSidedFolder(name, local)),
       added.filter((name) => isInOneSidedFolder(name, remote)),
     ),
     ...pairNeighbors(renames, new Set(vanished), added),
-    ...(run.options.deletes ? pairNamesakes(vanished, added) : []),
+    ...pairNamesakes(vanished, arrived),
   ];
   const distinct = new Map(edited.map((rename) => [rename.join('\0'), rename]));
   const exposures = await findExposures(container, container, [...renames, ...distinct.values()]);
@@ -74,8 +76,11 @@ function withFolders(names: Iterable<string>): Set<string> {
 /** A file that was changed together with the name of its folder has kept only its own name. */
 function pairNamesakes(vanished: readonly string[], added: readonly string[]): Rename[] {
   const byName = Map.groupBy(vanished, (name) => basename(name));
-  const namesakesOf = (to: string) => byName.get(basename(to))?.slice(0, MAX_NAMESAKES) ?? [];
-  return added.flatMap((to) => namesakesOf(to).map((from): Rename => [from, to]));
+  return [...Map.groupBy(added, (name) => basename(name))].flatMap(([name, targets]) => {
+    const sources = byName.get(name) ?? [];
+    const sourcesFor = (place: number) => (place < MAX_NAMESAKES ? sources : sources.slice(0, MAX_NAMESAKES));
+    return targets.flatMap((to, place) => sourcesFor(place).map((from): Rename => [from, to]));
+  });
 }
 
 /** A changed file may have moved between the same two folders as an unchanged one. */
