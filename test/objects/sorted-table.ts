@@ -55,7 +55,15 @@ export class SortedTable implements Table {
   ): Promise<Result> {
     const fault = this.fault();
     if (fault === 'fails') throw new ArchipelagoError('unavailable', 'planted: nothing was done');
-    const { put, remove, result } = decide(keys.map((key) => found(this.decided, key)));
+    let decision: Decision<Result>;
+    try {
+      decision = decide(keys.map((key) => found(this.decided, key)));
+    } catch (error) {
+      // As in the real table, a rejection waits for the changes that it may depend on.
+      if (keys.some((key) => found(this.decided, key) !== found(this.durable, key))) await this.last;
+      throw error;
+    }
+    const { put, remove, result } = decision;
     const changed = [...put.map(({ key }) => key), ...remove].map((key) => Buffer.from(key).toString('latin1'));
     if (new Set(changed).size < changed.length) throw new Error('a decision says two things of one entry');
     this.decided = put.reduce(withEntry, remove.reduce(withoutEntry, this.decided));

@@ -38,7 +38,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'move-occupied': [409, 'Its share or link would also apply to the objects that the destination already has.'],
   'move-conflict': [409, 'Its share or link cannot move: the destination has another one, or cannot have one.'],
   'move-denied': [409, 'The policy of the destination forbids its share or link. Revoke that first.'],
-  'move-unfinished': [409, 'It is the destination of an unfinished move. Repeat that move first.'],
+  'move-unfinished': [409, 'It is part of an unfinished move. Repeat that move first.'],
   'move-incomplete': [409, 'It still has objects, so its shares and links have stayed. Repeat the move.'],
   'own-segment': [409, 'A large object cannot be moved onto one of its segments. Copy it, then delete it.'],
   unauthenticated: [401, 'Authenticate at /auth/v1.0 and send the token in X-Auth-Token.'],

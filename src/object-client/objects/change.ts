@@ -1,7 +1,6 @@
 /** `objects cp`, `mv` and `rm`. No content passes through the client. */
 import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/portable.ts';
 import { Container, type RemoteObject } from '../container.ts';
-import { listSharedPaths } from '../exposure.ts';
 import { Failures, ignoreCodes } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
 import type { Session } from '../protocol.ts';
@@ -143,15 +142,6 @@ export async function removeObjects(
   }
   // Single requests also work through a share, and their errors have a cause.
   return forEachName(remaining, 'deleted', options, deleteOne, deleted);
-}
-
-/** Returns the paths at or below the location that have a public link. That of a folder outlives its objects. */
-export async function findLinkedPaths(session: Session, location: ObjectLocation): Promise<string[]> {
-  if (session.info.sharing === undefined) return [];
-  const container = new Container(session, location.account, location.container);
-  return ((await listSharedPaths(container, location.name)) ?? [])
-    .filter((row) => row.x_object_public && `${row.name}/`.startsWith(prefixOf(location)))
-    .map(({ name }) => container.describe(name));
 }
 
 /** Without `isRecursive`, a name means its object if there is one. `takesFolder` then allows a folder otherwise. */

@@ -18,7 +18,7 @@ export const RECEIPT_MS = 2 * 60_000;
 const REMOVED_A_STEP = 500;
 
 export class Receipts {
-  private readonly table: Table;
+  readonly table: Table;
   private readonly clock: IndexClock;
   /** Receipts with a lower stamp may have been removed. Null until the first use. */
   private horizon: string | null = null;

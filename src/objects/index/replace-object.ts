@@ -14,6 +14,7 @@ import { lockNewVersion } from './locks.ts';
 import { OldVersions } from './old-versions.ts';
 import type { PieceLists } from './piece-lists.ts';
 import { enforceAccountQuota, enforceContainerQuota } from './quotas.ts';
+import { endLinksOfEmptied } from './sharing/emptied-folders.ts';
 import { endSharingOfObject } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import type { Tombstones } from './tombstones.ts';
@@ -157,9 +158,10 @@ export function setCurrent(
     step.put(containerEntry(containerKey(key.account, key.container), counted.container));
   }
   updateExpiryKeys(step, key, before, after);
+  if (!container.hasShares || before === null) return;
+  if (after === null) endLinksOfEmptied(step, clock, key);
   // An expired object has been deleted, even if its record is only replaced now.
-  if (container.hasShares && before !== null && (after === null || object === null))
-    endSharingOfObject(step, clock, key);
+  if (after === null || object === null) endSharingOfObject(step, clock, key);
 }
 
 /**

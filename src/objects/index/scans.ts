@@ -1,6 +1,6 @@
 /** Scans of the object index. An entry that a scan returns may be stale: a step must read it again. */
 import type { Table, TableEntry } from '../../mapper/index.ts';
-import { prefixEnd } from '../core/keys.ts';
+import { next as nextKey, prefixEnd } from '../core/keys.ts';
 
 const PAGE_ENTRIES = 100;
 
@@ -22,4 +22,35 @@ export async function* entryPages(
     if (entries.length > 0) yield entries;
     start = next;
   }
+}
+
+/** Asks for entries with a key prefix that remain after a removal. */
+export interface SampleQuery {
+  readonly prefix: Uint8Array;
+  readonly removed: Uint8Array;
+  readonly matches: (entry: TableEntry) => boolean;
+}
+
+/**
+ * Returns the keys of a few such entries, if there are any. The last one usually stays longest, because clients delete
+ * in ascending order. In any order, at most half of the concurrent deletions lose both of their neighbors, so
+ * `isContended` adds those.
+ */
+export async function sampleKeys(table: Pick<Table, 'scan'>, query: SampleQuery, isContended: boolean) {
+  const { prefix, removed, matches } = query;
+  async function findKey(range: { from: Uint8Array; to: Uint8Array }, reverse: boolean) {
+    for (let [rest, limit] = [range, 1]; ; limit = PAGE_ENTRIES) {
+      const { entries, next } = await table.scan({ ...rest, reverse, limit });
+      const key = entries.find(matches)?.key;
+      if (key !== undefined || next === null) return key;
+      rest = reverse ? { ...rest, to: next } : { ...rest, from: next };
+    }
+  }
+  const isInside = Buffer.compare(removed, prefix) >= 0;
+  const above = { from: isInside ? nextKey(removed) : prefix, to: prefixEnd(prefix) };
+  const last = !isContended && (await findKey(above, true));
+  if (last) return [last];
+  const ranges = isInside ? [{ from: prefix, to: removed }, above] : [above];
+  const keys = await Promise.all(ranges.flatMap((range) => [findKey(range, false), findKey(range, true)]));
+  return keys.filter((key) => key !== undefined);
 }

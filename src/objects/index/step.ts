@@ -10,6 +10,7 @@ import { AccountOverload } from '../account-overload.ts';
 import type { Attempt, Refusal } from '../calls.ts';
 import { type AccountLimits, DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
 import type { Receipts } from './receipts.ts';
+import { type SampleQuery, sampleKeys } from './scans.ts';
 
 /** A step whose keys keep changing under concurrent requests fails after this many runs. */
 const MAX_RUNS = 32;
@@ -36,6 +37,19 @@ class KeysNeeded extends Error {
   }
 }
 
+/** Ends one run of a step, which cannot scan. */
+class SampleNeeded extends Error {
+  readonly query: SampleQuery;
+
+  constructor(query: SampleQuery) {
+    super('the step needs a sample of a key range');
+    this.query = query;
+  }
+}
+
+/** For each prefix that was scanned for a step, whether it had keys. */
+type Samples = Map<ByteString, boolean>;
+
 export class Step {
   /** Whether this run has ended with changes. They may still fail to become durable. */
   hasChanged = false;
@@ -53,13 +67,17 @@ export class Step {
   private readonly read = new Map<ByteString, TableEntry | null>();
   private readonly written = new Map<ByteString, { readonly key: Uint8Array; readonly entry: TableEntry | null }>();
   private readonly checks: { readonly refused: Refusal; readonly applies: () => boolean }[] = [];
+  private readonly samples: Samples | undefined;
+  private finishers: (() => void)[] | undefined;
   private newDataBytes: number | null = null;
 
   constructor(
     { isOpen, admit, level, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
     keys: readonly Uint8Array[],
     found: readonly (TableEntry | null)[],
+    samples?: Samples,
   ) {
+    this.samples = samples;
     this.isOpen = isOpen;
     this.level = level();
     this.countsRecords = supports(this.level, 'accountLimits');
@@ -90,6 +108,20 @@ export class Step {
     if (missing.length > 0) throw new KeysNeeded(missing);
   }
 
+  /**
+   * Whether such an entry remains. True is certain, because the step has read or written one. False may overlook an
+   * entry that a concurrent request has added. A step must ask only one question about each prefix.
+   */
+  hasAny(query: SampleQuery): boolean {
+    const prefix = toByteString(query.prefix);
+    for (const name of [...this.written.keys(), ...this.read.keys()]) {
+      const entry = this.written.has(name) ? this.written.get(name)!.entry : this.read.get(name);
+      if (entry && name.startsWith(prefix) && query.matches(entry)) return true;
+    }
+    if (this.samples?.get(prefix) === false) return false;
+    throw new SampleNeeded(query);
+  }
+
   put(entry: TableEntry): void {
     this.written.set(toByteString(entry.key), { key: entry.key, entry });
   }
@@ -103,6 +135,12 @@ export class Step {
     this.newDataBytes = (this.newDataBytes ?? 0) + dataBytes;
   }
 
+  /** Adds a change that depends on all other changes of the step. */
+  changeAtEnd(change: () => void): void {
+    this.finishers ??= [];
+    this.finishers.push(change);
+  }
+
   /** Adds a check that sees all changes of the step. The step's result type must include `Refused`. */
   refuseAtEnd(refused: Refusal, applies: () => boolean): void {
     this.checks.push({ refused, applies });
@@ -114,6 +152,7 @@ export class Step {
     if (typeof result === 'object' && result !== null && 'refused' in result) return { result, put, remove };
     const refused = this.checks.find(({ applies }) => applies())?.refused;
     if (refused !== undefined) return { result: { refused } as Result, put, remove };
+    if (this.finishers !== undefined) for (const finish of this.finishers) finish();
     for (const { key, entry } of this.written.values()) {
       if (entry === null) remove.push(key);
       else put.push(entry);
@@ -159,15 +198,22 @@ export class Steps {
     keys: readonly Uint8Array[],
     decide: (step: Step) => Result,
   ): Promise<Result> {
-    for (let loaded = keys, runs = 0; runs < MAX_RUNS; runs++) {
+    let samples: Samples | undefined;
+    for (let loaded = keys, runs = 0; runs < MAX_RUNS + (samples?.size ?? 0); runs++) {
       try {
         return await this.receipts.change(attempt, loaded, (found) => {
-          const step = new Step(this.options, loaded, found);
+          const step = new Step(this.options, loaded, found, samples);
           return step.decision(decide(step));
         });
       } catch (error) {
-        if (!(error instanceof KeysNeeded)) throw error;
-        loaded = [...loaded, ...error.keys];
+        if (error instanceof KeysNeeded) loaded = [...loaded, ...error.keys];
+        else if (error instanceof SampleNeeded) {
+          samples ??= new Map();
+          const name = toByteString(error.query.prefix);
+          const sample = await sampleKeys(this.receipts.table, error.query, samples.has(name));
+          samples.set(name, sample.length > 0);
+          loaded = [...loaded, ...sample];
+        } else throw error;
       }
     }
     throw new AccountOverload('other requests kept changing the records that this request needs');

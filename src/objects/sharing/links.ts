@@ -1,7 +1,7 @@
 /**
- * The stored form of a public link: `TOKEN[.folder][.EXPIRY_MS]`. The suffixes need feature level 6. They are part of
- * the one value that moves, repairs and backups copy, so no copy can lose them. Earlier versions compare the whole
- * value with the token of a URL, and therefore never serve such a link.
+ * The stored form of a public link: `TOKEN[.folder][.EXPIRY_MS][.moving]`. The suffixes need feature level 6. They are
+ * part of the one value that moves, repairs and backups copy, so no copy can lose them. Earlier versions compare the
+ * whole value with the token of a URL, and therefore never serve such a link.
  */
 
 export interface Link {
@@ -12,7 +12,8 @@ export interface Link {
   readonly expiresAtMs: number | null;
 }
 
-const STORED = /^([^.]+)(\.folder)?(?:\.(\d{1,15}))?$/;
+const STORED = /^([^.]+)(\.folder)?(?:\.(\d{1,15}))?(?:\.moving)?$/;
+const MOVING = '.moving';
 
 export const formatLink = ({ token, isFolder, expiresAtMs }: Link): string =>
   `${token}${isFolder ? '.folder' : ''}${expiresAtMs === null ? '' : `.${expiresAtMs}`}`;
@@ -26,9 +27,15 @@ export function parseLink(stored: string): Link | null {
 
 /** Returns null unless the link works at that time. */
 export function activeLink(stored: string, wallMs: number): Link | null {
-  const link = parseLink(stored);
+  const link = isMovingLink(stored) ? null : parseLink(stored);
   return link !== null && (link.expiresAtMs === null || wallMs < link.expiresAtMs) ? link : null;
 }
+
+/** Whether a move has emptied the link's folder, and has yet to carry the link. */
+export const isMovingLink = (stored: string): boolean => stored.endsWith(MOVING);
+
+export const setMoving = (stored: string, isMoving: boolean): string =>
+  (isMovingLink(stored) ? stored.slice(0, -MOVING.length) : stored) + (isMoving ? MOVING : '');
 
 export const isFolderLink = (stored: string): boolean => parseLink(stored)?.isFolder === true;
 

@@ -1,4 +1,5 @@
 /** Which share decides for a name: the nearest one at or above it, where only `/` separates the parts of a path. */
+import type { ObjectRecord } from '../core/records.ts';
 import { type Grant, NO_GRANT, SHARING_LIMITS } from './grants.ts';
 import { isFolderLink } from './links.ts';
 
@@ -85,3 +86,6 @@ export function rangesOf(paths: readonly SharedPath[], admits: (share: SharedPat
 
 export const isFolderMarker = ({ contentType }: { readonly contentType: string }): boolean =>
   /^application\/(directory|folder|x-directory)\s*(;|$)/i.test(contentType);
+
+export const isFile = (name: string, object: ObjectRecord | null): boolean =>
+  object !== null && !name.endsWith('/') && !(object.size === 0 && isFolderMarker(object));

@@ -225,6 +225,7 @@ describe('a restore', () => {
       const { put, remove, restore, owner, other, moment, afterScan } = await newTrash();
       const hide = (grants: string) => owner('POST', '/box/notes/private?update', { 'x-object-sharing': grants });
       await put('notes/private/a', 'secret');
+      await put('notes/plan', 'keeps the link');
       await owner('POST', '/box/notes?update', opening);
       await hide('read=demo:carl');
       const at = moment();

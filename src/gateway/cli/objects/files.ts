@@ -119,21 +119,11 @@ function addChangeCommands(objects: Command, session: CliSession): void {
         throw new ArchipelagoError('invalid-argument', '--version-id names a version of one object', {
           hint: 'give one path',
         });
-      const { findLinkedPaths, removeObjects } = await import('../../../object-client/objects/change.ts');
+      const { removeObjects } = await import('../../../object-client/objects/change.ts');
       return removeEach(call, async (path) => {
         const location = parseLocation(path);
-        let linked: string[] = [];
-        const deleted = await change('Deleting', call, async (gateway, options) => {
-          const count = await removeObjects(gateway, location, options);
-          // The deletion has succeeded, even if this listing fails.
-          if (options.isRecursive) linked = await findLinkedPaths(gateway, location).catch(() => []);
-          return count;
-        });
-        const text = [
-          `Deleted ${plural(deleted, call.options.versionId ? 'version' : 'object')}.`,
-          ...linked.map((each) => `The public link of ${visible(each)} stays, and serves any new files there.`),
-          ...(linked.length > 0 ? ['`archipelago share PATH --revoke` ends a link.'] : []),
-        ].join('\n');
+        const deleted = await change('Deleting', call, (gateway, options) => removeObjects(gateway, location, options));
+        const text = `Deleted ${plural(deleted, call.options.versionId ? 'version' : 'object')}.`;
         return call.rest.length === 1
           ? { json: { deleted }, text }
           : { json: { path, deleted }, text: `${visible(path)}: ${text}` };

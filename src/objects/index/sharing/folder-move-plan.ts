@@ -5,6 +5,7 @@
 import { MAX_NAME_BYTES } from '../../core/records.ts';
 import * as exposure from '../../sharing/exposure.ts';
 import { NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
+import { isMovingLink, setMoving } from '../../sharing/links.ts';
 import { type Folder, type FolderMove, type FolderRefusal, isWithinRights } from '../../sharing/moves.ts';
 import { isTooDeep, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import { unshared } from './object-moves.ts';
@@ -13,6 +14,8 @@ export interface FolderState extends Folder {
   /** The container's paths, in key order. The plan changes them. Two folders of one container must share the map. */
   readonly paths: Map<string, SharedPath>;
   hasFile(name: string): Promise<boolean>;
+  /** Unlike `hasContent`, this counts the folder's own marker. */
+  exists(name: string): Promise<boolean>;
   hasContent(name: string): Promise<boolean>;
 }
 
@@ -55,20 +58,23 @@ export class FolderMovePlan {
       const [isFile, hasContent] = await Promise.all([from.hasFile(name), from.hasContent(name)]);
       if (name === from.name && (isFile || !path.isFolder)) continue;
       if (move.phase === 'finish' && (isFile || hasContent)) return { refused: 'move-incomplete', path: name };
-      const isReturning = exposure.hasGrant(path, exposure.reservationFor(to.container, this.targetOf(name)));
+      const isReturning = this.isReturning(path);
       if (!isReturning && path.grants.some(exposure.isReservation)) return { refused: 'move-unfinished', path: name };
+      // The link belongs to the folder that has left, and not to one that has taken its name.
+      if (isMovingLink(path.link) && !this.isReserved(name)) return { refused: 'move-unfinished', path: name };
       if (!isWithinRights(path, move.rights)) return { refused: 'move-denied', path: name };
       const isUnused = exposure.ownGrants(path).length === 0 && !path.link && !hasContent && !this.isReserved(name);
       (isFile ? files : isReturning || isUnused ? leftovers : carried).push(path);
     }
     await this.coverInherited(carried);
+    for (const path of leftovers) if (this.isReturning(path)) await this.resumeLink(path);
     for (const path of carried) {
       const refused = await this.reserve(path);
       if (refused !== null) return { refused, path: path.name };
     }
     const [reservations, countInFlight] = [changes.length, to.paths.size];
     // `begin` plans to the end too, which shows whether the result is within the limit.
-    for (const path of [...carried, ...files]) this.carry(path);
+    for (const path of [...carried, ...files]) await this.carry(path);
     for (const path of leftovers) this.vacate(from, path);
     this.releaseRevoked();
     if (move.phase === 'begin') changes.length = reservations;
@@ -126,12 +132,27 @@ export class FolderMovePlan {
   }
 
   /** The link must leave its old path first, because both paths write the entry of its token. */
-  private carry(path: SharedPath): void {
+  private async carry(path: SharedPath): Promise<void> {
     const { from, to } = this;
     const name = this.targetOf(path.name);
     const grants = exposure.remainderOf(this.endAt(from, path.name), path.grants);
-    const arrived = exposure.withArrival(to.paths.get(name) ?? unshared(name, true), path);
+    // The moved objects may have been deleted meanwhile.
+    const link = isMovingLink(path.link) && !(await to.exists(name)) ? '' : setMoving(path.link, false);
+    const arrived = exposure.withArrival(to.paths.get(name) ?? unshared(name, true), { ...path, link });
     this.changes.push([write(from, { ...path, grants, link: '' }), write(to, arrived)]);
+  }
+
+  /** A move that is taken back finds its link at the destination. The link ends if another folder is there now. */
+  private async resumeLink({ name }: SharedPath): Promise<void> {
+    const { from, to } = this;
+    const path = to.paths.get(this.targetOf(name));
+    if (path === undefined || !isMovingLink(path.link)) return;
+    const isSameFolder = (await from.exists(name)) && !(await to.hasContent(path.name));
+    this.changes.push([write(to, { ...path, link: isSameFolder ? setMoving(path.link, false) : '' })]);
+  }
+
+  private isReturning(path: SharedPath): boolean {
+    return exposure.hasGrant(path, exposure.reservationFor(this.to.container, this.targetOf(path.name)));
   }
 
   /** Ends the reservations whose share was revoked during the move. */

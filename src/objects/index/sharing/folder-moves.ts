@@ -5,11 +5,13 @@ import { audienceKey, containerKey, objectKey } from '../../core/keys.ts';
 import { objectOf } from '../../object-codec.ts';
 import { admitsUsers } from '../../sharing/grants.ts';
 import type { Folder, FolderMove, FolderProgress, FolderRefusal } from '../../sharing/moves.ts';
+import { folderPrefix, isFile } from '../../sharing/paths.ts';
 import { countedAudiences, tallyKey, tallyOf } from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
+import { firstEntry } from '../scans.ts';
 import type { Steps } from '../step.ts';
 import { FolderMovePlan, type FolderState, type PathWrite } from './folder-move-plan.ts';
-import { hasContent, isFile } from './object-moves.ts';
+import { hasContent } from './object-moves.ts';
 import type { ShareQueries } from './share-queries.ts';
 import { storePath } from './share-steps.ts';
 
@@ -65,6 +67,9 @@ async function readFolder({ table, queries }: IndexParts, account: string, folde
     ...folder,
     paths: new Map((await queries.pathsOf(place)).map((path) => [path.name, path])),
     hasFile: async (name) => isFile(name, objectOf(await table.get(objectKey({ ...place, name })))),
+    exists: async (name) =>
+      (await firstEntry(table, objectKey({ ...place, name: folderPrefix(name) }))) !== null ||
+      (await table.get(objectKey({ ...place, name }))) !== null,
     hasContent: (name) => hasContent(table, { ...place, name }),
   };
 }

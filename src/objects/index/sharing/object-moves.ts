@@ -5,16 +5,17 @@ import type { Refused } from '../../calls.ts';
 import { containerOf } from '../../codec.ts';
 import { containerKey, next, type ObjectKey, objectKey, shareKey } from '../../core/keys.ts';
 import type { ObjectRecord } from '../../core/records.ts';
-import * as exposure from '../../sharing/exposure.ts';
 import { admitsUsers, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
 import { isFolderLink } from '../../sharing/links.ts';
 import { type AccessKeeping, isWithinRights } from '../../sharing/moves.ts';
-import { folderPrefix, isFolderMarker, isTooDeep, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import { folderPrefix, isFile, isTooDeep, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import { sharedPathOf, tallyKey, tallyOf } from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
 import { firstEntry } from '../scans.ts';
 import type { Step } from '../step.ts';
+import { folderKeysOf, suspendLinksOfMoved } from './emptied-folders.ts';
 import { storePath } from './share-steps.ts';
+import * as exposure from '../../sharing/exposure.ts';
 
 interface ObjectMove extends AccessKeeping {
   readonly from: ObjectKey;
@@ -26,19 +27,13 @@ interface ObjectMove extends AccessKeeping {
 
 export const unshared = (name: string, isFolder: boolean): SharedPath => ({ name, grants: [], link: '', isFolder });
 
-export const isFile = (name: string, object: ObjectRecord | null): boolean =>
-  object !== null && !name.endsWith('/') && !(object.size === 0 && isFolderMarker(object));
-
 /** Whether the folder has an object besides its own marker. */
 export async function hasContent(table: Table, key: ObjectKey): Promise<boolean> {
   const prefix = objectKey({ ...key, name: folderPrefix(key.name) });
   return (await firstEntry(table, prefix, next(prefix))) !== null;
 }
 
-export const sharingKeysOf = (key: ObjectKey): Uint8Array[] => [
-  tallyKey(key),
-  ...pathsAbove(key.name).map((name) => shareKey({ ...key, name })),
-];
+export const sharingKeysOf = (key: ObjectKey): Uint8Array[] => [tallyKey(key), shareKey(key), ...folderKeysOf(key)];
 
 /** Must follow the removal of the source, which has ended its link. It decides by the records before the step. */
 export function keepAccess(step: Step, clock: Clock, move: ObjectMove): Refused | null {
@@ -69,6 +64,7 @@ export function keepAccess(step: Step, clock: Clock, move: ObjectMove): Refused 
   if (rights !== null && !isOccupied && present().grants.length === 0 && isExposed())
     store(to, { ...present(), grants: [NO_GRANT] });
   if (isExposed()) return { refused: 'move-exposes' };
+  suspendLinksOfMoved(step, clock, from, to);
   return exceedsLimits(step, from, to) ? { refused: 'sharing-limit' } : null;
 }
 

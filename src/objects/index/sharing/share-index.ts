@@ -14,7 +14,7 @@ import {
   sharersOf,
 } from '../../core/keys.ts';
 import { audienceOf, groupsOf, isName, SHARING_LIMITS } from '../../sharing/grants.ts';
-import { activeLink } from '../../sharing/links.ts';
+import { activeLink, setMoving } from '../../sharing/links.ts';
 import { pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import {
   ANY_LINK,
@@ -67,7 +67,8 @@ export class ShareIndex {
   private async removeExpiredLinks(place: ContainerName): Promise<void> {
     const tally = await this.table.get(tallyKey(place));
     if (tally === null || tallyOf(tally)!.count < SHARING_LIMITS.paths) return;
-    const hasExpired = (link: string) => link !== '' && activeLink(link, this.clock.wallMs()) === null;
+    const hasExpired = (link: string) =>
+      link !== '' && activeLink(setMoving(link, false), this.clock.wallMs()) === null;
     const paths = (await this.queries.pathsOf(place)).filter(({ link }) => hasExpired(link));
     if (paths.length > 0)
       await this.inSteps(place, tally, paths, (step, key) => removeLink(step, this.clock, key, hasExpired));

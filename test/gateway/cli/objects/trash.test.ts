@@ -89,10 +89,3 @@ it('keeps the segments that a Swift client deletes, and restores no part of a dy
   expect(await output('trash @')).not.toContain('box_segments');
   expect(await output('trash @ 60d')).toContain('objects trash object:/demo/box_segments 60d');
 });
-
-it('names the links that outlive a deleted folder', async () => {
-  const { output, request } = await start({ 'a/x': '1', 'ab/x': '2' });
-  await request('POST', 'box/ab?update', '', { 'x-object-public': 'folder' });
-  expect(await output('rm @/a -r')).toBe('Deleted 1 object.');
-  expect(await output('rm @/ab -r')).toMatch(/link of object:\/demo\/box\/ab stays.*--revoke/s);
-});
