@@ -54,8 +54,8 @@ const LAYERS = { ...COMPONENTS, ...NODE_LAYERS, node: Object.keys({ ...COMPONENT
 const LIBRARIES = [...STORAGE, 'rpc'];
 
 const WEB = 'src/gateway/(web/(?!bundling/)|dashboard/web/|files/web/)';
-/** The only file of base that browsers load. */
-const LABELS = '^src/base/labels\\.ts$';
+/** The only files of base that browser code imports. */
+const PORTABLE = '^src/base/(labels|portable)\\.ts$';
 
 const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
@@ -96,7 +96,7 @@ export default {
       from: { path: '^src/([^/]+)/' },
       to: {
         path: `^src/(${LIBRARIES.join('|')})/`,
-        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/registry/generations\\.ts$', LABELS],
+        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/registry/generations\\.ts$', PORTABLE],
       },
     },
     {
@@ -145,7 +145,7 @@ export default {
         pathNot: [
           `^${WEB}`,
           '^src/(api|object-client)/',
-          LABELS,
+          PORTABLE,
           '(^|/)node_modules/(preact|@preact|@noble/hashes|uplot|eventsource-parser)/',
         ],
         dependencyTypesNot: ['type-only'],
