@@ -160,6 +160,8 @@ export const FEATURES = {
   objectTrash: 6,
   /** Public links for folders, and with an expiry. */
   linkOptions: 6,
+  /** A change of a share or a group can require the entries that the client has read. */
+  sharingConditions: 6,
   /** `account reset` ends all keys, temporary URLs and links of an account. */
   accessReset: 6,
   /** Users have named keys, and manage these and their account's members through the object gateway. */

@@ -389,6 +389,8 @@ export interface ObjectCalls
       readonly revokes?: true;
       /** Sent from feature level 4. */
       readonly quota?: QuotaChange;
+      /** The values that these headers must have, or empty ones if they must be absent. Sent from feature level 6. */
+      readonly expected?: Headers;
     },
   ): Promise<Refused | null>;
   changeContainer(request: ContainerChange): Promise<Refused | { readonly isNew: boolean }>;

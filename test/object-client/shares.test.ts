@@ -27,6 +27,18 @@ async function startSharing(table = new SortedTable()) {
 }
 
 describe('share', () => {
+  it('loses no grant and no revocation among concurrent commands', async () => {
+    const { share, group } = await startSharing();
+    const change = (name: string, revokes = false) => [
+      share('a', { read: [name], revokes }),
+      group('team', [name], revokes),
+    ];
+    await Promise.all(change('old'));
+    const added = ['u1', 'u2', 'u3', 'u4'];
+    await Promise.all([...change('old', true), ...added.flatMap((name) => change(name))]);
+    expect([(await share('a')).read.toSorted(), (await group('team', [])).members.toSorted()]).toEqual([added, added]);
+  });
+
   it("shows and revokes S3's ACL public-read", async () => {
     const { table, objects } = newWorld();
     const { share } = await startSharing(table);

@@ -14,6 +14,7 @@ import {
   withoutAccountQuota,
 } from './quotas.ts';
 import { empty, notAllowed, timestamp } from './responses.ts';
+import { parseGroupCondition } from './sharing.ts';
 import { parseVersioning, versioningHeaders, versionListing } from './versions.ts';
 
 /** The only storage policy. */
@@ -24,7 +25,10 @@ export async function handleAccount(request: SwiftRequest, context: core.Request
   if (method === 'POST') {
     const metadata = withoutAccountQuota(parseMetadata('account', request.headers));
     const quota = parseAccountQuota(request.headers);
-    await (quota === null ? core.updateAccount(context, metadata) : core.setAccountQuota(context, quota, metadata));
+    const expected = parseGroupCondition(request, quota !== null);
+    await (quota === null
+      ? core.updateAccount(context, metadata, expected)
+      : core.setAccountQuota(context, quota, metadata));
     return empty(postStatus(request));
   }
   if (!isReading(method)) return notAllowed(['GET', 'HEAD', 'POST'], 'Only an administrator manages accounts.');

@@ -74,6 +74,7 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
       tickets: { lifetime_seconds: TICKET_LIMITS.seconds, max_names: TICKET_LIMITS.names },
       search: { max_scanned_names: SEARCH_LIMITS.scannedNames, listing_limit: SEARCH_LIMITS.rows },
       account_reset: {},
+      sharing_conditions: {},
       public_links: { folders: true, expiry: true, listing_limit: MAX_LINK_ROWS },
       keys: {
         max_keys: CREDENTIAL_LIMITS.keys,

@@ -19,7 +19,10 @@ type Handler = (request: SwiftRequest, context: core.RequestContext) => Promise<
 export function withSharing(request: SwiftRequest, context: core.RequestContext, next: Handler): Promise<HttpResponse> {
   const { method, headers, query } = request;
   const { account, container, name } = context.resource;
-  if (WRITING.includes(method) && (headers['x-object-sharing'] ?? headers['x-object-public']) !== undefined)
+  if (
+    WRITING.includes(method) &&
+    (headers['x-object-sharing'] ?? headers['x-object-public'] ?? headers['x-if-sharing']) !== undefined
+  )
     return change(request, context, next);
   if (!isReading(method)) return next(request, context);
   if (container === null || name === null) {
@@ -35,6 +38,14 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
   const { method, headers, query } = request;
   const { account, container, name } = context.resource;
   let sharing = await parseSharing(request, context);
+  const expected = firstHeader(headers, 'x-if-sharing');
+  if (expected !== undefined) {
+    // A POST changes the object in a separate step, which the condition would not guard.
+    const changesObject = method !== 'POST' || setsMetadata(request) || changesAttributes(request);
+    if (name === null || changesObject || (sharing.grants ?? sharing.link) === undefined)
+      throw invalid('X-If-Sharing needs a POST with ?update that changes only the share or link of a path.');
+    sharing = { ...sharing, expectedGrants: expected === 'read=' ? '' : expected };
+  }
   if (sharing.grants === undefined && sharing.link === undefined) return next(request, context);
   const grantsNothing = !sharing.grants?.length && !sharing.link;
   if (container === null || name === null) {
@@ -54,14 +65,25 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
   if (!(await core.canChangeSharing(context))) return next(request, context);
   const target = { ...context, resource: { account, container, name } };
   core.enforceSharing(target, sharing);
-  const hasMetadata = Object.keys(parseMetadata('object', headers)).length > 0 || setsExpiry(request);
-  const updatesObject = hasMetadata || (context.found.object !== null && changesAttributes(request));
+  const updatesObject = setsMetadata(request) || (context.found.object !== null && changesAttributes(request));
   const response = updatesObject ? await next(request, context) : empty(202);
   if (response.status < 300) await core.changeSharing(target, sharing, updatesObject ? {} : conditionsOf(headers));
   return response;
 }
 
-const setsExpiry = ({ headers }: SwiftRequest) =>
+/** Returns the account header that `X-If-Group: NAME=MEMBERS` requires. */
+export function parseGroupCondition({ headers }: SwiftRequest, setsQuota: boolean) {
+  const given = firstHeader(headers, 'x-if-group');
+  if (given === undefined) return undefined;
+  const [, name, members = ''] = /^([^=]+)=(.*)$/.exec(given) ?? [];
+  if (name === undefined || setsQuota)
+    throw invalid('X-If-Group must have the form NAME=MEMBERS, and excludes a quota.');
+  const header = core.GROUP_HEADER + name.toLowerCase();
+  return { [header]: core.normalizeGroup(header, members) };
+}
+
+const setsMetadata = ({ headers }: SwiftRequest) =>
+  Object.keys(parseMetadata('object', headers)).length > 0 ||
   Object.keys(headers).some((name) => /^x-(remove-)?delete-/.test(name));
 
 /** A POST without `?update` replaces all metadata, even with none. */

@@ -21,10 +21,12 @@ import { inheritRetention } from './trash/steps.ts';
 export function changeAccount(
   step: Step,
   clock: Clock,
-  { account, headers, quota, revokes, afterResetAtMs }: Request<'changeAccount'>,
+  { account, headers, quota, revokes, afterResetAtMs, expected = {} }: Request<'changeAccount'>,
 ): Refused | null {
   if (isFenced(step, account, afterResetAtMs)) return { refused: 'revoked' };
   const before = readAccount(step, account, clock);
+  if (Object.entries(expected).some(([name, value]) => (before.headers[name] ?? '') !== value))
+    return { refused: 'unmet' };
   const after = {
     ...before,
     headers: mergeHeaders(before.headers, headers),

@@ -89,13 +89,14 @@ async function describeAccount(context: RequestContext) {
   };
 }
 
-export async function updateAccount(context: RequestContext, headers: Headers): Promise<void> {
+/** Nothing changes unless the account's headers have the `expected` values. */
+export async function updateAccount(context: RequestContext, headers: Headers, expected?: Headers): Promise<void> {
   enforce(context, 'administer');
+  if (expected) await requireObjectFeature(context.core, 'sharingConditions');
   if (groupsOf(headers).some(([, members]) => members !== '')) await requireObjectFeature(context.core, 'sharing');
   const fence = await fenceOfHeaders(context, headers);
-  unlessRefused(
-    await context.core.index.changeAccount({ account: context.resource.account, headers, revokes: true, ...fence }),
-  );
+  const change = { headers, revokes: true, ...fence, ...(expected && { expected }) } as const;
+  unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, ...change }));
 }
 
 /** Returns the container's counts and a function that lists its objects. A virtual container has no `record`. */

@@ -72,6 +72,11 @@ export async function canChangeSharing(context: RequestContext): Promise<boolean
 export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {
   const { core, resource } = context;
   enforceSharing(context, change);
+  if (change.expectedGrants !== undefined) {
+    // The outcome discloses the entries.
+    enforceEffect(context, 'read-access');
+    await requireObjectFeature(core, 'sharingConditions');
+  }
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
   unlessRefused(await core.index.changeSharing({ ...resource, ...change, conditions }));
   if (change.link === '' && context.found.object?.attributes?.isPublic)

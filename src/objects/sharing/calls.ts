@@ -20,6 +20,8 @@ export interface AccessFence {
 export interface SharingChange extends AccessFence {
   /** Replaces the share. An empty list removes it. */
   readonly grants?: readonly RequestedGrant[];
+  /** The present entries of the path's own share must have this `formatGrants` text. Sent from feature level 6. */
+  readonly expectedGrants?: string;
   /** A new public link in its stored form; see `republish` if the path has one. An empty one revokes the link. */
   readonly link?: string;
   /** The present link loses its expiry. */

@@ -10,6 +10,7 @@ import {
   admitsUsers,
   allMembersOf,
   audiencesOf,
+  formatGrants,
   type Grant,
   NO_GRANT,
   resolveGrants,
@@ -48,6 +49,8 @@ export function changeSharing(
   const { account, name } = key;
   if (isFenced(step, account, change.afterResetAtMs)) return { refused: 'revoked' };
   const before = readPath(step, key);
+  if (change.expectedGrants !== undefined && change.expectedGrants !== formatGrants(before?.grants ?? []))
+    return { refused: 'unmet' };
   const owner = { account, headers: ownerHeaders(step, account) };
   const grants = change.grants ? resolveGrants(change.grants, owner, before?.grants ?? []) : (before?.grants ?? []);
   const isFolder = object === null || isFolderMarker(object) || name.endsWith('/');
