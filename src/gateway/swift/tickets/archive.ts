@@ -16,8 +16,8 @@ interface Selection {
   readonly names: readonly string[] | null;
 }
 
-/** An upper estimate for one entry of the central directory, with its name in the check for collisions. */
-const memoryFor = (name: string) => 700 + 3 * Buffer.byteLength(name);
+/** An estimate for one entry of the central directory, with its name in the check for collisions. */
+const memoryFor = (name: string) => 1000 + 3 * Buffer.byteLength(name);
 
 /** Returns the memory that the download needs, or null if that exceeds the limit. */
 export async function measureArchive(context: core.ContainerContext, selection: Selection): Promise<number | null> {

@@ -76,7 +76,7 @@ export class TicketDownloads implements http.ProtocolHandler {
   ): Promise<HttpResponse> {
     const methods = typeof given === 'string' ? ['POST'] : ['GET', 'HEAD'];
     if (!methods.includes(request.method)) return notAllowed(methods);
-    const names = typeof given === 'string' ? await postedNames(request, given) : given;
+    const names = typeof given === 'string' ? await postedNames(request, caller, given) : given;
     const context = await tickets.openTarget(request, caller, { account, container, name: null }, folder);
     const fileName = `${portableName(folder.split('/').at(-2) || container)}.zip`;
     return {
@@ -90,8 +90,9 @@ export class TicketDownloads implements http.ProtocolHandler {
   }
 }
 
-async function postedNames({ body }: HttpRequest, digest: string): Promise<string[]> {
-  const form = await readText(body, 2 * TICKET_LIMITS.bodyBytes);
+async function postedNames(request: HttpRequest, caller: tickets.Caller, digest: string): Promise<string[]> {
+  const maxBytes = 2 * TICKET_LIMITS.bodyBytes;
+  const form = await tickets.withBodyMemory(request, caller, maxBytes, () => readText(request.body, maxBytes));
   if (tickets.digestOf(form) !== digest) throw new core.ObjectError('forbidden');
   return JSON.parse(Buffer.from(split(form, '=')[1]!, 'base64url').toString());
 }

@@ -7,7 +7,15 @@ import { MEDIA } from '../public-links.ts';
 import { notAllowed } from '../responses.ts';
 import { parseVersion } from '../versions.ts';
 import { measureArchive } from './archive.ts';
-import { type Caller, digestOf, openSelectedVersion, openTarget, sealTicket, type Ticket } from './ticket.ts';
+import {
+  type Caller,
+  digestOf,
+  openSelectedVersion,
+  openTarget,
+  sealTicket,
+  type Ticket,
+  withBodyMemory,
+} from './ticket.ts';
 
 export const TICKETS_PATH = '/v1/tickets';
 export const TICKET_LIMITS = { seconds: 300, mediaSeconds: 6 * 3600, names: 10_000, bodyBytes: 1 << 20 };
@@ -25,6 +33,10 @@ interface Grant {
 
 export async function issueTicket(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
   if (request.method !== 'POST') return notAllowed(['POST']);
+  return withBodyMemory(request, caller, TICKET_LIMITS.bodyBytes, () => respond(request, caller));
+}
+
+async function respond(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
   const { core: objectCore, token, identity } = caller;
   await core.requireObjectFeature(objectCore, 'sessions');
   const { account = identity.account, bucket, ...fields } = await readJson(request.body, TICKET_LIMITS.bodyBytes);

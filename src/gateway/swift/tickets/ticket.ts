@@ -98,3 +98,15 @@ export async function openSelectedVersion(context: core.ObjectContext, version: 
   if (version !== 'null') core.enforceVersionAccess(context);
   return core.openVersion(context, version);
 }
+
+/** Counts the request's body as a document of the caller's account while `work` runs. */
+export function withBodyMemory<Result>(
+  { headers }: HttpRequest,
+  caller: Caller,
+  maxBytes: number,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const bytes = Math.min(Number(headers['content-length'] ?? maxBytes), maxBytes);
+  const release = caller.core.data.manifests.reserve(caller.identity.account, bytes);
+  return work().finally(release);
+}

@@ -31,6 +31,7 @@ export async function startListeners(level?: number) {
   return {
     ...cluster,
     anna,
+    page,
     gateway: `http://${host}:${port}`,
     call,
     requestTicket,

@@ -66,7 +66,7 @@ it('is sandboxed, outside the scope of every service worker, unforgeable, and no
 });
 
 it('refuses invalid and missing targets when it is requested', async () => {
-  const { requestTicket } = await startListeners();
+  const { requestTicket, core } = await startListeners();
   const invalid = [
     {},
     { name: 'a\0' },
@@ -80,4 +80,6 @@ it('refuses invalid and missing targets when it is requested', async () => {
   for (const fields of invalid) expect((await requestTicket(fields)).status).toBe(400);
   for (const fields of [{ name: 'x' }, { folder: 'x/' }, { bucket: 'x', folder: '' }])
     expect((await requestTicket(fields)).status).toBe(404);
+  core.data.manifests.limitBytes = 0;
+  expect((await requestTicket({ folder: '', names: Array(10_000).fill('name') })).status).toBe(503);
 });
