@@ -511,7 +511,7 @@ function filesProblem({ files, objects }: NodeFile): string | null {
   if (address.port > 65_535) return `there is no port ${address.port}`;
   if (files.listen === objects.listen && address.port !== 0) return "'files.listen' and 'objects.listen' must differ";
   if (!isLoopback(address.host) && objects.cert === undefined && !objects.insecure)
-    return "'files.listen' on a non-loopback address needs 'objects.cert' and 'objects.key', or 'objects.insecure = true'";
+    return "'files.listen' on a non-loopback address needs 'objects.cert', or 'objects.insecure = true'";
   const [page, gateway] = [URL.parse(files.publicUrl ?? ''), URL.parse(objects.publicUrl ?? '')];
   // The owner of that bucket could install a service worker that sees all download tickets.
   if (objects.domain !== undefined && gateway?.hostname.endsWith(`.${objects.domain.toLowerCase()}`))
@@ -519,7 +519,7 @@ function filesProblem({ files, objects }: NodeFile): string | null {
   if (page === null) return null;
   if (gateway === null) return "'files.publicUrl' needs 'objects.publicUrl', from which browsers download";
   if (page.origin === gateway.origin)
-    return "'files.publicUrl' and 'objects.publicUrl' must differ in host or port, or uploaded pages could read sessions";
+    return "'files.publicUrl' and 'objects.publicUrl' must differ in host or port, or uploads could read sessions";
   const isMixed = page.protocol === 'https:' && gateway.protocol === 'http:';
   return isMixed ? "'objects.publicUrl' must use HTTPS if 'files.publicUrl' does, or browsers block downloads" : null;
 }

@@ -1,4 +1,4 @@
-/** Listings for people: `?search` selects rows by their name, and `?times` adds the time that a file had at its source. */
+/** Listings for people: `?search` selects rows by name, and `?times` adds the time that a file had at its source. */
 import { forEachBounded } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, text } from '../object-http/exchange.ts';

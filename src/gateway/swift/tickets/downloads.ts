@@ -125,10 +125,11 @@ async function file(
   const shown = Object.entries(response.headers).filter(
     ([each]) => SHOWN.test(each) || (isInline && each === 'content-encoding'),
   );
+  const fileName = portableName(name.split('/').at(-1)!);
   const headers = {
     ...Object.fromEntries(shown),
     ...(isInline && displayHeaders(String(response.headers['content-type']))),
-    'content-disposition': `${isInline ? 'inline' : 'attachment'}; ${filenameParameters(portableName(name.split('/').at(-1)!))}`,
+    'content-disposition': `${isInline ? 'inline' : 'attachment'}; ${filenameParameters(fileName)}`,
   };
   return { ...response, headers };
 }
