@@ -9,11 +9,13 @@ import { run } from '../../../chaos/process/programs.ts';
 import { filesUrl, gatewayUrl } from '../../../src/daemon/announced.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
+import { loadOrCreateIdentity } from '../../../src/net/index.ts';
+import { prepareDirectory } from '../../../src/setup/local/directory.ts';
 import { press, see, snippetOf, submit } from '../../gateway/files/controls.ts';
 import { CLIENT, startProvider } from '../../support/oidc-provider.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openPage, shareBrowser } from '../support/browser.ts';
-import { startCluster } from '../support/cluster.ts';
+import { newCluster } from '../support/cluster.ts';
 import { downloadRow, finishUploads, pick, writeLocalFiles } from '../support/uploads.ts';
 
 const GUIDE = 'docs/guides/single-sign-on.md';
@@ -22,12 +24,14 @@ const BOB = '248289761001';
 /** The first visit starts the gateway and bundles the page. This allows for a busy machine. */
 const TIMEOUT_MS = 600_000;
 
-/** Starts two nodes with the guide's configuration. */
+/** Starts three nodes, of which two have the guide's configuration. */
 async function startSite() {
-  const [cluster, provider] = [await startCluster({ nodes: 2 }), await startProvider()];
-  await cluster.down();
+  const [cluster, provider] = [await newCluster(), await startProvider()];
+  const ceph = { conf: null, user: null, mapsPool: null, blocksPool: null, namespace: null };
+  const shape = { nodes: 3, store: 'file', ceph, listen: null, storeDirectory: null } as const;
+  await prepareDirectory(cluster.directory, shape, async (path) => (await loadOrCreateIdentity(path)).peerId);
   const tables = blocksOf(GUIDE, 'toml').join('\n').replace('https://login.example.org', provider.issuer);
-  const configs = cluster.names.map((name) => {
+  const configs = ['n1', 'n2'].map((name) => {
     const { config, directory } = nodePaths(cluster.directory, name);
     writeFileSync(join(directory, 'oidc-secret'), `${CLIENT.secret}\n`);
     appendFileSync(config, `\n${tables}`);
@@ -41,6 +45,8 @@ async function startSite() {
 }
 
 async function signOn(page: Page, subject: string): Promise<void> {
+  // The first sign-in also starts the object index.
+  page.setDefaultTimeout(TIMEOUT_MS / 5);
   await press(page, 'Continue with Example ID');
   await page.getByLabel('Subject').fill(subject);
   await press(page, 'Continue');
@@ -80,7 +86,8 @@ requireTools(['chromium', 'qemu-io'])('the files page with single sign-on', () =
     // The platform, such as Ganeti, runs these commands.
     await anna.goto(`${pageUrls[0]}#/images`);
     await press(anna, 'Use for a disk: debian.raw');
-    await cluster.json('volume', 'clone', await snippetOf(anna, 'Origin'), 'vm');
+    const origin = await snippetOf(anna, 'Origin');
+    await cluster.json('volume', 'clone', origin, 'vm', '--account', origin.split('/')[1]!);
     await run('qemu-io', ['-f', 'raw', '-c', 'write -P 7 0 4k', cluster.uri('vm', 'n2')]);
     await cluster.json('volume', 'snapshot', 'vm', 'monday');
     await anna.reload();
