@@ -35,8 +35,6 @@ export interface Listing {
   readonly total: number | null;
   /** Null for the order of the gateway. */
   readonly order: Order | null;
-  /** The user sees only what is shared. */
-  readonly isFiltered: boolean;
 }
 
 interface Row {
@@ -59,37 +57,36 @@ export async function listEntries(
   // Two further rows are the folder's marker, and the one which shows that there are more.
   const pageRows = order === null && limit === SORTED_ENTRIES ? (limit + 2) / 2 : ROWS_PER_REQUEST;
   let entries: Entry[] = [];
-  let [total, isFiltered] = [0, false];
+  let total = 0;
   for (const folder of folders) {
     const seen = new Set([folder.name]);
     // A folder can have both a marker and content.
     const isNew = ({ isFolder, name }: Entry) => !isFolder || (!seen.has(name) && seen.add(name));
-    for await (const page of readPages(session, folder, search, pageRows)) {
-      const found = page.rows.map((row) => entryOf(folder, row)).filter(isNew);
+    for await (const rows of readPages(session, folder, search, pageRows)) {
+      const found = rows.map((row) => entryOf(folder, row)).filter(isNew);
       total += found.length;
-      isFiltered ||= page.isFiltered;
       entries = sortEntries([...entries, ...found], order).slice(0, limit);
-      if (order === null && total > limit) return { entries, total: null, order, isFiltered };
+      if (order === null && total > limit) return { entries, total: null, order };
       if (total > SORTED_ENTRIES) onProgress?.(total);
     }
   }
   const applied = order ?? (total <= SORTED_ENTRIES ? BY_NAME : null);
-  return { entries: sortEntries(entries, applied), total, order: applied, isFiltered };
+  return { entries: sortEntries(entries, applied), total, order: applied };
 }
 
 async function* readPages(session: Session, { account, bucket, name }: Place, search: string, pageRows: number) {
   const subject = formatLocation({ account, container: bucket, name });
-  const [resource, query] = [[account, bucket], { prefix: name, limit: String(pageRows), times: '', format: 'json' }];
-  if (search === '') return yield* listPages<Row>(session, subject, resource, { ...query, delimiter: '/' });
+  const common = {
+    prefix: name,
+    limit: String(pageRows),
+    times: '',
+    ...(search === '' ? { delimiter: '/' } : { search }),
+  };
   for (let next: string | null = ''; next !== null; ) {
-    const response = await session.send({
-      method: 'GET',
-      resource,
-      query: { ...query, search, marker: decodeURIComponent(next) },
-    });
+    const query: Record<string, string> = { ...common, marker: decodeURIComponent(next) };
+    const response = await session.send({ method: 'GET', resource: [account, bucket], query });
     const rows = jsonOf(subject, expectStatus(subject, response, 200)) as (Row | { subdir: string })[];
-    const isFiltered = headerOf(response, 'x-listing-filtered') === 'true';
-    yield { rows: rows.map((row): Row => ('subdir' in row ? { name: row.subdir } : row)), isFiltered };
+    yield rows.map((row): Row => ('subdir' in row ? { name: row.subdir } : row));
     next = headerOf(response, 'x-next-marker');
   }
 }

@@ -14,25 +14,23 @@ interface ShareRow {
 }
 
 export interface Access {
-  /** False while the listing or the shares are loading. */
+  /** False while the shares are loading. */
   readonly isKnown: boolean;
   canWrite(place: Place): boolean;
   /** Returns the labels for the share and the link of exactly this place. */
   badgesOf(place: Place): string[];
 }
 
-/** `isFiltered` comes from the folder's listing, and is undefined without one. */
-export function useAccess(folder: Place, isFiltered: boolean | undefined): Access {
+export function useAccess(folder: Place): Access {
   const { data: shares, error } = useResource(
     (signal) => readShares(folder, signal).catch(ignoreRefusal),
     [keyOf(folder)],
   );
   return {
-    isKnown: isFiltered !== undefined && shares !== undefined,
+    isKnown: shares !== undefined,
     canWrite({ account, bucket, name }) {
-      if (isReadOnly() || bucket === SNAPSHOTS || isFiltered === undefined) return false;
-      // What an ACL or a policy allows is not visible to its user.
-      if (isAdmin(account) || !isFiltered || shares === null || error !== null) return true;
+      if (isReadOnly() || bucket === SNAPSHOTS) return false;
+      if (isAdmin(account) || shares === null || error !== null) return true;
       for (let path = name; path !== ''; path = path.replace(/(\/|[^/]+)$/, '')) {
         const right = shares?.get(path)?.x_object_allowed_to;
         if (right !== undefined) return right === 'write';
@@ -50,9 +48,14 @@ export function useAccess(folder: Place, isFiltered: boolean | undefined): Acces
   };
 }
 
-/** An admin needs the shares in the folder, and a recipient also those above it. */
+/** An admin needs the shares in the folder, and a recipient also those above it. Returns null if they are unknown. */
 async function readShares({ account, bucket, name }: Place, signal: AbortSignal) {
   if (bucket === '' || bucket === SNAPSHOTS || (isAdmin(account) && isRestrictedKey())) return null;
+  if (!isAdmin(account)) {
+    const { headers } = await client(signal).send({ method: 'HEAD', resource: [account, bucket] });
+    // An ACL or a policy applies, and its user cannot see what it allows.
+    if (headers['x-listing-filtered'] !== 'true') return null;
+  }
   const shares = new Map<string, ShareRow>();
   const query = { shared: '', prefix: isAdmin(account) ? name : '' };
   for await (const { rows } of listPages<ShareRow>(client(signal), bucket, [account, bucket], query))

@@ -74,10 +74,11 @@ export function Buckets({ account }: { account: string }) {
         label={`Actions for ${row.name}`}
         items={[
           { text: 'Download as ZIP', onClick: () => downloadZip(placeOf(row)) },
-          isOwn && {
-            text: 'Open trash',
-            onClick: () => navigate(`/trash?${new URLSearchParams({ bucket: row.name })}`),
-          },
+          isOwn &&
+            account === client().account && {
+              text: 'Open trash',
+              onClick: () => navigate(`/trash?${new URLSearchParams({ bucket: row.name })}`),
+            },
           isOwn &&
             !isRestrictedKey() && { text: 'Delete…', danger: true, onClick: () => confirmBucketRemoval(placeOf(row)) },
         ]}

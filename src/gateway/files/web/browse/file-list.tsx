@@ -62,6 +62,9 @@ export function FileList({ view, access, children }: ListProps & { children: Com
             onChange={(text) => setQuery({ search: text })}
           />
           <Progress view={view} />
+          {selected.length >= view.rowCount.value && (
+            <FurtherRows listing={listing.data!} selected={selected.length} select={select} />
+          )}
           {selected.length > 0 && (
             <SelectionActions folder={folder} selected={selected} access={access} onClear={() => select([])} />
           )}
@@ -84,12 +87,24 @@ export function FileList({ view, access, children }: ListProps & { children: Com
   );
 }
 
+/** The box in the table's header selects only the rows that are shown, which must not pass for the whole list. */
+function FurtherRows(props: { listing: Listing; selected: number; select(entries: readonly Entry[]): void }) {
+  const { entries, total } = props.listing;
+  if (props.selected === total) return null;
+  if (props.selected === entries.length) return <span class="muted">Further items are not selected.</span>;
+  return (
+    <Button small onClick={() => props.select(entries)}>
+      Select {entries.length === total ? 'all' : 'the first'} {formatCount(entries.length)}
+    </Button>
+  );
+}
+
 function Progress({ view: { listing, progress, search } }: { view: ListView }) {
   const isLoading = listing.isPrevious || (listing.data === undefined && listing.error === null);
-  if (!isLoading || progress.value === 0) return null;
+  if (!isLoading || (progress.value === 0 && search === '')) return null;
   return (
     <span class="muted">
-      {search === '' ? 'Reading the folder' : 'Searching'}: {plural(progress.value, 'item')} so far…
+      {search === '' ? `Reading the folder: ${plural(progress.value, 'item')} so far…` : 'Searching…'}
     </span>
   );
 }

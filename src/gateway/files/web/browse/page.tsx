@@ -20,7 +20,7 @@ function titleOf(place: Place): string {
 export function FilesPage() {
   const folder = placeAt(path.value) ?? { account: client().account, bucket: '', name: '' };
   const view = useListView(folder);
-  const access = useAccess(folder, view.listing.data?.isFiltered);
+  const access = useAccess(folder);
   if (folder.bucket === '')
     return (
       <Page title={titleOf(folder)} actions={<BucketActions account={folder.account} />}>
@@ -30,7 +30,7 @@ export function FilesPage() {
       </Page>
     );
   const isListed = view.listing.data !== undefined;
-  const canWrite = access.canWrite(folder);
+  const canWrite = isListed && access.canWrite(folder);
   const hasTrash = isAdmin() && folder.account === client().account && folder.bucket !== SNAPSHOTS;
   const actions = isListed && (
     <>
@@ -62,7 +62,7 @@ export function FilesPage() {
     <Page
       title={titleOf(folder)}
       parents={ancestorsOf(folder).map((place) => [titleOf(place), hrefOf(place)])}
-      badges={access.isKnown && !canWrite && <Badge>Read-only</Badge>}
+      badges={isListed && access.isKnown && !canWrite && <Badge>Read-only</Badge>}
       actions={actions}
     >
       {canWrite && <DropZone folder={folder} />}

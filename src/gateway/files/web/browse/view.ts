@@ -11,7 +11,7 @@ import { useResource } from '../resource.ts';
 
 export const ROWS_PER_STEP = 100;
 const TYPING_PAUSE_MS = 200;
-const NOTHING: Listing = { entries: [], total: 0, order: null, isFiltered: false };
+const NOTHING: Listing = { entries: [], total: 0, order: null };
 
 export type ListView = ReturnType<typeof useListView>;
 
