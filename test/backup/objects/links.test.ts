@@ -66,3 +66,11 @@ it('keeps the revocations and expiry times that a later backup records, also if 
   expect(await fresh.call('findLink', { token: 'hush4' })).toBeNull();
   expect(JSON.stringify(await fresh.dump())).toContain('hush3.folder.4000000000000');
 });
+
+it('does not give the link of a deleted folder to a new folder of that name', async () => {
+  const { site, backup } = await linkedSites();
+  for (const name of ['file', 'private/x']) await site.delete(`anna/box/dir/${name}`);
+  await site.put('anna/box/dir/new');
+  await site.restore(backup);
+  expect(await site.call('findLink', { token: 'hush3' })).toBeNull();
+});

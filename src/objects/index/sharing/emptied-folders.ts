@@ -11,13 +11,18 @@ import { isFolderLink, isMovingLink, setMoving } from '../../sharing/links.ts';
 import { folderPrefix, isFile, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import { countedAudiences, sharedPathOf, tallyKey } from '../../sharing/records.ts';
 import type { Step } from '../step.ts';
+import { noteRevocation } from './revocations.ts';
 import { storePath } from './share-steps.ts';
 
 /** Decides at the end of the step, which may also store another version or the new name of the removed object. */
 export function endLinksOfEmptied(step: Step, clock: Clock, removed: ObjectKey): void {
   step.need(folderKeysOf(removed));
   step.changeAtEnd(() => {
-    for (const path of findEmptied(step, removed)) storeLink(step, clock, removed, path, '');
+    for (const path of findEmptied(step, removed)) {
+      storeLink(step, clock, removed, path, '');
+      // A restore from a backup would otherwise return the link, whatever has the folder's name by then.
+      noteRevocation(step, clock, removed, 'link');
+    }
   });
 }
 
