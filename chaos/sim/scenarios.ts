@@ -5,6 +5,7 @@ import { FLEET } from './fleet/scenario.ts';
 import { MODEL_AGED } from './model/aged.ts';
 import { MODEL_BACKUPS, MODEL_RETENTION } from './model/backups/scenario.ts';
 import { MODEL_IDLE } from './model/idle.ts';
+import { MODEL_KEYS } from './model/keys.ts';
 import { MODEL_LIMITS } from './model/limits.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
@@ -40,6 +41,7 @@ export const SCENARIOS: readonly Scenario[] = [
   FILE_AGED,
   OWNERSHIP_AGED,
   MODEL_AGED,
+  MODEL_KEYS,
   MODEL_LIMITS,
 ];
 

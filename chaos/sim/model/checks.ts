@@ -110,6 +110,16 @@ export function usersOf(registry: Registry): Map<string, string> {
   return new Map(registry.users().map(({ account, name, keyHash }) => [`${account}:${name}`, keyHash]));
 }
 
+export function namedKeysOf(registry: Registry): Map<string, string> {
+  return new Map(
+    registry
+      .users()
+      .flatMap(({ account, name, keys = [] }) =>
+        keys.map((key) => [`${account}:${name}:${key.name}`, key.keyHash] as const),
+      ),
+  );
+}
+
 /** Without the mark of a recovery, which `finishRecovery` checks, and the labels of backups and restores. */
 export function labelsOf({ labels }: VolumeRecord): Disk['labels'] {
   const isModeled = ([key]: [string, string]) => key !== DOUBT_LABEL && !/^archipelago\/(backup|restore)/.test(key);
@@ -121,9 +131,10 @@ export const isInternal = (record: VolumeRecord) =>
   isBackupSnapshot(record) || record.importer !== null || EXPORT_LABEL in record.labels;
 
 function checkUsers(run: Run): void {
-  const [found, expected] = [usersOf(run.registry), run.model.users];
+  const found = new Map([...usersOf(run.registry), ...namedKeysOf(run.registry)]);
+  const expected = new Map([...run.model.users, ...run.model.namedKeys]);
   if (!isDeepStrictEqual(found, expected))
-    run.violate('newest-state-wins', `the users are ${[...found].join(' ')}, not ${[...expected].join(' ')}`);
+    run.violate('newest-state-wins', `the keys are ${[...found].join(' ')}, not ${[...expected].join(' ')}`);
   if (found.size > 0 && run.registry.tokenSecret !== run.model.tokenSecret)
     run.violate('newest-state-wins', 'the token signing secret is outdated');
 }

@@ -93,6 +93,8 @@ export class Model {
   upload: MultipartUpload | null = null;
   /** Key hashes by `ACCOUNT:USER`. */
   users = new Map<string, string>();
+  /** The hashes of named keys by `ACCOUNT:USER:KEY`. */
+  namedKeys = new Map<string, string>();
   tokenSecret: string | null = null;
   readonly accounts = new Map<string, Account>();
   /** A recovery had no registry backup in the store, and no user was removed and no account purged since. */

@@ -6,7 +6,7 @@
 import type { VolumeId } from '../../../src/base/index.ts';
 import { doubtOf, hadLog, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { either, offsetOf, ZEROS } from './cells.ts';
-import { checkRegistry, isInternal, labelsOf, usersOf } from './checks.ts';
+import { checkRegistry, isInternal, labelsOf, namedKeysOf, usersOf } from './checks.ts';
 import { type RegistryState, registryOf } from './cluster/registry-log.ts';
 import type { Disk } from './model.ts';
 import type { Run } from './run.ts';
@@ -55,6 +55,7 @@ export class Rollback {
     const { run } = this;
     const registry = registryOf(state);
     run.model.users = usersOf(registry);
+    run.model.namedKeys = namedKeysOf(registry);
     run.model.tokenSecret = registry.tokenSecret;
     run.model.disks = new Map();
     run.model.trash = new Map();

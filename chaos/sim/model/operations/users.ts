@@ -9,11 +9,20 @@ export const ACCOUNTS = ['red', 'blue'];
 const NAMES = ['anna', 'bob'];
 const FIRST_SECRET = 'f'.repeat(64);
 
+/** Returns the entries of a map of the model that belong to an account or a user. */
+export const entriesOf = (map: ReadonlyMap<string, string>, owner: string) =>
+  [...map].filter(([name]) => name.startsWith(`${owner}:`));
+
+export function endNamedKeys({ model }: Run, owner: string): void {
+  for (const [name] of entriesOf(model.namedKeys, owner)) model.namedKeys.delete(name);
+}
+
 async function changeUser(run: Run): Promise<void> {
   const { users } = run.model;
   const [account, name, node] = [run.pick(ACCOUNTS)!, run.pick(NAMES)!, run.anyNode()];
   const user = `${account}:${name}`;
   const key = { keyHash: `key${run.uniqueNumber()}`, changedAtMs: 0 };
+  endNamedKeys(run, user);
   if (users.has(user) && run.random.chance(0.5)) {
     run.note('remove user', user);
     await run.succeed(node.admin.request('removeUser', { account, user: name }));
@@ -70,7 +79,7 @@ export function noteLostUsers(
 }
 
 function hasUser({ model }: Run, account: string): boolean {
-  return NAMES.some((name) => model.users.has(`${account}:${name}`));
+  return entriesOf(model.users, account).length > 0;
 }
 
 async function hasContainer(run: Run, account: string): Promise<boolean> {
@@ -129,7 +138,8 @@ export async function purgeAccount(run: Run): Promise<void> {
   if (await hasContainer(run, account))
     run.violate('correct-or-error', `the purge has left the container of account ${account}`);
   forgetLostUsers(run);
-  for (const name of NAMES) users.delete(`${account}:${name}`);
+  for (const [user] of entriesOf(users, account)) users.delete(user);
+  endNamedKeys(run, account);
   for (const disk of run.model.allDisks()) {
     const { [ACCOUNT_LABEL]: owner, ...others } = disk.labels;
     if (owner === account) disk.labels = others;
