@@ -55,7 +55,7 @@ const statementSchema = z.object({
 
 type Statement = z.output<typeof statementSchema>;
 
-/** A later Deny revokes access too, and is added. Undefined is no policy, and null a lost one, which closes its bucket. */
+/** A later Deny revokes access too, and is added. Undefined is no policy, and null a lost one. */
 export function narrowPolicy(
   text: string | null | undefined,
   laterText: string | undefined,
