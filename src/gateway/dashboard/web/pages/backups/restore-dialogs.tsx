@@ -152,7 +152,7 @@ function SiteOptions({ hasVersion = false }: { hasVersion?: boolean }) {
       <Checkbox
         name="withAccess"
         label="Restore keys, links and grants"
-        hint="This includes those that were revoked since. Rules that deny access are always restored."
+        hint="Recorded revocations still hold. Rules that deny access are always restored."
       />
       <Checkbox name="dryRun" label="Only show what would be restored" />
       <details class="more-fields">
