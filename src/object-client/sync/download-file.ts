@@ -284,6 +284,6 @@ function modificationTime({ headers }: RemoteObject): Date | number | null {
   const stored = String(headers?.['x-object-meta-mtime']);
   // Node would take a negative number for the present time.
   if (/^-?\d{1,11}(\.\d+)?$/.test(stored)) return Number(stored) < 0 ? new Date(Number(stored) * 1000) : Number(stored);
-  const uploadedMs = Date.parse(headers?.['last-modified'] ?? '');
+  const uploadedMs = Date.parse(String(headers?.['last-modified']));
   return Number.isNaN(uploadedMs) ? null : new Date(uploadedMs);
 }

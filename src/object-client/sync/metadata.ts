@@ -53,7 +53,7 @@ export function metadataAfterChange(object: RemoteObject, signature: string): He
 
 /** The ETag of a large object looks like an MD5, but is quoted. A listing does not show the difference. */
 export function hasMd5Etag({ etag, headers }: RemoteObject): boolean {
-  return /^[0-9a-f]{32}$/.test(etag) && headers?.etag?.startsWith('"') !== true;
+  return /^[0-9a-f]{32}$/.test(etag) && !String(headers?.etag).startsWith('"');
 }
 
 export function needsMd5(bytes: number, replaced: RemoteObject | null): boolean {

@@ -5,6 +5,7 @@ import type { Refused } from '../../calls.ts';
 import { containerOf } from '../../codec.ts';
 import { containerKey, next, type ObjectKey, objectKey, shareKey } from '../../core/keys.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import * as exposure from '../../sharing/exposure.ts';
 import { admitsUsers, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
 import { isFolderLink } from '../../sharing/links.ts';
 import { type AccessKeeping, isWithinRights } from '../../sharing/moves.ts';
@@ -15,7 +16,6 @@ import { firstEntry } from '../scans.ts';
 import type { Step } from '../step.ts';
 import { folderKeysOf, suspendLinksOfMoved } from './emptied-folders.ts';
 import { storePath } from './share-steps.ts';
-import * as exposure from '../../sharing/exposure.ts';
 
 interface ObjectMove extends AccessKeeping {
   readonly from: ObjectKey;
