@@ -1,6 +1,7 @@
 /** The upload queue of the files page against the real gateway, without a browser. */
 import { appendFileSync, openAsBlob, statSync, utimesSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { digestFile } from '../../../src/gateway/files/web/uploads/digests.ts';
 import { describeProblem } from '../../../src/gateway/files/web/uploads/problems.ts';
 import { type Decision, MAX_UPLOADS, UploadQueue } from '../../../src/gateway/files/web/uploads/queue.ts';
@@ -153,7 +154,7 @@ describe.each(SIZES)('the upload of a %s file', (_, content) => {
       if (request.body instanceof Blob) Object.assign(request, { body: new Blob(['TEXT']) });
       return deliver();
     };
-    expect((await upload({ a: content('text') }))[1]).toContain('has changed');
+    expect(await upload({ a: content('text') })).toEqual([expect.stringContaining('has changed')]);
     expect([await names(), await openUploads()]).toEqual([[], []]);
   });
 
@@ -205,6 +206,19 @@ describe('the upload queue', () => {
     expect(await upload({ a: large('a') })).toEqual(['cancelled']);
     expect(await upload({ b: 'b' })).toEqual(['stored']);
     expect([await names(), await openUploads()]).toEqual([['b'], []]);
+    network.fault = loseCommit(async () => queue.cancel());
+    expect(await upload({ c: 'c' })).toEqual([expect.stringContaining('may have stored')]);
+  });
+
+  it('does not repeat a replacement after another user has restored the old content', async () => {
+    const { store, upload, decide, text, network } = await setUp();
+    await store({ a: 'old' });
+    await upload({ a: 'mine' });
+    network.fault = loseCommit(() => {
+      const later = vi.spyOn(systemClock, 'wallMs').mockReturnValue(Date.now() + 2000);
+      return store({ a: 'old' }).finally(() => later.mockRestore());
+    });
+    expect([await decide('replace'), await text('a')]).toEqual([['conflict'], 'old']);
   });
 
   it('does not try each waiting file while the server is unreachable', async () => {
@@ -223,8 +237,10 @@ describe('the upload queue', () => {
   });
 
   it('detects a change by a second pass where the browser does not report it', async () => {
-    const versions = ['old', 'new'];
-    const file = { size: 3, slice: () => new Blob([versions.shift()!]) } as Blob;
-    expect(await digestFile({ file, withMd5: false, readsTwice: true }, () => {})).toBeNull();
+    for (const later of ['old', 'new', 'ol', 'older']) {
+      const file = Object.assign(new Blob(['old']), { stream: () => new Blob([...later]).stream() });
+      const digests = await digestFile({ file, withMd5: false, readsTwice: true }, () => {});
+      expect(digests !== null, later).toBe(later === 'old');
+    }
   });
 });

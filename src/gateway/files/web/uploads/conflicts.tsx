@@ -7,6 +7,9 @@ import { client } from '../api.ts';
 import { useResource } from '../resource.ts';
 import type { Decision, Upload, UploadQueue } from './queue.ts';
 
+/** The list has no pages, on which files could be selected out of sight. Further conflicts wait in the panel. */
+const MAX_ROWS = 1000;
+
 interface Conflict {
   readonly upload: Upload;
   readonly seen: RemoteObject | null;
@@ -14,7 +17,9 @@ interface Conflict {
 
 /** The dialog keeps its list, so that a decision never covers a conflict that has appeared since. */
 export function showConflicts(queue: UploadQueue): void {
-  const uploads = [...queue.byState.conflict].sort((a, b) => a.id - b.id);
+  const uploads = [...queue.byState.conflict]
+    .sort((a, b) => (a.target.name < b.target.name ? -1 : 1))
+    .slice(0, MAX_ROWS);
   if (uploads.length === 0) closeDialog();
   else
     showDialog(
@@ -89,7 +94,6 @@ function ConflictDialog({ queue, conflicts }: { queue: UploadQueue; conflicts: r
           rows={conflicts}
           rowKey={keyOf}
           rowName={pathOf}
-          pageRows={50}
           selection={conflicts.length > 1 ? selection : undefined}
         />
       </div>

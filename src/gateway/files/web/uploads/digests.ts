@@ -2,7 +2,7 @@
 import { md5 } from '@noble/hashes/legacy.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
-import { BLOCK_BYTES, countBlocks, type Hashmap, trimZeros } from '../../../../object-client/blocks.ts';
+import { BLOCK_BYTES, blockLength, countBlocks, type Hashmap, trimZeros } from '../../../../object-client/blocks.ts';
 import { SIGNATURE_BYTES } from '../../../../object-client/sync/metadata.ts';
 
 export interface Digests extends Hashmap {
@@ -27,8 +27,35 @@ export async function digestFile(
 ): Promise<Digests | null> {
   if (!readsTwice) return readDigests(file, withMd5, onProgress);
   const first = await readDigests(file, withMd5, (fraction) => onProgress(fraction / 2));
-  const second = first && (await readDigests(file, false, (fraction) => onProgress((1 + fraction) / 2)));
-  return second?.hashes.every((hash, index) => hash === first!.hashes[index]) ? first : null;
+  // A failed read counts as a change.
+  const isSame =
+    first && (await hasContent(file, first, (fraction) => onProgress((1 + fraction) / 2)).catch(() => false));
+  return isSame ? first : null;
+}
+
+/** Reads the file as a stream, because Firefox ends its slices at the old size of a file that has grown. */
+async function hasContent(file: Blob, { bytes, hashes }: Hashmap, onProgress: (fraction: number) => void) {
+  const reader = file.stream().getReader();
+  const buffer = new Uint8Array(blockLength(bytes, 0));
+  let rest: Uint8Array | undefined = new Uint8Array(0);
+  try {
+    for (const [index, hash] of hashes.entries()) {
+      const block = buffer.subarray(0, blockLength(bytes, index));
+      for (let filled = 0; filled < block.length; ) {
+        if (rest.length === 0) rest = (await reader.read()).value;
+        if (rest === undefined) return false;
+        const length: number = Math.min(rest.length, block.length - filled);
+        block.set(rest.subarray(0, length), filled);
+        rest = rest.subarray(length);
+        filled += length;
+      }
+      if (bytesToHex(await hashBytes(block.subarray(0, trimZeros(block).length))) !== hash) return false;
+      onProgress((index + 1) / hashes.length);
+    }
+    return rest.length === 0 && (await reader.read()).done;
+  } finally {
+    await reader.cancel();
+  }
 }
 
 async function readDigests(file: Blob, withMd5: boolean, onProgress: (fraction: number) => void) {

@@ -159,7 +159,7 @@ function close(queue: UploadQueue): void {
 const LOOKS: Readonly<Record<UploadState, readonly [IconName, Tone, (upload: Upload) => string]>> = {
   waiting: ['job', 'neutral', ({ source }) => `Waiting · ${formatBytes(source.bytes)}`],
   running: ['upload', 'info', describeProgress],
-  conflict: ['warning', 'warning', () => 'A different file has this name'],
+  conflict: ['warning', 'warning', () => 'A file with this name exists'],
   failed: ['danger', 'danger', ({ error }) => describeProblem(error)],
   stored: ['good', 'good', describeResult],
   unchanged: ['good', 'good', () => 'Already up to date'],

@@ -10,7 +10,7 @@ const CHANGED = 'The file has changed or cannot be read. Close the program that 
 
 /** By the gateway's error code. */
 const TEXTS = new Map([
-  ['over-quota', 'The quota is too small for this file. The owner of the folder can free space, also in the trash.'],
+  ['over-quota', 'The file does not fit the quota. Delete files and empty the trash, or ask for more space.'],
   ['no-space', 'The server has no free space. Notify its operator.'],
   ['forbidden', NO_PERMISSION],
   ['restricted-key', NO_PERMISSION],

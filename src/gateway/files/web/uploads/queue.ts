@@ -77,9 +77,19 @@ export class UploadQueue {
     if (this.count('running', 'waiting') === 0) this.forgetEnded();
     if (this.count() + sources.length > MAX_UPLOADS)
       throw new Error('The page uploads at most 100,000 files at a time. Choose fewer, or use a sync client.');
+    const stuck = new Map([...this.byState.failed, ...this.byState.conflict].map((each) => [keyOf(each.target), each]));
     for (const source of sources) {
       const target = { account, bucket, name: name + source.path.toWellFormed() };
-      const unset = { existing: null, approved: null, keepsBoth: false, error: null, transfer: null };
+      // A file that is chosen again takes the place of its earlier upload.
+      const earlier = stuck.get(keyOf(target));
+      if (earlier !== undefined) this.remove(earlier);
+      const unset = {
+        existing: null,
+        approved: null,
+        keepsBoth: false,
+        error: null,
+        transfer: earlier?.transfer ?? null,
+      };
       this.move({ id: ++this.lastId, source, target, state: 'waiting', progress: START, ...unset }, 'waiting');
     }
     this.startNext();
@@ -154,10 +164,14 @@ export class UploadQueue {
     this.turns.set(key, turn);
   }
 
+  private remove(upload: Upload): void {
+    if (this.byState[upload.state].delete(upload)) this.bytesByState[upload.state] -= upload.source.bytes;
+  }
+
   private move(upload: Upload, state: UploadState): void {
     const { bytes } = upload.source;
     const { waiting } = bytes <= SMALL_FILE_BYTES ? this.small : this.large;
-    if (this.byState[upload.state].delete(upload)) this.bytesByState[upload.state] -= bytes;
+    this.remove(upload);
     upload.state = state;
     this.byState[state].add(upload);
     this.bytesByState[state] += bytes;

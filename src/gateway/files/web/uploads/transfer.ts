@@ -74,6 +74,7 @@ export class Transfer {
   /** The name for which the server may keep blocks. */
   private openName: string | null;
   private sentBytes = 0;
+  private isCommitInDoubt = false;
 
   constructor(tools: UploadTools, upload: Upload, report: (progress: Partial<Progress>) => void) {
     this.tools = tools;
@@ -98,8 +99,9 @@ export class Transfer {
     } catch (error) {
       // After an interruption the blocks stay, so that the next attempt resumes.
       if (this.isCancelled || !(affectsAll(error) || statusOf(error) === 500)) await this.releaseBlocks();
-      if (this.isCancelled) return { state: 'cancelled' };
-      throw error;
+      if (!this.isCancelled) throw error;
+      if (this.isCommitInDoubt) throw new Error('Cancelled, but the server may have stored the file already.');
+      return { state: 'cancelled' };
     }
   }
 
@@ -271,6 +273,8 @@ export class Transfer {
       const response = await this.tools.send(request, signal);
       const isFinal = response !== null && !TRANSIENT_STATUSES.includes(response.status);
       this.report({ isRetrying: !isFinal });
+      // A repeated PUT gets 412 if the first one has succeeded.
+      if (request.method === 'PUT' && response?.status !== 412) this.isCommitInDoubt = !isFinal;
       if (isFinal) return response;
       // A browser reports a changed file as a network error.
       if (request.body instanceof Blob) await this.checkUnchanged(request.body);

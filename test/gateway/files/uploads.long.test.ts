@@ -1,0 +1,170 @@
+/** Uploads and images in Chromium. */
+import { randomBytes } from 'node:crypto';
+import { utimesSync, writeFileSync } from 'node:fs';
+import type { Page } from 'playwright-core';
+import { expect, it, onTestFinished } from 'vitest';
+import { BLOCK_BYTES } from '../../../src/object-client/blocks.ts';
+import { shareBrowser } from '../../e2e/support/browser.ts';
+import { inspect, signIn } from '../../e2e/support/files-page.ts';
+import { Keyboard } from '../../e2e/support/keyboard.ts';
+import { drop, finishUploads, pick, uploadPanel, writeLocalFiles } from '../../e2e/support/uploads.ts';
+import { requireTools } from '../../support/tools.ts';
+import { type Site, startSite } from './site.ts';
+
+const route = '#/files/demo/box';
+const SLOW = { timeout: 600_000 };
+const DISK = randomBytes(6 * BLOCK_BYTES);
+
+const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+const isBlock = ({ url }: { url: string }) => url.includes('?update=');
+
+/** Lets two blocks pass. The others wait for `release`, and then fail. */
+function holdBlocks(site: Site) {
+  const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let blocks = 0;
+  site.intercept(async (request, handle) => {
+    if (!isBlock(request) || ++blocks <= 2) return handle();
+    // The page has three blocks in flight, so the first two are stored now.
+    if (blocks === 5) held.resolve();
+    await released.promise;
+    return { status: 503, headers: {}, body: '' };
+  });
+  const release = () => {
+    site.requests.length = 0;
+    site.intercept();
+    released.resolve();
+  };
+  onTestFinished(release);
+  return { held: held.promise, release };
+}
+
+requireTools(['chromium'])('uploads in Chromium', () => {
+  const browser = shareBrowser();
+  async function setUp(stored: Record<string, string> = {}, options: Parameters<Site['open']>[1] = {}) {
+    const site = await startSite();
+    await site.store(stored);
+    const read = async (name: string) => (await site.request('GET', `box/${name}`)).body;
+    return { site, read, page: await site.open(browser(), { route, ...options }) };
+  }
+
+  it('take a dropped folder, continue on another page, and need no secure context', SLOW, async () => {
+    const { site, page, read } = await setUp({}, { host: 'files.test' });
+    expect(await page.evaluate('typeof crypto.subtle')).toBe('undefined');
+    const files = { 'vm/debian.raw': DISK, 'vm/docs/notes.txt': 'text', 'vm/empty/': '', 'vm/zero': '' };
+    const { held, release } = holdBlocks(site);
+    await drop(page, [writeLocalFiles(files)('vm')], () => inspect(page, 'drop'));
+    await held;
+    await page.getByRole('main').getByRole('link', { name: 'vm', exact: true }).waitFor();
+    await page.getByRole('link', { name: 'Images' }).click();
+    await page.getByText('No images').waitFor();
+    await inspect(page, 'uploading');
+    release();
+    await finishUploads(page, '4 files uploaded');
+    expect(await site.names()).toEqual(Object.keys(files));
+    expect((await read('vm/debian.raw')).equals(DISK)).toBe(true);
+    const { headers } = await site.request('HEAD', 'box/vm/docs/notes.txt');
+    expect([headers['content-type'], headers['cache-control']]).toEqual(['text/plain', undefined]);
+  });
+
+  it('ask before they replace, by keyboard, and keep the metadata', SLOW, async () => {
+    const { site, page, read } = await setUp({ 'd/a.txt': 'old', 'd/b.txt': 'old' });
+    const metadata = { 'cache-control': 'no-cache', 'content-type': 'text/x-own', 'x-object-meta-city': 'K\xc3\xb6ln' };
+    await pick(page, writeLocalFiles({ 'd/a.txt': 'mine', 'd/b.txt': 'mine' })('d'), 'Upload folder');
+    await page.getByRole('dialog', { name: 'Replace 2 existing files?' }).waitFor();
+    await inspect(page, 'conflicts');
+    await site.request('PUT', 'box/d/b.txt', 'unseen', metadata);
+    const keyboard = new Keyboard(page);
+    await keyboard.press(button(page, 'Replace'));
+    await page.getByText('has changed since you agreed').waitFor();
+    expect([await read('d/a.txt'), await read('d/b.txt')].map(String)).toEqual(['mine', 'unseen']);
+    await page.keyboard.press('Escape');
+    await keyboard.press(button(page, 'Review'));
+    await keyboard.press(button(page, 'Replace'));
+    await finishUploads(page, '2 files uploaded');
+    expect(await site.request('GET', 'box/d/b.txt')).toMatchObject({ headers: metadata, body: Buffer.from('mine') });
+    const plain = Object.keys((await site.request('HEAD', 'box/d/a.txt')).headers);
+    expect(plain.filter((name) => /cache|disposition/.test(name))).toEqual([]);
+  });
+
+  it('resume after a reload, and after a new sign-in', SLOW, async () => {
+    const { site, page, read } = await setUp();
+    const path = writeLocalFiles({ a: DISK, b: randomBytes(DISK.length) });
+    let hold = holdBlocks(site);
+    await pick(page, path('a'));
+    await hold.held;
+    await Promise.all([page.waitForEvent('dialog').then((warning) => warning.accept()), page.reload()]);
+    hold.release();
+    await pick(page, path('a'));
+    expect(await finishUploads(page, '1 file uploaded')).toContain('only 16 MiB had to be sent');
+    expect((await read('a')).equals(DISK)).toBe(true);
+
+    hold = holdBlocks(site);
+    await pick(page, path('b'));
+    await hold.held;
+    const headers = { 'x-auth-token': String(site.requests.findLast(isBlock)!.headers['x-auth-token']) };
+    await fetch(`${site.origin}/v1/session`, { method: 'DELETE', headers });
+    hold.release();
+    await signIn(page, 'demo:anna', site.keys['demo:anna']!);
+    await uploadPanel(page).getByRole('button', { name: 'Try again' }).click();
+    expect(await finishUploads(page, '1 file uploaded')).toContain('only 16 MiB had to be sent');
+  });
+
+  it('leave nothing after a cancellation, a change of the file or a full quota', SLOW, async () => {
+    const { site, page } = await setUp();
+    const path = writeLocalFiles({ a: DISK, b: randomBytes(DISK.length), c: DISK.subarray(0, 1 << 20) });
+    let hold = holdBlocks(site);
+    await pick(page, path('a'));
+    await hold.held;
+    await new Keyboard(page).press(button(page, 'Cancel a'));
+    expect(await finishUploads(page, '0 of 1 file uploaded')).toContain('Cancelled');
+    hold.release();
+
+    hold = holdBlocks(site);
+    await drop(page, [path('b')]);
+    await hold.held;
+    writeFileSync(path('b'), 'in a block that has been sent', { flag: 'r+' });
+    utimesSync(path('b'), 2e9, 2e9);
+    hold.release();
+    await page.getByText('The file has changed').waitFor();
+
+    await site.requestAs('ops:root')('POST', 'demo', '', { 'x-account-quota-bytes': '1000' });
+    await pick(page, ['a', 'c'].map(path));
+    await page.getByText('does not fit the quota').nth(1).waitFor();
+    await inspect(page, 'failed');
+    expect([await site.names(), JSON.parse(String((await site.request('GET', 'box?hashmap')).body))]).toEqual([[], []]);
+  });
+
+  it('take thousands of files into a folder of another account', SLOW, async () => {
+    const site = await startSite();
+    await site.store({ 'inbox/': '' });
+    await site.request('POST', 'box/inbox?update', '', { 'x-object-sharing': 'write=other' });
+    const page = await site.open(browser(), { user: 'other:bob', route: `${route}/inbox` });
+    const files = Array.from({ length: 3000 }, (_, index) => [
+      `many/${index % 3}/${index}`,
+      index === 0 ? DISK : `${index}`,
+    ]);
+    await drop(page, [writeLocalFiles(Object.fromEntries(files))('many')]);
+    await finishUploads(page, '3,000 files uploaded', 500_000);
+    expect(await site.names()).toEqual(['inbox/', ...files.map(([name]) => `inbox/${name}`).sort()]);
+    expect(site.requests.filter(({ url }) => url.includes('/inbox/many/')).length).toBeLessThan(3010);
+  });
+
+  it('save a snapshot as an image, and show its origin', SLOW, async () => {
+    const site = await startSite();
+    for (const account of ['demo', 'other']) {
+      await site.cluster.admin.request('createVolume', { body: { name: account, size: 10 * 2 ** 30, account } });
+      await site.cluster.snapshot(account, `${account}-vm@monday`);
+    }
+    const page = await site.open(browser(), { route: '#/images' });
+    const keyboard = new Keyboard(page);
+    await keyboard.press(button(page, 'Save as image: demo-vm@monday'));
+    await inspect(page, 'save-image');
+    await keyboard.type(page.getByRole('textbox', { name: 'Name' }), 'base.raw\n');
+    await button(page, 'Use for a disk: base.raw').waitFor();
+    await inspect(page, 'images');
+    expect(await page.getByText('other-vm').count()).toBe(0);
+    await keyboard.press(button(page, 'Use for a disk: base.raw'));
+    await page.getByText('0:size=10g,provider=archipelago,origin=object:/demo/images/base.raw,account=demo').waitFor();
+    await inspect(page, 'origin');
+  });
+});
