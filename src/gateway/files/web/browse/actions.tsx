@@ -4,7 +4,6 @@ import { Button, type MenuItem, showDialog } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { downloadFile, downloadZip } from '../downloads.ts';
 import { imageActions } from '../images/dialogs.tsx';
-import { imageActions } from '../images/dialogs.tsx';
 import { ancestorsOf, type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { isReadOnly } from '../rights.ts';
 import { canShare, showShareDialog } from '../sharing/dialog.tsx';
@@ -32,7 +31,6 @@ export function actionsOf(entry: Entry, access: Access): (MenuItem | false)[] {
   const canWrite = access.canWrite(entry);
   return [
     { text: entry.isFolder ? 'Download as ZIP' : 'Download', onClick: () => download(entry) },
-    ...imageActions(entry),
     canShare(entry) && { text: 'Share…', onClick: () => showShareDialog(entry) },
     canListVersions(entry) && { text: 'Versions…', onClick: () => showVersionsDialog(entry) },
     ...imageActions(entry),
