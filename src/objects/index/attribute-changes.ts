@@ -10,7 +10,7 @@ import type { ObjectService } from './object-service.ts';
 import { OldVersions, versionKeys } from './old-versions.ts';
 import { setCurrent } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
-import { noteRevocation } from './sharing/revocations.ts';
+import { noteRevocation } from './revocations.ts';
 
 export function changeAttributes(
   service: ObjectService,

@@ -13,7 +13,7 @@ import { enforceLimit } from './account-counts.ts';
 import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
 import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
-import { revokedByHeaders, withRevocations } from './sharing/revocations.ts';
+import { revokedByHeaders, withRevocations } from './revocations.ts';
 import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import { inheritRetention } from './trash/steps.ts';

@@ -6,7 +6,7 @@ import { claimantOf } from '../../buckets/records.ts';
 import type { Attempt, Request } from '../../calls.ts';
 import { containerOf } from '../../codec.ts';
 import { bucketKey, configurationKey, containerKey } from '../../core/keys.ts';
-import { noteRevocation } from '../sharing/revocations.ts';
+import { noteRevocation } from '../revocations.ts';
 import type { Steps } from '../step.ts';
 import { changeConfiguration, readConfiguration } from './bucket-steps.ts';
 

@@ -10,8 +10,8 @@ import { type MoveEnd, originOf } from '../../sharing/exposure.ts';
 import { isFolderLink, isMovingLink, setMoving } from '../../sharing/links.ts';
 import { folderPrefix, isFile, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import { countedAudiences, sharedPathOf, tallyKey } from '../../sharing/records.ts';
+import { noteRevocation } from '../revocations.ts';
 import type { Step } from '../step.ts';
-import { noteRevocation } from './revocations.ts';
 import { storePath } from './share-steps.ts';
 
 /** Decides at the end of the step, which may also store another version or the new name of the removed object. */

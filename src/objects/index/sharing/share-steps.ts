@@ -27,8 +27,8 @@ import {
 } from '../../sharing/paths.ts';
 import * as records from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
+import { noteRevocation } from '../revocations.ts';
 import type { Step } from '../step.ts';
-import { noteRevocation } from './revocations.ts';
 
 const readPath = (step: Step, key: ObjectKey) => records.sharedPathOf(step.get(shareKey(key)));
 

@@ -2,13 +2,13 @@
  * Records when each kind of access was last revoked. A restore could not otherwise distinguish a revocation from the
  * loss that it is meant to undo.
  */
-import { type Clock, supports } from '../../../base/index.ts';
-import { accessKindOf } from '../../auth/acl.ts';
-import { containerEntry, containerOf } from '../../codec.ts';
-import { containerKey } from '../../core/keys.ts';
-import type { AccessKind, Headers, Revocations } from '../../core/records.ts';
-import type { ContainerName } from '../../sharing/records.ts';
-import type { Step } from '../step.ts';
+import { type Clock, supports } from '../../base/index.ts';
+import { accessKindOf } from '../auth/acl.ts';
+import { containerEntry, containerOf } from '../codec.ts';
+import { containerKey } from '../core/keys.ts';
+import type { AccessKind, Headers, Revocations } from '../core/records.ts';
+import type { ContainerName } from '../sharing/records.ts';
+import type { Step } from './step.ts';
 
 /** Returns the kinds of access that a change of metadata reduces. */
 export function revokedByHeaders(before: Headers, after: Headers): AccessKind[] {
