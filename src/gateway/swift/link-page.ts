@@ -14,6 +14,7 @@ body { max-width: 56rem; margin: min(3rem, 6vw) auto; padding: 0 1rem; backgroun
 header { display: flex; gap: 1rem; align-items: center; margin-bottom: 1.5rem }
 h1 { margin: 0; font-size: 1.5rem; line-height: 1.25; overflow-wrap: anywhere }
 p { margin: 0; color: var(--muted) }
+time { white-space: nowrap }
 a { color: var(--accent); text-underline-offset: 3px }
 :focus-visible { outline: 2px solid var(--accent); outline-offset: -2px; border-radius: 6px }
 svg { flex: none; width: 20px; height: 20px; fill: none; stroke: var(--accent); stroke-width: 1.4;
@@ -68,7 +69,7 @@ export function folderPage({ folder, path, root, expiresAtMs, rows, next, limit 
     const href = root + encodePath([...parts.slice(0, level), ''].join('/'));
     return level === parts.length ? isolate(name) : `<a href="${href}">${isolate(name)}</a>`;
   });
-  const expiry = expiresAtMs === null ? '' : ` This link expires on ${formatTime(expiresAtMs)} UTC.`;
+  const expiry = expiresAtMs === null ? '' : ` This link expires on <time>${formatTime(expiresAtMs)}</time> UTC.`;
   const lines = rows
     .toSorted((a, b) => Number('subdir' in b) - Number('subdir' in a))
     .map((row) => renderRow(root + encodePath(path), row));

@@ -10,6 +10,8 @@ export async function press(scope: Page | Locator, ...names: (string | RegExp)[]
 
 export const see = (scope: Page | Locator, text: string | RegExp) => scope.getByText(text).first().waitFor();
 
+export const seeGone = (locator: Locator) => locator.waitFor({ state: 'detached' });
+
 export async function submit(page: Page, label: string, text: string): Promise<void> {
   await page.getByRole('dialog').getByLabel(label, { exact: true }).fill(text);
   await page.keyboard.press('Enter');
@@ -33,6 +35,6 @@ export async function inspectFailure(site: Site, page: Page, name: string, open:
   await page.getByText('Loading…').first().waitFor({ state: 'detached' });
   await inspect(page, `${name}-error`);
   site.intercept();
-  for (const retry of await page.getByRole('button', { name: 'Try again' }).elementHandles())
-    await retry.press('Enter');
+  // A view also retries by itself, which removes its button.
+  await page.getByRole('button', { name: 'Try again' }).evaluateAll((buttons) => buttons.map((each) => each.click()));
 }

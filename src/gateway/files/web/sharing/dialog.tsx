@@ -252,7 +252,7 @@ function OwnShareNotice({ place, access, editor, apply }: PartProps) {
         </p>
         <div class="row">
           <Button small onClick={toggle}>
-            {pending.value ? 'Cancel' : 'Use the folder’s access…'}
+            {pending.value ? 'Cancel, and keep the list above' : 'Use the folder’s access…'}
           </Button>
           {pending.value && (
             <Button small kind="danger" onClick={inherit}>

@@ -71,7 +71,7 @@ export function Links({ links, editor, apply }: LinksProps) {
         </ul>
         {!isExpired && <Snippet label="link" text={link.publicUrl!} />}
         {link.isFolderLink && (
-          <p class="hint">The link also ends when the folder’s last file is deleted or moved away.</p>
+          <p class="hint link-note">The link also ends when the folder’s last file is deleted or moved away.</p>
         )}
       </div>
     );
