@@ -14,8 +14,8 @@ export type {
 } from './auth/credential-service.ts';
 export type { UserChanges } from './auth/freshness.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
-export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
 export type { Person, PersonQuery, PersonResult } from './auth/people.ts';
+export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
 export { describeKey, describeKeys, findKey, keyOfIdentity, type UserKey } from './auth/user-keys.ts';
 export { AccessFilter, type AccessOptions } from './backup/access.ts';
 export type { PieceSource } from './backup/contents.ts';

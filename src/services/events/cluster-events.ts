@@ -5,8 +5,8 @@ import type { RegistryChange, VolumeRecord } from '../../registry/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import type { Describers, Description } from './description.ts';
 import { KEY_EVENTS } from './key-events.ts';
-import { USER_EVENTS } from './user-events.ts';
 import type { LostOwners } from './lost-owners.ts';
+import { USER_EVENTS } from './user-events.ts';
 import { isVisible } from './volume-events.ts';
 
 const MAX_ERROR_CHARACTERS = 500;

@@ -105,7 +105,7 @@ it('creates no account without its quota, or while a recovery or a restore may s
 });
 
 it('links one subject of one issuer to one user, until that user is removed', async () => {
-  const { signIn, link, addUser, call, finish } = await setUp({ newAccounts: null });
+  const { signIn, link, addUser, call, finish, clock } = await setUp({ newAccounts: null });
   const carl = { ...ANNA, user: 'carl' };
   const token = (await addUser('demo:anna'))['x-auth-token'];
   await addUser('demo:carl', { member: true });
@@ -115,6 +115,7 @@ it('links one subject of one issuer to one user, until that user is removed', as
   await expect(link('x')).rejects.toThrow('linked to user demo:carl');
   await expect(link('y', carl)).rejects.toThrow('linked to subject "x"');
   const session = await signIn('x');
+  clock.advance(1);
   await finish(call('POST /v1/members/carl/key', token));
   expect([await call('GET /v1/whoami', session.token), await signIn('x')]).toMatchObject(['unauthenticated', carl]);
   await finish(call('DELETE /v1/members/carl', token));

@@ -70,6 +70,7 @@ function recordingService(calls: string[]): CredentialService {
     change: ({ by, change }) => record(change.kind, change.name, by.account),
     reset: ({ name, account }) => record('reset', name, account),
     signOut: ({ by }) => record('signOut', by.user, by.account),
+    findLinkedUser: ({ person }) => record('findLinkedUser', person.subject, '*'),
     members: (account) => record('members', '*', account),
   };
 }

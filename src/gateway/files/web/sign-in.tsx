@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { Button, ErrorNotice, Field, Loading, Logo, Notice, Snippet } from '../../web/ui.ts';
 import { endNotice, resumeFailure, resumeSession, signIn, signOut } from './session.ts';
-import { fetchProviderLabel, NotLinkedError, signInFailure as failure, startSignOn } from './single-sign-on.ts';
+import { signInFailure as failure, fetchProviderLabel, NotLinkedError, startSignOn } from './single-sign-on.ts';
 
 function Brand() {
   return (
