@@ -16,6 +16,8 @@ export function rewordError(error: unknown): unknown {
     line
       .replace(/^object:\/(?:[^/ ]+\/)?(.*?)(?= to object:|: | (?:is|does|has|was|exists|already) |$)/, '“$1”')
       .replace(/ object:\/[^/ ]+\//g, ' ')
+      .replace(/: (The|A) container /, ': $1 bucket ')
+      .replace(': The object ', ': The file ')
       .replace(/ \(HTTP \d+\)$/, '.'),
   );
   const hints = [HINTS.get(gatewayCodeOf(error)), ...(error.hint ?? '').split('; ')];

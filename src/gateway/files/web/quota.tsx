@@ -6,9 +6,13 @@ import { caller, client } from './api.ts';
 import { useResource } from './resource.ts';
 
 const NEARLY_FULL = 0.9;
+/** Other clients change the usage too. */
+const REFRESH_MS = 60_000;
 
 export function Quota() {
-  const { data, error } = useResource((signal) => accountUsage(client(signal), client().account), []);
+  const { data, error } = useResource((signal) => accountUsage(client(signal), client().account), [], {
+    everyMs: REFRESH_MS,
+  });
   if (data === undefined || error !== null) return <p class="quota muted">{error !== null && 'Usage is unknown'}</p>;
   // A confined key sees only the usage of its bucket, which says nothing about the account's free space.
   const { usedBytes, usedObjects, trashBytes, quotaBytes, quotaObjects } =

@@ -105,7 +105,6 @@ function TextContent({ file }: { file: Entry }) {
         if (text === null) return <NoPreview file={file} />;
         if (text === '') return <Empty icon="file" title="This file is empty" />;
         return (
-          // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the text.
           <section class="preview-text stack" tabindex={0} aria-label="Text of the file">
             {isCut && <Notice>This preview shows the first {formatBytes(MAX_TEXT_BYTES)}.</Notice>}
             <pre>{text}</pre>

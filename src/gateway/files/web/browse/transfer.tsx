@@ -1,11 +1,13 @@
 /** Performs moves, copies and renames. An item replaces a file, or gains readers, only after the user has agreed. */
 import { ArchipelagoError } from '../../../../base/portable.ts';
+import { ignoreCodes } from '../../../../object-client/failures.ts';
 import { copyObjects } from '../../../../object-client/objects/change.ts';
 import type { Session } from '../../../../object-client/protocol.ts';
 import { gatewayCodeOf } from '../../../../object-client/responses.ts';
 import { plural } from '../../../web/format.ts';
 import { confirmAction, describeError, ErrorText, toast } from '../../../web/ui.ts';
 import { type Entry, locationOf, type Place } from '../places.ts';
+import { isTaken } from './names.ts';
 import { describeItems, runTask } from './tasks.tsx';
 
 export interface Step {
@@ -38,7 +40,14 @@ export async function runTransfer(transfer: Transfer): Promise<void> {
       const { isFolder } = entry;
       const to = { account: folder.account, container: folder.bucket, name: folder.name + name, isFolder };
       const options = { isMove: verb !== 'Copy', isRecursive: isFolder, keepsExisting: !replaces, exposes, onNotice };
-      await copyObjects(session, locationOf(entry), to, { ...options, ...(steps.length === 1 && { onProgress }) });
+      const attempt = () =>
+        copyObjects(session, locationOf(entry), to, { ...options, ...(steps.length === 1 && { onProgress }) });
+      await attempt().catch(async (error) => {
+        // A node may have moved a file just before it failed. A folder still needs its last steps.
+        const isLost = error instanceof ArchipelagoError && error.code === 'timeout';
+        if (!isLost || !(await isTaken(session, folder, name))) throw error;
+        if (isFolder) await attempt().catch(ignoreCodes('not-found'));
+      });
       step.isDone = true;
       onProgress(index + 1, steps.length);
     }
