@@ -94,7 +94,7 @@ export class FilesSite implements ProtocolHandler {
 
   /** The URLs in a response lead to the gateway. Without `Origin`, the CORS rules of a bucket do not apply. */
   private async forward(request: HttpRequest, gatewayUrl: string): Promise<HttpResponse> {
-    const { origin: _, ...headers } = request.headers;
+    const { origin: _, ...headers }: Record<string, HttpRequest['headers'][string]> = request.headers;
     // A browser adds both headers by itself, and an upload would store this one.
     if (headers.pragma === 'no-cache' && headers['cache-control'] === 'no-cache') delete headers['cache-control'];
     const response = await this.options.swift.handle({ ...request, headers, origin: gatewayUrl });

@@ -54,6 +54,7 @@ describe('up --detach', () => {
       /^3 nodes are up in archipelago-data, store file, leader n1\.\nCreated the volume 'first' of 10G\.\n/,
     );
     expect(stdout).toContain('npx archipelago cluster status');
+    expect(stdout).toMatch(/Files in the browser: http:\/\/127[\d.]+:\d+\n.*account create demo/);
     expect(stdout).not.toContain('ARCHIPELAGO_SOCKET');
     const again = await run('up --detach --json');
     expect([again.status, again.json.error.code]).toEqual([4, 'already-running']);

@@ -96,9 +96,10 @@ requireTools(['unzip', 'python3'])('ZIP downloads', () => {
     const { body } = await new TicketDownloads(core).handle(getOf((await ticket({ folder: 'd/' }, user)).url));
     await signOut(user);
     const chunks: Uint8Array[] = [];
-    await expect(Array.fromAsync(body as AsyncIterable<Uint8Array>, (chunk) => chunks.push(chunk))).rejects.toThrow(
-      'revoked',
-    );
+    const receive = async () => {
+      for await (const chunk of body as AsyncIterable<Uint8Array>) chunks.push(chunk);
+    };
+    await expect(receive()).rejects.toThrow('revoked');
     await expect(unpack(new Response(Buffer.concat(chunks)))).rejects.toThrow('End-of-central-directory');
   });
 

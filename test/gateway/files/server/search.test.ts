@@ -9,7 +9,7 @@ async function startSearch() {
   const site = await startListeners();
   for (const name of NAMES) await site.put(name);
   async function pages(query: string, user = site.anna): Promise<string[][]> {
-    const all = [];
+    const all: string[][] = [];
     for (let marker: string | null = ''; marker !== null; ) {
       const response = await site.call('GET', `/v1/AUTH_demo/b?${query}&marker=${marker}`, user);
       all.push(((await response.json()) as { name: string; subdir?: string }[]).map((row) => row.subdir ?? row.name));

@@ -35,7 +35,7 @@ it('bounds the record, revives no session, and spares those of other keys', asyn
   await call('PUT', '/v1/keys/app');
   const [kept, ended] = [await session(), await session()];
   await signOut(ended);
-  const flood = [];
+  const flood: (typeof kept)[] = [];
   for (; flood.length < 50; clock.advance(flood.length % 2)) flood.unshift(await session('app'));
   await Promise.all(flood.map(signOut));
   expect(registry.user('demo', 'anna')!.signOuts).toHaveLength(33);
