@@ -206,6 +206,10 @@ export function listedObject(name: string, records: Buffer, start: number, end: 
   return size > 0 && stored.merkle?.length ? Object.assign(listed, { merkle: encodeBytes(stored.merkle) }) : listed;
 }
 
+export function listedHeaders(name: string, records: Buffer, start: number, end: number) {
+  return { name, headers: objects.decode(records.subarray(start, end)).headers };
+}
+
 export function listedVersion(name: string, record: Buffer): ListedObject & VersionFields {
   return { ...listedObject(name, record, 0, record.byteLength), ...versionFieldsOf(versions.decode(record)) };
 }

@@ -7,7 +7,7 @@ import type { ByteString } from '../mapper/index.ts';
 import { LISTED_AT_ONCE, type ListedContainer, type ListedObject, type PackedList } from './calls.ts';
 import { containerOf, listedContainer } from './codec.ts';
 import type { ListQuery, Subdirectory } from './core/listing.ts';
-import { listedObject } from './object-codec.ts';
+import { listedHeaders, listedObject } from './object-codec.ts';
 
 /** An eighth of a full listing fits into a response even if every record has the largest size. */
 const PARTS = 8;
@@ -57,6 +57,7 @@ export async function listInParts(
 
 export const containersIn = (list: PackedList): (ListedContainer | Subdirectory)[] => unpack(list, listedContainer);
 export const objectsIn = (list: PackedList): (ListedObject | Subdirectory)[] => unpack(list, listedObject);
+export const headersIn = (list: PackedList) => unpack(list, listedHeaders);
 
 /** For a listing of containers without a delimiter. */
 export function containerRecordsIn(list: PackedList) {

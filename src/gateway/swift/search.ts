@@ -33,11 +33,11 @@ async function respond(query: URLSearchParams, context: core.ContainerContext): 
   const parameter = (name: string) => query.get(name) ?? '';
   const range = { prefix: parameter('prefix'), delimiter: parameter('delimiter'), marker: parameter('marker'), limit };
   const { rows, last } = await (wanted === null ? core.listObjectPage(context, range) : search(context, range, wanted));
-  const times = await ownTimes(context, query.has('times') ? rows : []);
+  const times = query.has('times') ? await ownTimes(context, rows, wanted === null ? range : null) : null;
   return {
     status: 200,
     headers: { 'content-type': FORMS.json, ...(last && { 'x-next-marker': encodeURIComponent(nameOf(last)) }) },
-    body: await formatObjects(context.resource.container, rows, 'json', ({ name }) => times.get(name) ?? {}),
+    body: await formatObjects(context.resource.container, rows, 'json', ({ name }) => times?.get(name) ?? {}),
   };
 }
 
@@ -84,23 +84,21 @@ function* matchesOf(row: Row, needle: string, prefix: string, previous: string):
   }
 }
 
-/** The time is metadata, which the right to list does not cover. */
-async function ownTimes(context: core.ContainerContext, rows: readonly Row[]) {
+/** The time is metadata, which the right to list does not cover. `page` is the query that has returned `rows`. */
+async function ownTimes(context: core.ContainerContext, rows: readonly Row[], page: Query | null) {
   const times = new Map<string, { mtime: string }>();
-  await forEachBounded(
-    rows.filter((row) => 'name' in row),
-    LOOKUPS_AT_ONCE,
-    async ({ name }) => {
-      const object = await readableObject(context, name, core.getOwnContent);
-      const mtime = object && ownTimeOf(object);
-      if (mtime) times.set(name, { mtime });
-    },
+  const add = (name: string, mtime: string | undefined) => void (mtime && times.set(name, { mtime }));
+  const listed = page && (await core.listPageHeaders(context, page));
+  for (const row of listed ?? []) add(row.name, ownTimeOf(row));
+  const remaining = listed === null ? rows.filter((row) => 'name' in row) : [];
+  await forEachBounded(remaining, LOOKUPS_AT_ONCE, async ({ name }) =>
+    add(name, ownTimeOf((await readableObject(context, name, core.getOwnContent))?.metadata)),
   );
   return times;
 }
 
 /** In Unix seconds, as `sync`, rclone and the Swift client store it. */
-export const ownTimeOf = ({ metadata }: core.StoredObject): string | undefined =>
+export const ownTimeOf = (metadata: { readonly headers: core.Headers } | undefined): string | undefined =>
   metadata?.headers['x-object-meta-mtime'];
 
 /** Returns null if a listed object is gone, or if the client may not read it. */

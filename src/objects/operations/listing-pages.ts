@@ -6,10 +6,12 @@ import { forEachBounded } from '../../base/index.ts';
 import type { ListedObject, ListedVersion } from '../calls.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import { isKept, numberOf, type VersionId } from '../core/versions.ts';
-import { type ContainerContext, getContainer } from './containers.ts';
-import { isFiltered, isVirtual, openOther } from './context.ts';
+import { headersIn } from '../packed-list.ts';
+import { type ContainerContext, getContainer, inPages } from './containers.ts';
+import { enforce, hasOwnerRole, isFiltered, isVirtual, openOther } from './context.ts';
 import { SegmentError } from './large/segments.ts';
 import { getObject } from './objects.ts';
+import { hasPolicy } from './policy-lookups.ts';
 import { listSharedObjects } from './sharing.ts';
 import { ObjectError } from './types.ts';
 import { openVersion, versionLister } from './versions.ts';
@@ -30,6 +32,18 @@ export async function listObjectPage(context: ContainerContext, query: PageQuery
     ? await listSharedObjects(context, withLookahead(query))
     : await (await getContainer(context)).list(withLookahead(query));
   return pageOf(context, found, query.limit, (row) => hasExpired(context, row));
+}
+
+/** Lists the metadata of a page's objects. Returns null unless the client may read every object of the container. */
+export async function listPageHeaders(context: ContainerContext, query: PageQuery) {
+  const { core, resource, found } = context;
+  if (found.container === null || hasPolicy(found) || !hasOwnerRole(context)) return null;
+  enforce(context, 'read');
+  const { account, container } = resource;
+  const rows = await inPages(context, { ...withLookahead(query), limit: query.limit }, (page) =>
+    core.index.objects({ account, container, query: page }).then(headersIn),
+  );
+  return rows.filter((row) => 'name' in row);
 }
 
 /** With `versionMarker`, the page starts after that version of the query's marker. */

@@ -34,6 +34,8 @@ const NEUTRAL = [
     'prefix',
     'reverse',
     'version_marker',
+    'x-if-group',
+    'x-if-sharing',
     'x-object-meta-mtime',
   ],
   ...['x-auth-key', 'x-auth-token', 'x-auth-user', 'x-storage-pass', 'x-storage-token', 'x-storage-user'],

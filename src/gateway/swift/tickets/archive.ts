@@ -86,7 +86,7 @@ async function* entriesOf(
     const path = paths.pathOf(folder ?? name, folder !== null);
     memory.use(memoryFor(path));
     if (path !== (folder ?? name)) note(`Renamed: ${JSON.stringify(name)} is ${JSON.stringify(path)}`);
-    const modifiedAtMs = Number(ownTimeOf(object)) * 1000 || object.modifiedAtMs;
+    const modifiedAtMs = Number(ownTimeOf(object.metadata)) * 1000 || object.modifiedAtMs;
     yield { path, modifiedAtMs, content: folder === null ? object.read(0, object.bytes) : null };
   }
   if (notes.length > 0) yield { path: paths.pathOf(NOTES, false), modifiedAtMs: context.wallMs, content: notes };

@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { SEARCH_LIMITS } from '../../../../src/gateway/swift/search.ts';
 import { startListeners } from './listeners.ts';
 
@@ -40,6 +40,9 @@ it('scans a bounded number of names in each request', async () => {
 it("shows a file's own time only to its readers", async () => {
   const { put, call, objects } = await startListeners();
   for (const name of ['a', 'b']) await put(name, '', { 'x-object-meta-mtime': '12.5' });
+  const look = vi.spyOn(objects, 'look');
+  expect(await (await call('GET', '/v1/AUTH_demo/b?times')).json()).toMatchObject(Array(2).fill({ mtime: '12.5' }));
+  expect(look).toHaveBeenCalledOnce();
   const denial = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::b/b' };
   const text = JSON.stringify({ Statement: [denial] });
   await objects.changeConfiguration({ account: 'demo', container: 'b', kind: 'policy', text });
