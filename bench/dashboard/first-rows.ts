@@ -10,32 +10,13 @@ import { forEachBounded } from '../../src/base/index.ts';
 import type { BenchResult } from '../main.ts';
 import { type Bar, figure, note, percentile } from '../support/figures.ts';
 import { interruptible } from '../support/interruptible.ts';
+import { loadMs, paintedScript, SETTLE_MS } from '../support/painting.ts';
 
 const TARGET: Bar = { of: 'ours', limit: 300 };
 const PARALLEL_CREATIONS = 32;
-const TIMEOUT_MS = 20_000;
-/** The browser discards the previous page in this time. */
-const SETTLE_MS = 500;
 
 /** These names sort before that of the volume which `up` creates. */
 const nameOf = (place: number) => `disk-${String(place).padStart(6, '0')}`;
-
-/** Defines `painted(name)`, which resolves to the time of the first frame in which that volume is the first row. */
-const PAINTED_SCRIPT = `
-  window.painted = (name) => new Promise((resolve, reject) => {
-    setTimeout(() => reject(new Error(name + ' did not become the first row')), ${TIMEOUT_MS});
-    const observer = new MutationObserver(() => {
-      if (document.querySelector('table[aria-label=Volumes] tbody a')?.textContent !== name) return;
-      observer.disconnect();
-      // A task that an animation frame queues runs after that frame is painted.
-      requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
-    });
-    observer.observe(document, { subtree: true, childList: true });
-  });
-  window.firstRows = painted('${nameOf(0)}');
-  for (const type of ['input', 'click'])
-    addEventListener(type, (event) => { window.inputMs = event.timeStamp; }, true);
-`;
 
 export function measureFirstRows(volumes: number, runs: number): Promise<BenchResult[]> {
   return interruptible(async ({ atEnd, signal }) => {
@@ -52,7 +33,7 @@ export function measureFirstRows(volumes: number, runs: number): Promise<BenchRe
     const page = await (await launchChromium(atEnd)).newPage({ viewport: { width: 1440, height: 900 } });
     await page.goto(await dashboard.link());
     await page.getByRole('navigation').first().waitFor();
-    await page.addInitScript(PAINTED_SCRIPT);
+    await page.addInitScript(paintedScript('table[aria-label=Volumes] tbody a', nameOf(0)));
     const devTools = await page.context().newCDPSession(page);
     const url = `${dashboard.origin}/#/volumes`;
     const [cold, warm, click, search]: [number[], number[], number[], number[]] = [[], [], [], []];
@@ -71,14 +52,6 @@ export function measureFirstRows(volumes: number, runs: number): Promise<BenchRe
       figure(`search in ${volumes} volumes`, percentile(search, 50), null, 'ms', TARGET),
     ];
   });
-}
-
-async function loadMs(page: Page, url: string): Promise<number> {
-  // A change of the fragment alone would not load the page.
-  await page.goto('about:blank');
-  await page.waitForTimeout(SETTLE_MS);
-  await page.goto(url);
-  return page.evaluate<number>('firstRows');
 }
 
 async function clickMs(page: Page, origin: string): Promise<number> {

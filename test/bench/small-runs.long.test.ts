@@ -15,6 +15,7 @@ const RUNS = [
   'cloud 12 12 1',
   'copy-on-write',
   'dashboard --only rows --volumes 100 --runs 1',
+  'files --files 2000 --runs 1',
   'disks --only file/flush --turns 1 --seconds 0.2',
   'failover --runs 4 --volumes 5',
   'fencing',

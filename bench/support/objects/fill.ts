@@ -39,6 +39,8 @@ export interface FillOptions {
   readonly count: number;
   /** The records refer to the blocks of the template, and so can be read. */
   readonly sharesBlocks?: boolean;
+  /** Replaces `nameAt`. The names must be ASCII, and ascend. */
+  nameOf?(place: number): string;
 }
 
 /** Returns a name of 46 characters. Names sort like their 32-bit positions. */
@@ -107,7 +109,7 @@ async function addRecords(table: StoredTable, changes: GeneratedChanges, options
       const block = (place * 7919) % count;
       const generation = (FIRST_GENERATION + Math.floor(block / BLOCKS_PER_GENERATION)) as Generation;
       const blocks = [{ generation, first: block % BLOCKS_PER_GENERATION, count: 1 }];
-      const name = nameAt(Math.floor((place / count) * 2 ** 32));
+      const name = options.nameOf?.(place) ?? nameAt(Math.floor((place / count) * 2 ** 32));
       yield [
         changes.prefix + name,
         encodeCell({ blocks: options.sharesBlocks ? object.blocks : blocks, value: object.value }),
