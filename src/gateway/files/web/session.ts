@@ -74,6 +74,7 @@ export function expireSession(token: string): void {
 export async function signOut(): Promise<void> {
   mustReauthenticate.value = 'true';
   const headers = { 'x-auth-token': storedToken.value ?? '' };
+  // The notice reports a failure.
   const response = await send('./v1/session', { method: 'DELETE', headers, ...LIMITS }).catch(() => null);
   endNotice.value = [204, 401].includes(response?.status ?? 0)
     ? null
