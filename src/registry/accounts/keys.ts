@@ -113,7 +113,7 @@ export function keysOf(user: Omit<User, 'account' | 'name' | 'role'>): Omit<Name
   return [{ name: DEFAULT_KEY, keyHash, createdAtMs, ...UNRESTRICTED, s3KeyMask }, ...keys];
 }
 
-/** Returns what stands for the key in single sign-on. It changes with a reset or a new default key, as sessions must. */
+/** Returns what stands for the key in single sign-on. A reset or a new default key changes it, to end its sessions. */
 export function ssoKeyOf({ sso, changedAtMs }: User): Omit<NamedKey, 'id'> | undefined {
   return (
     sso && { name: SSO_KEY, keyHash: `sso:${sso.id}:${changedAtMs}`, createdAtMs: sso.linkedAtMs, ...UNRESTRICTED }

@@ -1,4 +1,4 @@
-/** The registry's users as a gateway sees them. Every credential is checked against these, so suspensions apply here. */
+/** The registry's users as a gateway sees them. Every credential check uses these, so suspensions apply here. */
 import { isAccountOpen, isBlocked, type Registry, withoutCredentials } from '../../registry/index.ts';
 
 export function lookUpUser(registry: Registry, account: string, name: string) {

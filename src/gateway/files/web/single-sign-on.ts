@@ -1,4 +1,4 @@
-/** The browser's part of single sign-on. The secret of an attempt stays in its tab, so no link can sign a visitor in. */
+/** The browser's part of single sign-on. An attempt's secret stays in its tab, so no link can sign a visitor in. */
 import { signal } from '@preact/signals';
 import { utf8 } from '../../../object-client/protocol.ts';
 import { expectStatus, headerOf, jsonOf } from '../../../object-client/responses.ts';
