@@ -37,6 +37,27 @@ const scenario = (run: (tools: ReturnType<typeof toolsOf>) => Promise<void>) => 
 
 describe('an outdated share dialog', () => {
   it(
+    'neither grants nor reports a revocation at a name that is gone',
+    scenario(async ({ gateway, open, share, people }) => {
+      const tabs = [await open('ab/'), await open('ab/z')];
+      await gateway.request('DELETE', 'box/ab/z');
+      for (const tab of tabs) {
+        const changes = [
+          tab.add(['other'], 'read', true),
+          tab.publish(null),
+          tab.remove('other'),
+          tab.unpublish('ab/'),
+          tab.hide(),
+        ];
+        await Promise.all(changes.map((change) => expect(change).rejects.toThrow('moved or deleted')));
+      }
+      await share('ab/', 'read=other');
+      await tabs[0]!.remove('other');
+      expect(await people('ab/')).toEqual({});
+    }),
+  );
+
+  it(
     'brings back no grant, even one that is revoked while its request is in flight',
     scenario(async ({ gateway, share, open, people }) => {
       await share('a', 'read=early,late,kept');

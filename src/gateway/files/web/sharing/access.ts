@@ -3,6 +3,7 @@
  * applied to the share as the gateway has it, so that an outdated dialog cannot undo a revocation.
  */
 import { ArchipelagoError } from '../../../../base/portable.ts';
+import { Container } from '../../../../object-client/container.ts';
 import { listPages, type Session } from '../../../../object-client/protocol.ts';
 import {
   type Share,
@@ -98,7 +99,8 @@ export class ShareEditor {
   }
 
   /** A first entry ends the inherited access. With `keepsInherited`, the people of the folder above are copied. */
-  add(entries: readonly string[], right: Right, keepsInherited: boolean): Promise<void> {
+  async add(entries: readonly string[], right: Right, keepsInherited: boolean): Promise<void> {
+    await this.requireItem();
     const shown = rightsOf(hasEntries(this.seen.own) ? null : this.seen.parent);
     return this.edit((rights, { parent }) => {
       const inherited = rights.size === 0 && keepsInherited ? peopleOf(parent) : [];
@@ -119,16 +121,17 @@ export class ShareEditor {
 
   /** The item stays hidden from the folders above, even without its last person. Only `inherit` ends that. */
   remove(entry: string): Promise<void> {
-    return this.edit((rights, access) => {
+    return this.edit(async (rights, access) => {
       const isOpenAbove = accessFromAbove(access).length > 0;
       if (rights.size === 0 && isOpenAbove) throw outdated('it has taken the access of its folder');
-      this.deleteEntry(rights, entry);
+      if (!this.deleteEntry(rights, entry)) await this.requireItem();
       if (rights.size === 0 && isOpenAbove) rights.set(NO_USER, 'read');
     });
   }
 
-  hide(): Promise<void> {
-    return this.edit((rights) => void rights.set(NO_USER, 'read'));
+  async hide(): Promise<void> {
+    await this.requireItem();
+    return this.edit((rights) => rights.set(NO_USER, 'read'));
   }
 
   /** Removes the item's share, unless that gives access which the user has not seen. */
@@ -146,6 +149,7 @@ export class ShareEditor {
     const { session, item } = this;
     const kind = item.name.endsWith('/') || link?.isFolderLink ? 'folder' : 'true';
     return updateShare(session, async () => {
+      await this.requireItem();
       const { links } = await readAccess(session, item);
       if (link ? !links.some(({ publicUrl }) => publicUrl === link.publicUrl) : links.length > 0)
         throw outdated(link ? 'the link was removed' : 'a link was created');
@@ -155,11 +159,25 @@ export class ShareEditor {
   }
 
   /** Also ends the public ACL of an object. */
-  unpublish(name: string): Promise<void> {
+  async unpublish(name: string): Promise<void> {
+    if ((await readAccess(this.session, this.item)).links.length === 0) await this.requireItem();
     return updateShare(this.session, async () => ({
       path: pathOf(this.item, name),
       headers: { 'x-object-public': 'false' },
     }));
+  }
+
+  /** A move takes the shares along, so a revocation at the old name would only seem to work. */
+  private async requireItem(): Promise<void> {
+    const { account, bucket, name } = this.item;
+    const container = new Container(this.session, account, bucket);
+    const isFolder = name.endsWith('/');
+    if (isFolder && (await container.hasObjects(name))) return;
+    const kind = await container.probe(name.replace(/(.)\/$/s, '$1'));
+    if (isFolder ? kind !== 'folder' : kind === 'missing')
+      throw new ArchipelagoError('not-found', 'this item was moved or deleted, so nothing was changed', {
+        hint: 'look for it under “Shared by me”',
+      });
   }
 
   /** Deletes all spellings of the entry, and returns whether there was one. */
@@ -170,11 +188,11 @@ export class ShareEditor {
     return spellings.length > 0;
   }
 
-  private edit(change: (rights: Map<string, Right>, access: Access) => void): Promise<void> {
+  private edit(change: (rights: Map<string, Right>, access: Access) => unknown): Promise<void> {
     return updateShare(this.session, async () => {
       const access = await readAccess(this.session, this.item);
       const rights = rightsOf(access.own);
-      change(rights, access);
+      await change(rights, access);
       const having = (right: Right) => [...rights.keys()].filter((entry) => rights.get(entry) === right);
       const headers = sharingHeader(having('read'), having('write'));
       return { path: pathOf(this.item, access.own.name), headers, expected: access.own };
