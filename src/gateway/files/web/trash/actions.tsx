@@ -1,6 +1,7 @@
 /** Restores and permanent deletions, with their confirmations and results. */
 import { signal } from '@preact/signals';
 import type { Skipped } from '../../../../object-client/objects/trash.ts';
+import { sharingHeader, updateShare } from '../../../../object-client/share-requests.ts';
 import { formatBytes, formatCount, plural } from '../../../web/format.ts';
 import {
   Button,
@@ -18,6 +19,8 @@ import {
 } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { notifyChange } from '../resource.ts';
+import { managesAccount } from '../rights.ts';
+import { NO_USER } from '../sharing/recipients.ts';
 import { type DeletedItem, describeSkip, selectionsOf, trashOf } from './contents.ts';
 
 /** Describes the restore or deletion in flight. */
@@ -39,7 +42,7 @@ export async function restore(bucket: string, items: readonly DeletedItem[], may
   const { restored, skipped } = await withProgress('Restoring', (onProgress) =>
     trashOf(client(), bucket).restoreSelected(selectionsOf(items), { mayExpose, onProgress }),
   );
-  const summary = `Restored ${plural(restored, 'item')}.`;
+  const summary = restored === 0 ? '' : `Restored ${plural(restored, 'item')}.`;
   if (skipped.size > 0)
     showDialog(
       <SkippedDialog
@@ -117,17 +120,32 @@ function SkippedDialog({
     closeDialog();
     return restore(bucket, hidden, true);
   };
+  const hide = async () => {
+    closeDialog();
+    const [session, headers] = [client(), sharingHeader([NO_USER], [])];
+    for (const { name } of hidden)
+      await updateShare(session, async () => ({
+        path: { account: session.account, container: bucket, name },
+        headers,
+      }));
+    await restore(bucket, hidden);
+  };
   const actions = (
     <>
       <Button onClick={closeDialog}>Leave in the trash</Button>
       <Button kind="danger" onClick={expose}>
         Restore for more people
       </Button>
+      {managesAccount() && (
+        <Button kind="primary" onClick={hide}>
+          Restore and keep hidden
+        </Button>
+      )}
     </>
   );
   return (
     <Dialog wide title={title} actions={hidden.length > 0 ? actions : undefined}>
-      <p>{summary}</p>
+      {summary && <p>{summary}</p>}
       <Table stacked label="Skipped items" columns={SKIPPED} rows={rows} rowKey={({ name }) => name} pageRows={50} />
     </Dialog>
   );

@@ -1,5 +1,6 @@
 /** The trash: an overview of the buckets, and the deleted files of one. */
 import { useSignal } from '@preact/signals';
+import { useLayoutEffect } from 'preact/hooks';
 import { type AccountUsage, accountUsage, type TrashStatus } from '../../../../object-client/objects/trash.ts';
 import { CursorPager } from '../../../web/components/pager.tsx';
 import { formatBytes, formatCount } from '../../../web/format.ts';
@@ -18,6 +19,7 @@ import {
   Time,
 } from '../../../web/ui.ts';
 import { caller, client } from '../api.ts';
+import { displayName } from '../places.ts';
 import { useResource } from '../resource.ts';
 import { isReadOnly, managesAccount } from '../rights.ts';
 import { confirmDeletion, progress, restore } from './actions.tsx';
@@ -30,6 +32,8 @@ const trashHref = (bucket: string, folder = '') =>
 export function TrashPage() {
   const bucket = query.value.get('bucket') || caller.value?.key.bucket;
   const folder = (query.value.get('folder') ?? '').replace(/[^/]$/, '$&/');
+  // The frame moves the focus only for a new path, and these links change the query.
+  useLayoutEffect(() => () => document.querySelector('main')?.focus(), [bucket, folder]);
   return bucket ? <BucketTrash key={`${bucket}/${folder}`} bucket={bucket} folder={folder} /> : <Overview />;
 }
 
@@ -171,7 +175,7 @@ function DeletedTable({
     );
   const selected = items.filter(({ name }) => selection.value.has(name));
   const nameOf = ({ name }: DeletedItem) =>
-    name === folder ? '(the folder itself)' : name.slice(folder.length).replace(/(.)\/$/s, '$1');
+    name === folder ? '(the folder itself)' : displayName({ account: '', bucket, name });
   const columns: (Column<DeletedItem> | false)[] = [
     {
       header: 'Name',

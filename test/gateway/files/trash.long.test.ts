@@ -1,0 +1,103 @@
+/** The trash and the versions of a file, in Chromium. */
+import { expect, it } from 'vitest';
+import { shareBrowser } from '../../e2e/support/browser.ts';
+import { inspect } from '../../e2e/support/files-page.ts';
+import { requireTools } from '../../support/tools.ts';
+import { inspectFailure, press, see, seeGone } from './controls.ts';
+import { startSite } from './site.ts';
+
+requireTools(['chromium'])('the trash of the files page', () => {
+  const browser = shareBrowser();
+
+  it.each([
+    ['Restore and keep hidden', 403],
+    ['Restore for more people', 200],
+  ])('is turned on, restores files and folders, offers "%s", and is emptied', async (choice, status) => {
+    const site = await startSite();
+    const names = [
+      '..',
+      'Notes/a.txt',
+      'Notes/deep/b.txt',
+      'Team/salaries.ods',
+      'draft.txt',
+      'old.txt',
+      `${'long '.repeat(150)}.txt`,
+    ];
+    await site.store(Object.fromEntries(names.map((name) => [name, name])));
+    const page = await site.open(browser(), { route: '#/trash' });
+    await see(page, 'Nothing');
+    await inspect(page, 'trash-buckets');
+    await inspectFailure(site, page, 'trash', () => page.getByRole('link', { name: 'box' }).press('Enter'));
+    await see(page, 'a deletion is final');
+    await inspect(page, 'trash-empty');
+    await press(page, 'Turn on', 'Save');
+    await see(page, 'stay for 30 days');
+
+    const share = (name: string, value: string) =>
+      site.request('POST', `box/${name}?update`, undefined, { 'x-object-sharing': value });
+    await share('Team/salaries.ods', 'read=.none');
+    for (const name of names) await site.request('DELETE', `box/${encodeURIComponent(name)}`);
+    await share('Team', 'read=other');
+    await page.reload();
+    for (const name of ['..', 'Notes']) await page.getByLabel(`Select ${name}`).press('Space');
+    await inspect(page, 'trash');
+    await press(page, 'Restore selected');
+    await seeGone(page.getByLabel('Select Notes'));
+    await seeGone(page.getByLabel('Select ..'));
+    await page.getByRole('link', { name: 'Team' }).press('Enter');
+    await press(page, 'Restore salaries.ods');
+    await see(page, 'It was hidden');
+    await inspect(page, 'trash-exposure');
+    expect(await site.names()).toEqual(names.slice(0, 3));
+    await press(page, choice);
+    await see(page, 'No deleted files here');
+    expect((await site.requestAs('other:bob')('GET', 'demo/box/Team/salaries.ods')).status).toBe(status);
+
+    await page.goBack();
+    await press(page, 'Change retention');
+    await page.getByLabel('Keep deleted files').selectOption('7 days');
+    await press(page, 'Save', 'Shorten');
+    await see(page, 'stay for 7 days');
+    await seeGone(page.getByRole('dialog'));
+    await press(page, 'Delete old.txt forever', 'Delete forever');
+    await seeGone(page.getByLabel('Select old.txt'));
+    await press(page, 'Empty trash');
+    await inspect(page, 'trash-confirm');
+    await press(page, 'Delete forever');
+    await see(page, 'No deleted files here');
+    expect(await site.names()).toEqual(names.slice(0, 4));
+  });
+
+  it('pages through a large trash', async () => {
+    const site = await startSite();
+    const names = Array.from({ length: 1200 }, (_, index) => `f${1000 + index}`);
+    await site.store(Object.fromEntries(names.map((name) => [name, ''])));
+    await site.request('POST', 'box?trash=set&retention=3600');
+    for (const name of names) await site.request('DELETE', `box/${name}`);
+    const page = await site.open(browser(), { route: '#/trash?bucket=box' });
+    await see(page, 'f1000');
+    await press(page, 'Next');
+    await see(page, 'Page 2');
+    expect(await page.getByText('f1000').count()).toBe(0);
+  });
+
+  it('downloads and restores a version from before the trash, and keeps the replaced one', async () => {
+    const site = await startSite();
+    await site.store({ 'a.txt': 'first' });
+    await site.request('POST', 'box?trash=set&retention=3600');
+    await site.request('DELETE', 'box/a.txt');
+    await site.store({ 'a.txt': 'second' });
+    const page = await site.open(browser(), { route: '#/files/demo/box' });
+    await press(page, 'Actions for a.txt', /^Versions/);
+    const row = page.getByRole('row', { name: '5 B' });
+    const [download] = await Promise.all([page.waitForEvent('download'), press(row, /^Download/)]);
+    expect(String(await (await download.createReadStream()).toArray())).toBe('first');
+    await inspect(page, 'versions');
+    await press(page, /^Restore the version/, 'Restore');
+    await seeGone(page.getByRole('dialog'));
+    const { body, headers } = await site.request('GET', 'box/a.txt');
+    expect([String(body), headers['cache-control']]).toEqual(['first', undefined]);
+    await press(page, 'Actions for a.txt', /^Versions/);
+    await see(page.getByRole('dialog'), '6 B');
+  });
+});
