@@ -33,6 +33,7 @@ async function setUp(user = 'demo:dora') {
   };
   const tools: UploadTools = {
     session: { account: user.split(':')[0], maxHashes: 100 } as Session,
+    // As in a browser, an unreadable body is a network error.
     send: (request) => network.fault(request, () => deliver(request)).catch(() => null),
     hash: (file, { withMd5, onProgress }) => digestFile({ file, withMd5, readsTwice: false }, onProgress),
     pause: async () => {},

@@ -84,7 +84,7 @@ function SaveDialog({ snapshot }: { snapshot: Entry }) {
   return (
     <FormDialog title="Save as image" action="Save" onSubmit={save}>
       <p>
-        The image stays when the snapshot <StrongName text={snapshot.name} /> is deleted. No data is copied, but its{' '}
+        The image stays when <StrongName text={snapshot.name} /> is deleted. No data is copied, but its{' '}
         {formatBytes(snapshot.bytes)} count towards your quota.
       </p>
       <Field name="name" label="Name" initial={`${snapshot.name}.raw`} required />

@@ -98,8 +98,8 @@ function ConflictDialog({ queue, conflicts }: { queue: UploadQueue; conflicts: r
         />
       </div>
       <p class="muted">
-        {isReversible ? 'You can restore a replaced file from its versions.' : 'A replaced file may be lost for good.'}{' '}
-        “Keep both” adds a number to the name of yours.
+        {isReversible ? 'A replaced file stays as an old version.' : 'A replaced file may be lost for good.'} “Keep
+        both” adds a number to the name of yours.
       </p>
     </Dialog>
   );

@@ -77,9 +77,10 @@ async function readDigests(file: Blob, withMd5: boolean, onProgress: (fraction: 
   return (await next) && { ...digests, md5: whole && bytesToHex(whole.digest()) };
 }
 
-/** Returns null if the file has changed or is unreadable: browsers do not distinguish the two. */
+/** Returns null if the file has changed or is unreadable. */
 export async function readRange(file: Blob, start: number, length: number): Promise<Uint8Array<ArrayBuffer> | null> {
   const range = file.slice(start, start + length);
+  // Browsers give the same error for both causes.
   const bytes = await range.arrayBuffer().catch(() => null);
   return bytes?.byteLength === range.size ? new Uint8Array(bytes) : null;
 }
