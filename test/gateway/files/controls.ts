@@ -22,7 +22,8 @@ export const snippetOf = (page: Page, label: string): Promise<string> =>
   page
     .locator('.snippet', { has: page.getByRole('button', { name: `Copy ${label}`, exact: true }) })
     .locator('code')
-    .innerText();
+    .textContent()
+    .then(String);
 
 /** Inspects the loading and the failed state of what `open` shows, and then loads it again. */
 export async function inspectFailure(site: Site, page: Page, name: string, open: () => Promise<unknown>) {
