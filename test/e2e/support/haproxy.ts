@@ -6,25 +6,31 @@ import { text } from 'node:stream/consumers';
 import { parse, stringify } from 'smol-toml';
 import { onTestFailed } from 'vitest';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
-import { selfSignedCertificate } from '../../sockets/certificate.ts';
 import { startCluster } from './cluster.ts';
 import { configOf } from './health/fault.ts';
 import { atTestEnd, run, runBeside } from './processes.ts';
 import type { CreatedUser } from './s3.ts';
 import { eventually } from './wait.ts';
 
-export const HAPROXY_TOOLS = ['root', 'haproxy', 'ip', 'iptables', 'nsenter', 'setpriv'];
+export const HAPROXY_TOOLS = ['root', 'haproxy', 'ip', 'iptables', 'nsenter', 'openssl', 'setpriv'];
 
 const NAMESPACE = `archipelago-haproxy-${process.pid}`;
 const ENTER = `--net=/run/netns/${NAMESPACE}`;
 const ENDPOINT = 'https://127.0.0.1';
+/** Browsers accept no Ed25519 certificate, as the other tests have. */
+const NEW_CERTIFICATE =
+  'req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=test -addext subjectAltName=IP:127.0.0.1';
 
-const guideBlock = (language: string) => blocksOf('docs/guides/objects.md', language, 'Balance the load')[0]!;
+function guideBlock(language: string, servesFiles: boolean): string {
+  const files = servesFiles ? blocksOf('docs/reference/browser-uploads.md', language, 'Load balancer') : [];
+  return [blocksOf('docs/guides/objects.md', language, 'Balance the load')[0], ...files].join('\n');
+}
+
 /** The nodes share an address, so the firewall recognizes a node's connections by its group. */
 const groupOf = (node: string) => String(61_000 + Number(node.slice(1)));
 const iptables = (rule: string) => run('nsenter', [ENTER, 'iptables', ...rule.split(' ')]);
 
-export async function startBalancedCluster() {
+export async function startBalancedCluster({ servesFiles = false } = {}) {
   await run('ip', ['netns', 'add', NAMESPACE]);
   atTestEnd(() => run('ip', ['netns', 'delete', NAMESPACE]));
   await run('ip', ['-n', NAMESPACE, 'link', 'set', 'lo', 'up']);
@@ -33,18 +39,18 @@ export async function startBalancedCluster() {
   const cluster = await startCluster({ store: 'file' });
   await cluster.killAll();
   for (const [place, node] of cluster.names.entries()) {
-    const settings = guideBlock('toml')
-      .replace('10.0.0.1:', `127.0.1.${place + 1}:`)
+    const settings = guideBlock('toml', servesFiles)
+      .replaceAll('10.0.0.1:', `127.0.1.${place + 1}:`)
       .replace('10.0.0.10', '127.0.0.1')
-      .replace('https://example-files.org', ENDPOINT);
+      .replaceAll('https://example-files.org', ENDPOINT);
     const file = configOf(cluster, node);
     writeFileSync(file, stringify({ ...parse(readFileSync(file, 'utf8')), ...parse(settings) }));
     cluster.surroundings.set(node, ['nsenter', ENTER, 'setpriv', '--keep-groups', '--regid', groupOf(node)]);
   }
   await Promise.all(cluster.names.map((node) => cluster.start(node)));
   await cluster.ready();
-  const { s3 } = await cluster.json<CreatedUser>('account', 'create', 'demo');
-  const { certificate, upServers } = startHaproxy(cluster.directory);
+  const { s3, user, key } = await cluster.json<CreatedUser>('account', 'create', 'demo');
+  const { certificate, upServers, receivedBytes } = await startHaproxy(cluster.directory, servesFiles);
   const environment = {
     PATH: process.env['PATH'],
     HOME: cluster.directory,
@@ -59,6 +65,7 @@ export async function startBalancedCluster() {
   return {
     cluster,
     endpoint: ENDPOINT,
+    files: { origin: `${ENDPOINT}:8443`, user: `demo:${user}`, key, receivedBytes },
     /** The arguments of `nsenter` before the command line of a client. */
     asClient: [ENTER, 'env', '-i', ...Object.entries(environment).map((pair) => pair.join('='))],
     expectServers: (nodes: readonly string[]) =>
@@ -75,18 +82,17 @@ export async function startBalancedCluster() {
   };
 }
 
-function startHaproxy(directory: string) {
+async function startHaproxy(directory: string, servesFiles: boolean) {
   const [certificate, file, socket] = [
     join(directory, 'objects.pem'),
     join(directory, 'haproxy.cfg'),
     join(directory, 'stats'),
   ];
-  const { cert, key } = selfSignedCertificate();
-  writeFileSync(certificate, cert + key);
-  const configuration = guideBlock('haproxy')
+  await run('openssl', [...NEW_CERTIFICATE.split(' '), '-keyout', certificate, '-out', certificate]);
+  const configuration = guideBlock('haproxy', servesFiles)
     .replace('user haproxy', `user nobody\nstats socket ${socket}`)
     .replace('group haproxy', 'group nogroup')
-    .replace('/etc/haproxy/objects.pem', certificate)
+    .replaceAll('/etc/haproxy/objects.pem', certificate)
     .replaceAll('10.0.0.', '127.0.1.');
   writeFileSync(file, `${configuration}\n`);
   let failure: string | null = null;
@@ -94,14 +100,19 @@ function startHaproxy(directory: string) {
     failure = stderr;
   });
   onTestFailed(() => void process.stderr.write(`HAProxy: ${failure}`));
-  const upServers = async () => {
+  const statistics = async () => {
     if (failure !== null) throw new Error(`HAProxy has exited: ${failure}`);
     const connection = connect(socket);
     connection.write('show stat\n');
     // The socket is missing until HAProxy has started.
-    const table = await text(connection).catch(() => '');
+    return text(connection).catch(() => '');
+  };
+  /** Counts all requests of the files page, with their headers. */
+  const receivedBytes = async () => Number(/^files,FRONTEND,.*/m.exec(await statistics())![0].split(',')[8]);
+  const upServers = async () => {
+    const table = await statistics();
     const servers = [...table.matchAll(/^gateways,(n\d),.*?,(DOWN|UP,.*L7OK),/gm)];
     return servers.length < 3 ? null : servers.filter(([, , state]) => state !== 'DOWN').map(([, name]) => name);
   };
-  return { certificate, upServers };
+  return { certificate, upServers, receivedBytes };
 }
