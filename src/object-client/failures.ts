@@ -24,7 +24,7 @@ export function ignoreCodes(...codes: readonly ErrorCode[]): (error: unknown) =>
   };
 }
 
-/** Returns a handler for a check that follows a successful command. Its failure is a warning, but a bug still throws. */
+/** Returns a handler for a check after a successful command. Its failure is a warning, but a bug still throws. */
 export function warningFor(subject: string): (error: unknown) => string {
   return (error) => {
     if (error instanceof ArchipelagoError) return `Could not check ${subject}: ${error.message}.`;

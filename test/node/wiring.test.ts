@@ -8,10 +8,14 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nextTurn } from '../../src/base/turns.ts';
 
-const PRIMITIVE = { then: undefined, [Symbol.toPrimitive]: () => 1, [Symbol.iterator]: () => [].values() };
+const PRIMITIVE = new Map<PropertyKey, unknown>([
+  ['then', undefined],
+  [Symbol.toPrimitive, () => 1],
+  [Symbol.iterator, () => [].values()],
+]);
 /** Accepts every call, construction and property access. */
-const anything = new Proxy(class {}, {
-  get: (_, name) => (name in PRIMITIVE ? PRIMITIVE[name] : anything),
+const anything: object = new Proxy(class {}, {
+  get: (_, name) => (PRIMITIVE.has(name) ? PRIMITIVE.get(name) : anything),
   apply: () => anything,
   construct: () => anything,
 });
@@ -28,7 +32,8 @@ function importAlone(path: string, given: Record<string, unknown>) {
   return import(file);
 }
 
-const withProperties = (given: object) => new Proxy(given, { get: (_, name) => given[name] ?? anything[name] });
+const withProperties = (given: object) =>
+  new Proxy(given, { get: (_, name) => Reflect.get(given, name) ?? Reflect.get(anything, name) });
 const classOf = (construct: (...parameters: never[]) => object) =>
   new Proxy(class {}, { construct: (_, parameters) => construct(...(parameters as never[])) });
 
@@ -40,14 +45,14 @@ afterEach(() => void vi.restoreAllMocks());
 describe('the data process', () => {
   async function start(steps: object) {
     vi.spyOn(process, 'on').mockReturnValue(process);
-    const [control, channel] = [new EventEmitter(), vi.fn(() => anything)];
+    const [control, channel] = [new EventEmitter(), vi.fn().mockReturnValue(anything)];
     await importAlone('node/data/main.ts', {
       LinePort: classOf(() => control),
       Channel: classOf(channel),
       createDataServices: () => ({ volumes: anything, routes: anything }),
       ...steps,
     });
-    const handlers = channel.mock.calls[0].at(1);
+    const handlers = channel.mock.calls[0]![1];
     await handlers.start({ config: withProperties({}) });
     return { control, handlers };
   }

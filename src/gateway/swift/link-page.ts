@@ -29,7 +29,8 @@ td { border-top: 1px solid var(--line) }
 tr:hover td { background: var(--page) }
 tr > :first-child { width: 100%; text-align: left; white-space: pre-wrap; overflow-wrap: anywhere }
 td:first-child, td:last-child { padding: 0; font-size: inherit }
-td a { display: flex; gap: .75rem; align-items: center; padding: .75rem 1rem; color: var(--text); text-decoration: none }
+td a { display: flex; gap: .75rem; align-items: center; padding: .75rem 1rem;
+  color: var(--text); text-decoration: none }
 td a:hover { text-decoration: underline }
 th span { position: absolute; width: 1px; overflow: hidden; clip-path: inset(50%) }
 @media (max-width: 36rem) { tr > :nth-child(3) { display: none } tr > :nth-child(2) { padding: 0 } }

@@ -247,7 +247,8 @@ function OwnShareNotice({ place, access, editor, apply }: PartProps) {
               {formatList(audience, audience.length)}.
             </>
           ) : (
-            `The people and links of “${folderName(parent ?? linkedFolders[0]!)}” do not apply here. Only the list above does.`
+            `The people and links of “${folderName(parent ?? linkedFolders[0]!)}” do not apply here. ` +
+            'Only the list above does.'
           )}
         </p>
         <div class="row">
