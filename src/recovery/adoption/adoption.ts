@@ -14,7 +14,7 @@ import type { Caller } from '../../rpc/index.ts';
 import type { States } from '../fates/merge.ts';
 import { listDifferences } from '../fates/merge-rules.ts';
 import { baseSetOf, removeBases, withoutBases } from '../registry-backup/base.ts';
-import { isNewer, newestState, stateOfBackup } from '../registry-backup/newest-state.ts';
+import { isNewer, newestState, type SavedState, stateOfBackup } from '../registry-backup/newest-state.ts';
 import { findBackups } from '../registry-backup/reader.ts';
 import { readCopies } from '../registry-backups.ts';
 import type { AdoptionStep, AdoptionSteps } from './draft.ts';
@@ -118,7 +118,7 @@ function backupsIn(
   const origin = ofLeaders[0]?.origin;
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();
-  const withoutBase: Registry[] = [];
+  const withoutBase: SavedState[] = [];
   const unconfirmed: Registry[] = [];
   // Each recovery since the last adoption may have missed a backup.
   const adopted = states.find((state) => !state.registry.awaitsAdoption)?.origin.incarnation ?? 0;
@@ -129,12 +129,12 @@ function backupsIn(
     const newer = base && newestState(base, before);
     if (base && newer && newer !== base) since.set(incarnation, { base: base.registry, newer: newer.registry });
     const previous = ofLeaders.find((backup) => backup.origin.incarnation === incarnation - 1);
-    if (!base && previous) withoutBase.push(stateOfBackup(previous).registry);
+    if (!base && previous) withoutBase.push(stateOfBackup(previous));
     if (previous === undefined || problems.length > 0) unconfirmed.push(newer?.registry ?? registry);
   }
   return {
     copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
-    problems: [...problems, ...withoutBase.flatMap((backup) => describeSkipped(backup, registry))],
+    problems: [...problems, ...withoutBase.flatMap((backup) => describeSkipped(backup.registry, registry))],
     backups: states.map((state) => state.registry),
     mayBeOutdated: problems.length > 0 || origin === undefined,
     since,

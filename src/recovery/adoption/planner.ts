@@ -27,9 +27,10 @@ import {
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
 import type { States } from '../fates/merge.ts';
-import { ACCESS_MERGES, lacksSettingsOf, MERGES_WITHOUT_BASE, SETTING_MERGES } from '../fates/merge-rules.ts';
+import { ACCESS_MERGES, lacksSettingsOf, mergesWithoutBase, SETTING_MERGES } from '../fates/merge-rules.ts';
 import { reportStillUnconfirmed } from '../fates/unconfirmed.ts';
 import { planAdoption } from '../registry-backup/adoption-plan.ts';
+import type { SavedState } from '../registry-backup/newest-state.ts';
 import { updateKnown } from '../registry-backup/update-known.ts';
 import { AdoptionDraft, type AdoptionSteps, type PlannerOptions } from './draft.ts';
 import { keepTemporaryRecords } from './temporary-records.ts';
@@ -49,7 +50,7 @@ export interface Backups {
    */
   readonly since: ReadonlyMap<number, Omit<States, 'current'>>;
   /** The backups from before each recovery whose base is missing. Their changes cannot be told from later ones. */
-  readonly withoutBase: readonly Registry[];
+  readonly withoutBase: readonly SavedState[];
   /** The time of the recovered state if the store has no backup, otherwise null. */
   readonly usersLostSince: string | null;
   /** The recovered states that may be older than the loss, without an intact backup of a leader to correct them. */
@@ -94,11 +95,11 @@ export class AdoptionPlanner {
     }
     await trash.restoreRemaining(found);
     for (const states of since.values()) await this.planNewer({ ...states, current: registry });
-    for (const newer of withoutBase)
-      await draft.merge(MERGES_WITHOUT_BASE, { base: registry, newer, current: registry });
-    if (withoutBase.some((backup) => lacksSettingsOf(backup, registry)))
+    for (const { origin, registry: newer } of withoutBase)
+      await draft.merge(mergesWithoutBase(Date.parse(origin.savedAt)), { base: registry, newer, current: registry });
+    if (withoutBase.some((backup) => lacksSettingsOf(backup.registry, registry)))
       draft.risk(
-        'a registry backup has users, protection or a trash retention that this cluster lacks, ' +
+        'a registry backup has users, secrets, protection or a trash retention that this cluster lacks, ' +
           "and applying them needs the recovery's initial state, which is missing; " +
           'if the store was full, run `gc adopt` on the recovered node',
       );

@@ -25,36 +25,21 @@ export function revokedKeys(current: Registry, other: Registry, earlier: Registr
 }
 
 /**
- * Without a base, `other` may be older or newer than the recovered state. Returns the commands that revoke the keys
- * whose end it proves. They add no key, because a wrong clock would then revive one.
+ * Without a base, `other` may be older or newer than the recovered state. A key that it lacks has ended if it was
+ * issued before `other` was saved, or before its user's key there. No key is added, because a wrong clock would then
+ * revive one.
  */
-export function endedKeys(current: Registry, other: Registry): KeyDrop[] {
-  const removed = removedMembers(current, other);
+export function endedKeys(current: Registry, other: Registry, savedAtMs: number): KeyDrop[] {
   const drops = current.users().flatMap((user) => {
     const { account, name } = user;
     const later = other.user(account, name);
-    const hasEnded = later ? later.changedAtMs > user.changedAtMs : removed.has(user);
-    const hashes = hasEnded ? keysOf(user).map(({ keyHash }) => keyHash) : [];
-    return hashes.flatMap((keyHash) =>
-      keyHash === later?.keyHash ? [] : ({ type: 'dropKey', account, name, keyHash } as const),
-    );
+    const kept = new Set(later ? keysOf(later).map(({ keyHash }) => keyHash) : []);
+    const isReplaced = later !== null && later.changedAtMs > user.changedAtMs;
+    return keysOf(user)
+      .filter(({ keyHash, createdAtMs }) => !kept.has(keyHash) && (isReplaced || createdAtMs <= savedAtMs))
+      .map(({ keyHash }) => ({ type: 'dropKey', account, name, keyHash }) as const);
   });
   return [...revokedKeys(current, other, null), ...drops];
-}
-
-/** Returns the members whose removal `other` proves. Tenants add none between a recovery and its adoption. */
-export function removedMembers(current: Registry, other: Registry): Set<User> {
-  const advanced = current.users().filter((user) => hasLaterRequest(other.user(user.account, user.name), user));
-  const newerAccounts = new Set(advanced.map(({ account }) => account));
-  const isRemoved = ({ account, name, addedByTenant }: User) =>
-    addedByTenant && newerAccounts.has(account) && other.user(account, name) === null;
-  return new Set(current.users().filter(isRemoved));
-}
-
-/** An older record's last request is one of `user`, unless it is so old that they have none in common. */
-function hasLaterRequest(other: User | null, { requestIds: known = [] }: User): boolean {
-  const ids = other?.requestIds ?? [];
-  return ids.some((id) => known.includes(id)) && !known.includes(ids.at(-1)!);
 }
 
 /** Revocations come first, because they free names. */

@@ -50,6 +50,9 @@ export interface MergeRule<Change extends Command> {
 
 const rule = <Type extends Command['type']>(definition: MergeRule<CommandOf<Type>>) => definition;
 
+/** Either secret may have replaced the other after a leak. */
+const differs = (secret: string | null, other: string | null) => secret !== null && other !== null && secret !== other;
+
 const reportVolume = (report: MergeReport, record: VolumeRecord) => report.reportChange(record.name, record);
 
 const keyRule = (commands: typeof keyChanges) =>
@@ -95,12 +98,24 @@ const linkRule = (commands: typeof linkChanges) =>
     subject: 'users or keys',
   });
 
-/** A backup can prove these changes by itself, so they apply even if the base is missing. */
-export const MERGES_WITHOUT_BASE = {
-  keys: keyRule(({ current, newer }) => endedKeys(current, newer)),
+/**
+ * Without a base, a backup only takes access away: a credential that it lacks is revoked, unless it is newer than the
+ * backup. The states of these rules have the current one as their base.
+ */
+export const mergesWithoutBase = (savedAtMs: number) => ({
+  keys: keyRule(({ current, newer }) => endedKeys(current, newer, savedAtMs)),
   suspensions: suspensionRule(({ current, newer }) => missedSuspensions(current, newer)),
-  links: linkRule(({ current, newer }) => removedLinks(current, newer, null)),
-};
+  links: linkRule(({ current, newer }) => removedLinks(current, newer, null, savedAtMs)),
+  tokens: {
+    ...ACCESS_MERGES.token,
+    commands: (states: States) =>
+      ACCESS_MERGES.token
+        .commands(states)
+        .filter(({ tokenId }) => states.current.token(tokenId)!.createdAtMs <= savedAtMs),
+  },
+  // A grant has no time.
+  grants: ACCESS_MERGES['volume.record.access'],
+});
 
 /** These rules run in this order, and before those for access. */
 export const SETTING_MERGES = {
@@ -167,6 +182,7 @@ export const ACCESS_MERGES = {
       loss: 'the token signing secret was rotated after the recovered state, but the old one stays in use',
     },
     subject: 'secrets',
+    lacks: (backup, current) => differs(backup.tokenSecret, current.tokenSecret),
   }),
 
   /** The S3 keys that users have were derived from this secret. */
@@ -181,6 +197,7 @@ export const ACCESS_MERGES = {
     },
     needs: { feature: 's3', loss: 'S3 keys were issued after the recovered state, and become invalid' },
     subject: 'secrets',
+    lacks: (backup, current) => differs(backup.s3Secret, current.s3Secret),
   }),
 
   token: rule<'removeToken'>({
@@ -229,12 +246,12 @@ const ALL_MERGES: readonly MergeRule<MergeCommand>[] = Object.values({ ...SETTIN
 
 /** Without a base, either side of a difference may be the newer one, so only the operator can decide. */
 export function listDifferences(backup: Registry, current: Registry): string[] {
-  const differs = ({ commands, isDifference = () => true }: MergeRule<MergeCommand>) =>
+  const hasDifference = ({ commands, isDifference = () => true }: MergeRule<MergeCommand>) =>
     commands({ base: current, newer: backup, current }).some(isDifference);
-  return SUBJECTS.filter((subject) => ALL_MERGES.some((merge) => merge.subject === subject && differs(merge)));
+  return SUBJECTS.filter((subject) => ALL_MERGES.some((merge) => merge.subject === subject && hasDifference(merge)));
 }
 
-/** Returns true if `current` lacks a user, or a setting that keeps data from deletion. It needs no base. */
+/** Returns true if `current` lacks a user, a secret, or a setting that keeps data from deletion. It needs no base. */
 export function lacksSettingsOf(backup: Registry, current: Registry): boolean {
   return ALL_MERGES.some(({ lacks }) => lacks?.(backup, current));
 }

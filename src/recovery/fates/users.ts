@@ -1,6 +1,5 @@
 /** Compares the suspensions and single sign-on links of users in two states of one cluster. */
 import { type Command, isSuspended, type Registry } from '../../registry/index.ts';
-import { removedMembers } from './keys.ts';
 import { type States, takesNewer } from './merge.ts';
 
 type CommandOf<Type> = Extract<Command, { type: Type }>;
@@ -29,15 +28,18 @@ export function suspensionChanges(states: States): CommandOf<'suspendUser' | 're
   return [...missedSuspensions(current, newer), ...resumptions];
 }
 
-/** Like `revokedKeys`, for links. */
-export function removedLinks(current: Registry, other: Registry, earlier: Registry | null): CommandOf<'unlinkUser'>[] {
-  const removed = earlier === null ? removedMembers(current, other) : null;
-  return current.users().flatMap((user) => {
-    const { account, name, sso } = user;
+/** Like `revokedKeys`, for links. Without an `earlier` state, a link from before `savedAtMs` counts as known. */
+export function removedLinks(
+  current: Registry,
+  other: Registry,
+  earlier: Registry | null,
+  savedAtMs = -1,
+): CommandOf<'unlinkUser'>[] {
+  return current.users().flatMap(({ account, name, sso }) => {
     const later = other.user(account, name);
     if (sso === undefined || later?.sso?.id === sso.id) return [];
     const wasKnown = earlier?.user(account, name)?.sso?.id === sso.id || later?.requestIds?.includes(sso.id);
-    return wasKnown || removed?.has(user) ? { type: 'unlinkUser', account, name, linkId: sso.id } : [];
+    return wasKnown || sso.linkedAtMs <= savedAtMs ? { type: 'unlinkUser', account, name, linkId: sso.id } : [];
   });
 }
 

@@ -819,7 +819,7 @@ it.each([
   expect(lost.here.registry.byName('copy')!.ancestorIds).toEqual(isStored ? [id] : undefined);
 });
 
-it.each(['user', 'retention', 'protection'] as const)(
+it.each(['user', 'secret', 'retention', 'protection'] as const)(
   'without a base, refuses to drop the %s that only a backup has',
   async (setting) => {
     const lost = new Lost();
@@ -827,10 +827,12 @@ it.each(['user', 'retention', 'protection'] as const)(
     const user = { account: 'demo', name: 'new', role: 'owner', keyHash: 'k', changedAtMs: 0 } as const;
     const commands = {
       user: { type: 'addUser', user, tokenSecret: 'f'.repeat(64) },
+      secret: { type: 'setS3Secret', secret: 'f'.repeat(64), replace: true },
       retention: { type: 'setTrashRetention', retentionMs: 3_600_000 },
       protection: { type: 'protect', id, isProtected: true },
     } as const;
     for (const registry of [lost.harness.registry, lost.here]) registry.do({ type: 'raiseLevel', level: 4 });
+    if (setting === 'secret') lost.here.do({ ...commands.secret, secret: 'e'.repeat(64) });
     lost.harness.registry.do(commands[setting]);
     await lost.copy();
     lost.recover();
@@ -881,7 +883,31 @@ it('names the changes of a backup that it skips without a base', async () => {
   registry.do({ type: 'removeUser', account: user.account, name: user.name });
   registry.do({ type: 'label', id, labels: { tier: 'gold' } });
   await lost.copy();
-  expect((await lost.adoptAsPlanned()).problems).toEqual([expect.stringMatching(/differs in: users or keys, labels$/)]);
+  // Only level 6 can end the key of the removed user.
+  await expect(lost.adopt()).rejects.toThrow('cluster upgrade --finish');
+  const { problems } = await lost.adoptAsPlanned(true);
+  expect(problems).toEqual([expect.stringMatching(/differs in: users or keys, labels$/)]);
+});
+
+it('without a base, revokes the NBD grants and the older tokens that a backup lacks', async () => {
+  const lost = new Lost();
+  const { registry } = lost.harness;
+  const id = await lost.volume('disk');
+  const create = (name: string, createdAtMs: number) => {
+    const fields = { role: 'admin', secretHash: 'f'.repeat(64), expiresAtMs: null } as const;
+    return { type: 'createToken', token: { ...fields, tokenId: name.repeat(16), name, createdAtMs } } as const;
+  };
+  registry.do({ type: 'raiseLevel', level: 4 });
+  for (const name of ['a', 'b']) registry.do(create(name, 0));
+  for (const client of ['kept', 'revoked'])
+    registry.do({ type: 'grantAccess', id, grant: { client, readOnly: false, snapshots: false } });
+  lost.backUp();
+  registry.do({ type: 'removeToken', tokenId: 'a'.repeat(16) });
+  registry.do({ type: 'revokeAccess', id, client: 'revoked' });
+  const { savedAt } = await lost.copy();
+  lost.recover();
+  lost.here.do(create('c', Date.parse(savedAt) + 1));
+  expect(await lost.adoptAsPlanned()).toMatchObject({ revokedTokens: ['a'], revokedGrants: [{ client: 'revoked' }] });
 });
 
 it('a log that is missing and then restored does not erase the other reasons of a mark', async () => {

@@ -50,21 +50,25 @@ it('a repeated adoption revives no key', async () => {
 
 it('an adoption without a base applies the revocations that a backup proves', async () => {
   const newer = after(base, revoke('a'), revoke('default'));
-  expect(hashesIn(await adopted(after(base, create('c')), newer, false))).toBe('b c');
+  expect(hashesIn(await adopted(after(base, create('c')), newer, 0))).toBe('b c');
 });
 
 it('an adoption without a base ends replaced keys, but not their replacement', async () => {
   const replaced = after(base, REPLACE);
-  expect(hashesIn(await adopted(base, replaced, false))).toBe('');
-  expect(hashesIn(await adopted(replaced, base, false))).toBe('second');
+  expect(hashesIn(await adopted(base, replaced, 2))).toBe('');
+  expect(hashesIn(await adopted(replaced, base, 1))).toBe('second');
 });
 
 it('an adoption without a base ends the keys of a member whom only a newer backup lacks', async () => {
   const change = { kind: 'addMember', name: 'carl', keyHash: 'carl', createdAtMs: 1 } as const;
   const added = after(base, { ...REQUEST, requestId: 'add', change });
   const removed = after(added, { ...REQUEST, requestId: 'rm', change: { kind: 'removeMember', name: 'carl' } });
-  expect(hashesIn(await adopted(added, removed, false))).toBe('first a b');
-  expect(hashesIn(await adopted(added, base, false))).toBe('first a b carl');
+  expect(hashesIn(await adopted(added, removed, 2))).toBe('first a b');
+  expect(hashesIn(await adopted(added, base, 0))).toBe('first a b carl');
+});
+
+it('an adoption without a base ends the keys of a removed user whom the operator had added', async () => {
+  expect(hashesIn(await adopted(base, after(base, { type: 'removeUser', ...ANNA }), 2))).toBe('');
 });
 
 it('a recovery revokes the keys that a newer backup lacks, and lists all if there is none', () => {

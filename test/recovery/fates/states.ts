@@ -1,6 +1,6 @@
 /** Registry states for the tests of merges. */
 import { AdoptionDraft } from '../../../src/recovery/adoption/draft.ts';
-import { ACCESS_MERGES, MERGES_WITHOUT_BASE } from '../../../src/recovery/fates/merge-rules.ts';
+import { ACCESS_MERGES, mergesWithoutBase } from '../../../src/recovery/fates/merge-rules.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
@@ -19,8 +19,11 @@ export const emptyState = (level: number = LATEST_LEVEL) =>
 
 export const adoptionFrom =
   (base: Registry) =>
-  async (registry: Registry, newer: Registry, hasBase = true): Promise<Registry> => {
+  /** The time at which `newer` was saved selects an adoption without the base. */
+  async (registry: Registry, newer: Registry, savedAtMs?: number): Promise<Registry> => {
     const draft = new AdoptionDraft({ registry } as never);
-    await draft.merge(hasBase ? ACCESS_MERGES : MERGES_WITHOUT_BASE, { base, newer, current: draft.registry });
+    const current = draft.registry;
+    if (savedAtMs === undefined) await draft.merge(ACCESS_MERGES, { base, newer, current });
+    else await draft.merge(mergesWithoutBase(savedAtMs), { base: current, newer, current });
     return draft.registry;
   };

@@ -67,12 +67,24 @@ it('neither a repeated adoption nor a late command undoes a later change', async
 it('a recovery, and an adoption without a base, only take access away', async () => {
   const newer = after(base, unlink('anna', 'x'), suspend('anna'), resume('ben'), link('ben', 'y'));
   const { revocations, report } = reviewCredentials(base, () => [newer]);
-  expect([after(base, ...revocations), await adopted(base, newer, false)].map(usersIn)).toEqual([
+  expect([after(base, ...revocations), await adopted(base, newer, 0)].map(usersIn)).toEqual([
     'anna! ben!',
     'anna! ben!',
   ]);
   expect(report.revokedKeys).toEqual([{ account, name: 'anna', key: '@sso' }]);
   expect(reviewCredentials(base, () => null).report.unconfirmedSignOns).toEqual([{ account, name: 'anna' }]);
+});
+
+it.each<[string, Command[]]>([
+  ['removed', [remove('anna')]],
+  ['suspended and then removed', [suspend('anna'), remove('anna')]],
+  ['replaced by a namesake', [remove('anna'), add('anna')]],
+])('an adoption without a base ends the single sign-on of a user who was %s', async (_, lost) => {
+  expect(usersIn(await adopted(base, after(base, ...lost), 1))).toBe('anna ben!');
+});
+
+it('an adoption without a base keeps a link that is newer than the backup', async () => {
+  expect(usersIn(await adopted(after(base, link('ben', 'y')), base, 0))).toBe('anna=x ben=y!');
 });
 
 it('below level 6, a recovery reports a suspended user, and an adoption adds none', async () => {
