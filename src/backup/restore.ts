@@ -16,8 +16,6 @@ import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/sel
 import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsRequest } from './volumes/settings.ts';
 
 interface RestoreOptions extends SettingsRequest {
-  /** Restores damaged and missing chunks as zeros, and salvages a damaged manifest. */
-  readonly acceptLoss?: boolean | undefined;
   /** Takes names that are reserved for the clients of renamed volumes. */
   readonly force?: boolean | undefined;
 }

@@ -25,6 +25,7 @@ const REVOCATIONS = {
     acl: { id: 5, type: 'double' },
     objectAcl: { id: 6, type: 'double' },
     policy: { id: 7, type: 'double' },
+    folderLink: { id: 8, type: 'double' },
   } satisfies Record<AccessKind, unknown>,
 };
 const LOCK_MESSAGES = {

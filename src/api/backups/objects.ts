@@ -57,6 +57,9 @@ export const objectRestore = (z: Zod) =>
     unconfirmedLinks: objectProblems(z, MAX_LISTED_LINKS)
       .exactOptional()
       .describe('the restored public links, which may have been revoked after the backup'),
+    unconfirmedGrants: objectProblems(z, MAX_LISTED_LINKS)
+      .exactOptional()
+      .describe('the same for each other kind of access that an account or a bucket got'),
     omitted: z.object({ temporaryUrlKeys: count(z), publicLinks: count(z), grants: count(z) }),
     pausedBuckets: count(z).describe('those whose lifecycle rules and expiry times wait for a confirmation'),
   });

@@ -26,7 +26,11 @@ export const restoreSessionOperations = {
   describeVolumes: {
     route: 'GET /v1/volume-descriptions',
     summary: 'List what a backup records of each volume and snapshot, by name; the last page is empty',
-    query: (z) => z.strictObject({ after: volumeName(z).optional().describe('the last name of the previous page') }),
+    query: (z) =>
+      z.strictObject({
+        after: volumeName(z).optional().describe('the last name of the previous page'),
+        trashedAfter: recordId(z).optional().describe('list the trash instead, above this id; since 0.6.0'),
+      }),
     response: (z) => z.array(volumeDescription(z)),
   },
   beginRestore: {

@@ -76,6 +76,7 @@ export const siteState = (z: Zod) =>
     clusterId: z.string().max(255),
     at: z.iso.datetime(),
     nextVolumeId: nextVolumeId(z),
+    level: z.int().optional().describe('the feature level; since 0.6.0'),
     accounts: z.array(siteAccount(z)),
     schedules: z.array(siteSchedule(z)).max(MAX_SITE_BATCH),
     trashRetentionMs: z.int().min(0),

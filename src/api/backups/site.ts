@@ -77,6 +77,7 @@ export const siteRestoreRequest = (z: Zod) =>
       .optional()
       .describe('accounts whose present tenant gets the data, although the backup records another one'),
     withAccess: option(z, 'also restore users, keys, links and grants, as `all` does'),
+    withRevokedAccess: option(z, 'also restore grants and keys that may have been revoked; since 0.6.0'),
     acceptLoss: option(z, 'restore what is intact of damaged backups'),
     dryRun: option(z, 'only return the plan'),
   });
@@ -96,7 +97,7 @@ const siteRestore = (z: Zod) =>
         z.object({
           user: z.string(),
           unconfirmed: z.array(z.string()).describe('restored, but possibly revoked after the last backup'),
-          revoked: z.array(z.string()).describe('left out, because a later backup lacks them'),
+          revoked: z.array(z.string()).describe('left out, because a later backup or the cluster lacks them'),
         }),
       )
       .exactOptional()

@@ -1,7 +1,8 @@
 /** Reports where the dates in a target contradict its timeline, or are all that orders it. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
-import type { Header } from '../manifest.ts';
+import { type Header, readHeader } from '../manifest.ts';
+import { hasCode, isUnreadable } from '../target/errors.ts';
 import { MANIFESTS } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
 import { CLOCK_TOLERANCE_MS, runIdOf, type Timeline } from './timeline.ts';
@@ -69,6 +70,27 @@ export async function predates(target: Target, id: string, known: Header): Promi
   const writtenMs = (await writtenMsOf(target, id)) ?? Infinity;
   const knownMs = Math.min(Date.parse(known.snapshotAt), (await writtenMsOf(target, known.id)) ?? 0);
   return writtenMs + FILE_TIME_MS < knownMs;
+}
+
+/** Throws if a manifest without a readable header may be newer than `known`. */
+export async function refuseUnknown(
+  unreadable: readonly { readonly id: string }[],
+  known: Header | undefined,
+  { target }: TargetContext,
+): Promise<void> {
+  for (const { id } of unreadable) {
+    try {
+      // An unfinished backup has a header, and counts as none.
+      await readHeader(target, id);
+    } catch (error) {
+      if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
+      if (known && (await predates(target, id, known))) continue;
+      const message = `${error.message}; it may be the newest catalog or backup, and record revocations`;
+      throw new ArchipelagoError(error.code, message, {
+        hint: 'add --i-accept-loss to restore without it, and then review the restored keys and grants',
+      });
+    }
+  }
 }
 
 const writtenMsOf = async (target: Target, id: string) => (await target.stat(`${MANIFESTS}/${id}`))?.modifiedAtMs;

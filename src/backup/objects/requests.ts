@@ -1,4 +1,5 @@
 /** The requests to back up and to restore objects. */
+import type { AccessOptions } from '../../objects/index.ts';
 import type { ChunkHashes, Header } from '../manifest.ts';
 
 export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
@@ -17,7 +18,14 @@ export interface RestoredAccount {
   readonly keepsRevocations?: boolean | undefined;
 }
 
-export interface ObjectRestoreRequest {
+/** A backup of the objects that is later than the restored one. */
+export interface LaterObjects {
+  readonly parts: readonly string[];
+  /** The accounts that existed then, also those without any row. */
+  readonly accounts: readonly string[];
+}
+
+export interface ObjectRestoreRequest extends Pick<AccessOptions, 'withRevokedAccess' | 'isUnrecorded'> {
   /** The parts of one run. If it was cut short, those of earlier runs may follow, for the keys that it lacks. */
   readonly parts: readonly string[];
   /** The accounts to restore, by name. */
@@ -44,8 +52,8 @@ export interface ObjectRestoreRequest {
   readonly backupAtMs?: number | undefined;
   /** The accounts that were reset after the backup, according to a later one. */
   readonly resetAccounts?: readonly string[] | undefined;
-  /** The parts of each later backup, newest first. Access that has ended in one does not return. */
-  readonly laterParts?: readonly (readonly string[])[] | undefined;
+  /** Newest first. Access that has ended in one does not return. */
+  readonly laterBackups?: readonly LaterObjects[] | undefined;
   /** An object that a later delete marker hides returns as a new version. */
   readonly undelete?: boolean | undefined;
   readonly dryRun?: boolean | undefined;

@@ -1,5 +1,5 @@
 /** Restores objects. The node decides which of them it lacks, so a repeated restore reads only the remaining data. */
-import type { ObjectRestore } from '../../api/backups/objects.ts';
+import { MAX_LISTED_PROBLEMS, type ObjectRestore } from '../../api/backups/objects.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
 import type { ChunkHashes } from '../manifest.ts';
@@ -29,7 +29,7 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
       throw new ArchipelagoError('unsupported-version', 'the node is too old to restore a folder', {
         hint: 'update the node, or restore the whole bucket',
       });
-    const later = new LaterRevocations(request.laterParts ?? [], context);
+    const later = new LaterRevocations(request, context);
     const filtered = selections.map(({ scope, rows }) => ({
       scope,
       rows: later.filter(rows, scope.level === 'account'),
@@ -50,8 +50,11 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
     if (request.object === undefined)
       for (const kind of ['temporaryUrlKeys', 'publicLinks', 'grants'] as const)
         report.omitted[kind] += later.omitted[kind];
-    if (later.hasGaps)
-      context.onWarning?.('a later backup is incomplete, so revoked links and grants may have returned; review them');
+    const { count, first } = later.withheld.view;
+    report.changed = {
+      count: report.changed.count + count,
+      first: [...first, ...report.changed.first].slice(0, MAX_LISTED_PROBLEMS),
+    };
     return report;
   });
   assert(result !== null, 'a restore has a transfer process');
@@ -68,6 +71,8 @@ function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
     replacedUsers: [...replacedUsers],
     backupAtMs: request.backupAtMs,
     resetAccounts: request.resetAccounts,
+    withRevokedAccess: request.withRevokedAccess,
+    isUnrecorded: request.isUnrecorded,
     undelete,
     dryRun,
     acceptLoss,

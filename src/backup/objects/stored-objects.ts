@@ -26,6 +26,8 @@ type Extent = Section | (KeyRange & { readonly problem: string });
 export class StoredObjects {
   /** The number of chunks that a restore of everything reads. */
   chunkCount = 0;
+  /** The first key that an interrupted backup has not stored completely. Undefined if a manifest is unreadable. */
+  private cutShortAt: string | undefined;
   private readonly context: TargetContext;
   private readonly reader: ChunkReader;
   private readonly extents: Extent[] = [];
@@ -39,8 +41,17 @@ export class StoredObjects {
   /** A later series in `ids` supplies only the keys that the earlier ones have not reached. */
   static async open(ids: readonly string[], context: TargetContext): Promise<StoredObjects> {
     const stored = new StoredObjects(context);
-    if (ids.length > 0) await stored.join(await readParts(ids, stored.reader, context));
+    if (ids.length === 0) return stored;
+    const parts = await readParts(ids, stored.reader, context);
+    await stored.join(parts);
+    if (parts.length < new Set(ids).size) stored.cutShortAt = undefined;
     return stored;
+  }
+
+  /** Returns the key at which the backup has stopped. What follows then no longer counts as a gap. */
+  dropUnreachedKeys(): string {
+    if (this.cutShortAt !== undefined) this.extents.pop();
+    return this.cutShortAt ?? END_OF_KEYS;
   }
 
   /**
@@ -124,6 +135,7 @@ export class StoredObjects {
 
   private async join(parts: readonly Part[]): Promise<void> {
     let from = '';
+    let splitKey: string | undefined;
     for (const series of Map.groupBy(parts, (part) => part.series).values()) {
       const extents = extentsOf(series.sort((a, b) => a.number - b.number));
       if (from !== '') from = await this.continueAt(from, extents);
@@ -139,7 +151,9 @@ export class StoredObjects {
       const problem = 'the backup was cut short in the versions of this name; an earlier run may have the others';
       if (series.at(-1)!.isSplit) this.extents.push({ from: key, to: key, problem });
       from = `${key}\0`;
+      splitKey = series.at(-1)!.isSplit ? key : undefined;
     }
+    this.cutShortAt = splitKey ?? from;
     this.extents.push({ from, to: END_OF_KEYS, problem: 'the backup was cut short, or its last manifest is lost' });
   }
 

@@ -29,6 +29,7 @@ const catalogSchema = siteState(z).extend({
   objects: z
     .object({
       at: z.iso.datetime(),
+      level: z.int().optional(),
       parts: z.array(backupId(z)),
       accounts: z.array(siteAccount(z)),
       resets: accountResets(z),

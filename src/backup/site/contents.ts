@@ -25,6 +25,8 @@ export interface SiteVolume {
 export interface SiteObjects {
   /** The start of the oldest backup among the parts. */
   readonly at: string;
+  /** The cluster's feature level at that time. Version 0.5.0 recorded none. */
+  readonly level: number;
   /** The first part that covers a key has precedence. */
   readonly parts: readonly string[];
   /** The names that meant the tenants of `SiteContents.accounts` during all backups of these parts. */
@@ -182,5 +184,6 @@ function objectsOf(run: CatalogedRun, tenants: ReadonlyMap<string, string>): Sit
   const remaining = new Set(accounts.map(({ name }) => name));
   const names = new Set(before.map(({ name }) => name).filter((name) => remaining.has(name)));
   for (const { name, accountId } of [...before, ...accounts]) if (tenants.get(name) !== accountId) names.delete(name);
-  return { at: objects?.at ?? run.view.startedAt, parts: [...newer, ...(objects?.parts ?? [])], accounts: names };
+  const { at, level = 0, parts } = objects ?? { at: run.view.startedAt, level: run.catalog.level, parts: [] };
+  return { at, level, parts: [...newer, ...parts], accounts: names };
 }

@@ -37,7 +37,7 @@ async function findFallbacks(run: Run, timeline: Timeline, context: TargetContex
   const source = { ...upToRun(timeline.headers, run), clusterId: run.view.clusterId, timeline, runs };
   // A run with an unreadable catalog may cover any volume.
   const covered = catalog && new Set(catalog.volumes.map(({ id }) => id));
-  return contentsOf({ ...source, acceptsLoss: false }).volumes.flatMap(({ description, header }) =>
-    header && (covered?.has(description.id) ?? true) ? header.id : [],
+  return contentsOf({ ...source, laterRuns: [], laterHeaders: [], acceptsLoss: false }).volumes.flatMap(
+    ({ description, header }) => (header && (covered?.has(description.id) ?? true) ? header.id : []),
   );
 }

@@ -1,11 +1,8 @@
 /** A restore of an earlier point in time must not undo the revocations and suspensions that later catalogs record. */
 import { DEFAULT_KEY, REVOKED_HASH, SSO_KEY } from '../../base/index.ts';
-import type { TargetContext } from '../context.ts';
-import { hasCode, isUnreadable } from '../target/errors.ts';
-import { type Catalog, readCatalog } from './catalog.ts';
-import type { RestoreSource } from './source.ts';
+import type { Catalog } from './catalog.ts';
 
-type Secrets = NonNullable<Catalog['secrets']>;
+export type Secrets = NonNullable<Catalog['secrets']>;
 export type SiteUser = Secrets['users'][number];
 
 export const fullNameOf = ({ account, name }: SiteUser): string => `${account}:${name}`;
@@ -28,30 +25,21 @@ export function keyNamesOf({ keyHash, keys = [], sso }: SiteUser): string[] {
 }
 
 /** The removal of a whole account is what a restore undoes. That of one user revokes its keys. */
-export async function withoutRevokedSecrets(
-  secrets: Secrets,
-  { laterRuns = [], warnings }: Pick<RestoreSource, 'laterRuns' | 'warnings'>,
-  context: TargetContext,
-): Promise<Secrets> {
-  let { tokens, tokenSecret } = secrets;
-  let users = usersIn(secrets);
-  for (const { catalogId } of laterRuns) {
-    const catalog = await readCatalog(catalogId, context).catch((error) => {
-      if (!isUnreadable(error) && !hasCode(error, 'not-found')) throw error;
-      warnings.push(`${error.message}; it may record the revocation of a restored key`);
-    });
-    const later = catalog?.secrets;
-    if (!later) continue;
-    const byName = new Map(usersIn(later).map((user) => [fullNameOf(user), user]));
-    const accounts = new Set(usersIn(later).map(({ account }) => account));
-    users = users.map((user) => (accounts.has(user.account) ? withAccessOf(user, byName.get(fullNameOf(user))) : user));
-    tokens = tokens.filter(({ tokenId }) => later.tokens.some((token) => token.tokenId === tokenId));
-    if (later.tokenSecret !== tokenSecret) tokenSecret = null;
-  }
-  // No batch may open an account to its members before its suspended admins are there.
-  users.sort((a, b) => Number(!a.suspension?.isActive) - Number(!b.suspension?.isActive));
-  return { users, tokens, tokenSecret };
+export function withoutRevokedSecrets(secrets: Secrets, later: Secrets): Secrets {
+  const byName = new Map(usersIn(later).map((user) => [fullNameOf(user), user]));
+  const accounts = new Set(usersIn(later).map(({ account }) => account));
+  return {
+    users: usersIn(secrets).map((user) =>
+      accounts.has(user.account) ? withAccessOf(user, byName.get(fullNameOf(user))) : user,
+    ),
+    tokens: secrets.tokens.filter(({ tokenId }) => later.tokens.some((token) => token.tokenId === tokenId)),
+    tokenSecret: later.tokenSecret === secrets.tokenSecret ? secrets.tokenSecret : null,
+  };
 }
+
+/** No batch may open an account to its members before its suspended admins are there. */
+export const suspendedFirst = (users: readonly SiteUser[]): SiteUser[] =>
+  users.toSorted((a, b) => Number(!a.suspension?.isActive) - Number(!b.suspension?.isActive));
 
 /** It also removes the single sign-on. */
 export const withoutKeys = (user: SiteUser): SiteUser => withAccessOf(user, undefined);

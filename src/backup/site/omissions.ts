@@ -74,7 +74,7 @@ function absentFromTarget({ contents: { site } }: RestoreFacts): string[] {
 function omissionsOfSite({ contents: { site, removedVolumes, uncoveredVolumes }, settings }: RestoreFacts): string[] {
   const tokens = settings.some(({ kind }) => kind === 'token') ? 0 : site?.catalog.secrets?.tokens.length;
   return [
-    ...omission({ 'API token': tokens }, 'revoked ones return to the same cluster only with --with-access'),
+    ...omission({ 'API token': tokens }, 'those that the same cluster lacks return only with --with-revoked-access'),
     ...omission({ volume: removedVolumes }, 'removed before this run; see `backup ls`, or choose a time with --at'),
     ...omission({ 'other volume': uncoveredVolumes }, 'no run or backup covers them (the number includes snapshots)'),
   ];

@@ -14,6 +14,7 @@ import { restoreObjects } from '../objects/restore.ts';
 import { withRestoreLease } from '../restore-leases.ts';
 import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
+import { describeGrants, hasGrants, narrowGrants, readCounterparts, recordsIn } from '../volumes/grants.ts';
 import { planRestore } from '../volumes/plan.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {
@@ -30,15 +31,15 @@ import {
   keyNamesOf,
   needsNamedKeys,
   type SiteUser,
+  suspendedFirst,
   usersIn,
   withoutKeys,
-  withoutRevokedSecrets,
 } from './keys.ts';
-import { readLaterObjects } from './later-objects.ts';
+import { type LaterRecords, readLaterRuns } from './later-runs.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
-import { chooseSource, type RestoreSource } from './source.ts';
+import { chooseSource, type RestoreSource, returnsAccess } from './source.ts';
 
 /** A user with all its named keys takes up to 40 KB of a request, which must not exceed 1 MiB. */
 const BATCH_WITH_KEYS = 20;
@@ -53,7 +54,7 @@ export async function restoreSite(request: SiteRestoreRequest, outer: ClusterCon
   requireFeature(level, 'siteBackups', 'the restore of a site, an account or objects');
   const { clusterId } = await client.request('whoAmI', {}, { signal });
   const source = await chooseSource(request, clusterId, context);
-  const restorer = new SiteRestorer(request, scope, source, context);
+  const restorer = new SiteRestorer(request, scope, source, level, context);
   const run = () => restorer.run(source.clusterId === clusterId);
   return request.dryRun ? run() : withLeases(restorer.leasedIds(), context, run);
 }
@@ -70,12 +71,15 @@ class SiteRestorer {
   private readonly request: SiteRestoreRequest;
   private readonly scope: Scope;
   private readonly source: RestoreSource;
+  private readonly level: number;
   private readonly context: ClusterContext;
   private readonly step: () => ClusterContext;
   private readonly contents: SiteContents;
   private readonly selection: Selection;
   private readonly dryRun: boolean;
   private readonly withAccess: boolean;
+  /** Empty unless the restore returns access. */
+  private later: LaterRecords = { secrets: null, volumes: [], resets: [], backups: [] };
   /** The selected accounts that no other tenant has. */
   private readonly tenants = new Map<string, Tenant>();
   private readonly result: Pick<SiteRestore, 'volumes' | 'objects' | 'settings' | 'failures' | 'keys'> = {
@@ -85,16 +89,23 @@ class SiteRestorer {
     failures: [],
   };
 
-  constructor(request: SiteRestoreRequest, scope: Scope, source: RestoreSource, context: ClusterContext) {
+  constructor(
+    request: SiteRestoreRequest,
+    scope: Scope,
+    source: RestoreSource,
+    level: number,
+    context: ClusterContext,
+  ) {
     this.request = request;
     this.scope = scope;
     this.source = source;
+    this.level = level;
     this.context = context;
     this.step = stepsOf(context);
     this.contents = contentsOf(source);
     this.selection = select(scope, this.contents);
     this.dryRun = request.dryRun === true;
-    this.withAccess = request.all === true || request.withAccess === true;
+    this.withAccess = returnsAccess(request);
   }
 
   /** The lease of a run covers its catalogs and backups, and thus all parts that it needs. */
@@ -107,6 +118,8 @@ class SiteRestorer {
     const { scope, source, contents, selection, result, dryRun } = this;
     const isSite = scope.kind === 'site';
     if (!this.request.acceptLoss) await this.refuseStaleVolumes();
+    // It precedes every change, because it fails if a later run is unreadable.
+    if (this.withAccess) this.later = await readLaterRuns(contents, source, this.context);
     const startedAt = isSite ? await this.restoreSettings() : null;
     await this.restoreAccounts();
     const objects = selection.hasObjects ? this.checkObjects() : null;
@@ -114,7 +127,7 @@ class SiteRestorer {
     else await this.restoreObjects(objects);
     if (selection.hasUsers && this.withAccess) await this.restoreUsers();
     // A token that the backed-up cluster itself lacks has been revoked.
-    if (isSite && (!isSameCluster || this.request.withAccess)) await this.restoreTokens();
+    if (isSite && (!isSameCluster || this.request.withRevokedAccess)) await this.restoreTokens();
     if (startedAt !== null && !dryRun && isSuccess(result))
       await this.context.client.request('completeSiteRestore', { body: { startedAt } });
     const run = (contents.site ?? source.runs.at(-1))?.view ?? null;
@@ -206,12 +219,16 @@ class SiteRestorer {
   }
 
   /** Volumes are restored from within, because they share blocks with images and with copies of snapshots. */
-  private async restoreObjects({ parts, accounts: valid, at }: SiteObjects): Promise<void> {
+  private async restoreObjects({ parts, accounts: valid, at, level }: SiteObjects): Promise<void> {
     const { scope, withAccess, dryRun, request } = this;
+    const { withRevokedAccess } = request;
+    // Without the times of revocations, any grant that an open account lacks may have been revoked.
+    const isUnrecorded = withAccess && !withRevokedAccess && !supports(Math.min(level, this.level), 'accessReset');
     const accounts = new Map<string, RestoredAccount>();
     for (const { name, accountId, isReserved } of this.tenants.values()) {
       const isInUse = !isReserved && !request.reuse?.includes(name);
-      if (valid.has(name)) accounts.set(name, { accountId, keepsRevocations: isInUse && !request.withAccess });
+      const keepsRevocations = (isInUse && !request.withAccess) || (!isReserved && isUnrecorded);
+      if (valid.has(name)) accounts.set(name, { accountId, keepsRevocations });
     }
     const trusted = new Set(accounts.keys());
     // A name that is free now could be taken by any tenant later.
@@ -228,7 +245,10 @@ class SiteRestorer {
         undelete: scope.kind !== 'site',
         replacedUsers: await this.usersChangedSince(at),
         backupAtMs,
-        ...(withAccess && (await readLaterObjects(backupAtMs, this.source, this.context))),
+        resetAccounts: this.accountsResetSince(backupAtMs),
+        laterBackups: withRevokedAccess ? [] : this.later.backups,
+        withRevokedAccess,
+        isUnrecorded,
         dryRun,
         acceptLoss: request.acceptLoss,
         restoreDisks: (disks) => this.restoreVolumes(disks),
@@ -254,11 +274,12 @@ class SiteRestorer {
     for (const { header, description } of selected.values())
       if (header === null) result.failures.push(`${description.kind} '${description.name}' has no finished backup`);
     if (selected.size + disks.length === 0) return;
-    const items = this.contents.volumes.flatMap(({ header, description }) => {
-      const volume = selected.get(description.id);
-      return header
-        ? { backup: header.id, description: volume?.description ?? description, isSelected: volume !== undefined }
-        : [];
+    const remaining = await this.findRemainingGrants();
+    const items = this.contents.volumes.flatMap(({ header, description: backedUp }) => {
+      const volume = selected.get(backedUp.id);
+      const { description = backedUp } = volume ?? {};
+      const access = remaining.get(backedUp.id) ?? description.access;
+      return header ? { backup: header.id, description: { ...description, access }, isSelected: !!volume } : [];
     });
     const request = {
       clusterId: this.source.clusterId,
@@ -269,8 +290,10 @@ class SiteRestorer {
       withAccess,
     };
     result.volumes = (await restoreVolumes(request, this.step())).map((item) => {
-      const { header, warnings } = selected.get(item.oldId)!;
-      return { ...item, snapshotAt: header!.snapshotAt, warnings: [...warnings, ...item.warnings] };
+      const { header, warnings, description } = selected.get(item.oldId)!;
+      const isNew = withAccess && (item.state === 'planned' || item.state === 'restored');
+      const grants = isNew ? describeGrants(description.access, remaining.get(item.oldId) ?? description.access) : [];
+      return { ...item, snapshotAt: header!.snapshotAt, warnings: [...warnings, ...item.warnings, ...grants] };
     });
     // A volume that was never lost has no data from a backup.
     const restored = result.volumes.filter(({ oldHandle, newHandle }) => oldHandle !== newHandle);
@@ -279,6 +302,15 @@ class SiteRestorer {
       result.failures.push(
         `the groups of ${split.join(', ')} have no backup from one instant; check their data, and add --i-accept-loss`,
       );
+  }
+
+  /** Returns the NBD grants by volume id. A volume that exists keeps its own, so only the trash matters here. */
+  private async findRemainingGrants(): Promise<Map<string, SiteVolume['description']['access']>> {
+    const { source, later, request, withAccess, selection, context } = this;
+    const isChecked = withAccess && !request.withRevokedAccess;
+    if (!isChecked || !selection.volumes.some(({ description }) => hasGrants(description))) return new Map();
+    const records = [...recordsIn(source.laterHeaders), ...(await readCounterparts(source.clusterId, [], context))];
+    return new Map(narrowGrants(later.volumes, records).map(({ id, access }) => [id, access]));
   }
 
   /** The registry checks the id again when the volume appears. */
@@ -297,13 +329,14 @@ class SiteRestorer {
     const { client, signal } = this.context;
     const { accounts = [], secrets, at } = this.contents.site?.catalog ?? {};
     if (!secrets || at === undefined) return;
-    const { level } = await client.request('clusterStatus', {}, { signal });
+    const { level, later } = this;
     const backedUp = new Map(usersIn(secrets).map((user) => [fullNameOf(user), user]));
-    const { users: vetted, tokenSecret } = await withoutRevokedSecrets(secrets, this.source, this.context);
+    const vetted = suspendedFirst(usersIn(later.secrets));
+    const { tokenSecret } = later.secrets!;
     const hasKeys = vetted.some((user) => needsNamedKeys(user) && this.tenants.has(user.account));
     if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
     const backupAtMs = this.trustedTimeOf(at);
-    const { resetAccounts } = await readLaterObjects(backupAtMs, this.source, this.context);
+    const resetAccounts = this.accountsResetSince(backupAtMs);
     const inUse = await this.findAccountsInUse();
     // The node leaves a present user as it is.
     const remaining = vetted
@@ -339,13 +372,18 @@ class SiteRestorer {
     }
   }
 
-  /** Returns the accounts that still have their id and a user. One that needs `--reuse` may have lost its users. */
+  /** Returns the open accounts that have a user, whose missing users therefore count as removed. */
   private async findAccountsInUse(): Promise<Set<string>> {
     const { client, signal } = this.context;
-    const open = [...this.tenants.values()].filter(({ isReserved, isReused }) => !isReserved && !isReused);
+    if (this.request.withRevokedAccess) return new Set();
+    const open = [...this.tenants.values()].filter(({ isReserved }) => !isReserved);
     const users = open.length === 0 ? [] : await client.request('listUsers', {}, { signal });
     const withUsers = new Set(users.map(({ account }) => account));
     return new Set(open.map(({ name }) => name).filter((name) => withUsers.has(name)));
+  }
+
+  private accountsResetSince(timeMs: number): string[] {
+    return [...new Set(this.later.resets.filter(({ at }) => Date.parse(at) >= timeMs).map(({ account }) => account))];
   }
 
   /** A backup from the future counts as older than every reset. */
@@ -363,11 +401,14 @@ class SiteRestorer {
   private async restoreTokens(): Promise<void> {
     const { client, signal } = this.context;
     const secrets = this.contents.site?.catalog.secrets;
-    const valid = secrets ? (await withoutRevokedSecrets(secrets, this.source, this.context)).tokens : [];
+    const valid = this.later.secrets?.tokens ?? [];
     for (const { name } of secrets?.tokens.filter((token) => !valid.includes(token)) ?? [])
       this.result.settings.push({ kind: 'token', name, state: 'skipped', problem: 'a later run shows it as revoked' });
     const body = { secrets: valid, dryRun: this.dryRun };
-    this.result.settings.push(...(await client.request('restoreTokens', { body }, { signal })));
+    for (const token of await client.request('restoreTokens', { body }, { signal })) {
+      const isNew = token.state === 'planned' || token.state === 'restored';
+      this.result.settings.push(isNew ? { ...token, problem: 'it may have been revoked after the last run' } : token);
+    }
   }
 }
 

@@ -125,7 +125,8 @@ async function storeObjects(request: RunRequest, run: Run, earlier: Catalog, con
   });
   const known = new Set([...objectPartsOf(run), ...earlier.unfinishedParts, ...(earlier.objects?.parts ?? [])]);
   try {
-    const { at, accounts } = await context.client.request('describeSite', { body: {} }, { signal: context.signal });
+    const { signal } = context;
+    const { at, level, accounts } = await context.client.request('describeSite', { body: {} }, { signal });
     const objects = await backupObjects(
       {
         ...fieldsOf(request),
@@ -139,7 +140,7 @@ async function storeObjects(request: RunRequest, run: Run, earlier: Catalog, con
     const names = new Set(accounts.map(({ name }) => name));
     for (const name of objects.accounts) if (!names.has(name)) accounts.push({ name, accountId: randomId() });
     const { parts, resets } = objects;
-    return { objects, stored: { at, accounts, parts, ...(resets && { resets }) }, failures };
+    return { objects, stored: { at, level, accounts, parts, ...(resets && { resets }) }, failures };
   } catch (error) {
     context.signal.throwIfAborted();
     return { ...unchanged, failures: [failure(error)] };

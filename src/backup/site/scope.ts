@@ -18,6 +18,7 @@ export function parseScope(request: SiteRestoreRequest): Scope {
   if ([all || undefined, account, path].filter((each) => each !== undefined).length !== 1)
     throw invalid('a restore takes exactly one of the whole site, an account and an object path');
   if (request.at !== undefined && request.run !== undefined) throw invalid('a restore takes a time or a run, not both');
+  if (request.withRevokedAccess && !request.withAccess) throw invalid('--with-revoked-access needs --with-access');
   if (hasLabels && !all) throw invalid('labels select volumes only in the restore of the whole site');
   if (path !== undefined) return parsePaths(path, newPath ?? path, request);
   if (recursive) throw invalid('a recursive restore needs an object path');

@@ -3,13 +3,13 @@ import type { SiteRestoreRequest } from '../../api/backups/site.ts';
 import { ArchipelagoError, plural } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
 import { listHeaders } from '../history/list.ts';
-import { checkNewestRun, predates, warnOfDates } from '../history/order-doubts.ts';
+import { checkNewestRun, refuseUnknown, warnOfDates } from '../history/order-doubts.ts';
 import { isVolumeBackup, type Timeline } from '../history/timeline.ts';
-import { type Header, readHeader } from '../manifest.ts';
-import { hasCode, isUnreadable } from '../target/errors.ts';
+import type { Header } from '../manifest.ts';
+import { hasCode } from '../target/errors.ts';
 import { type Catalog, readCatalog } from './catalog.ts';
 import { type Cutoff, upToRun, upToTime } from './cutoff.ts';
-import { backedUpIds, isWhole, objectPartsOf, type Run, runsOf } from './runs.ts';
+import { backedUpIds, isWhole, type Run, runsOf } from './runs.ts';
 
 const LIST_HINT = '`archipelago backup runs` lists the runs of a target';
 
@@ -23,9 +23,13 @@ export interface RestoreSource extends Cutoff {
   /** Oldest first: the last run of the whole site, and the last later run of each schedule with labels. */
   readonly runs: readonly CatalogedRun[];
   readonly acceptsLoss: boolean;
-  /** The runs of the whole site after the chosen point in time: the last catalog, and the parts of the objects. */
-  readonly laterRuns?: readonly { readonly catalogId: string; readonly parts: readonly string[] }[];
+  /** The runs of the whole site after the chosen point in time, oldest first. */
+  readonly laterRuns: readonly Run[];
+  /** The manifests of the cluster after the chosen point in time. */
+  readonly laterHeaders: readonly Header[];
 }
+
+export const returnsAccess = ({ all, withAccess }: SiteRestoreRequest): boolean => all === true || withAccess === true;
 
 export async function chooseSource(
   request: SiteRestoreRequest,
@@ -57,16 +61,17 @@ export async function chooseSource(
   }
   const site = runs.find(({ view }) => view.isWholeSite);
   const lacksNothing = run?.view.isWholeSite && isWhole(run.view);
-  if (!request.acceptLoss && !lacksNothing)
-    for (const { id } of listing.unreadable) await refuseUnknown(id, site, context);
+  if (!acceptsLoss && (!lacksNothing || returnsAccess(request)))
+    await refuseUnknown(listing.unreadable, site?.catalogs[0], context);
   // A short run with labels can lie within a run of the whole site.
   runs.sort((a, b) => timeline.compare(a.catalogs.at(-1)!, b.catalogs.at(-1)!));
-  const laterRuns = runsOf(listing.headers.filter((header) => header.clusterId === clusterId))
-    .filter(
-      ({ view, catalogs }) => view.isWholeSite && site && timeline.compare(catalogs.at(-1)!, site.catalogs.at(-1)!) > 0,
-    )
-    .map((later) => ({ catalogId: later.catalogs.at(-1)!.id, parts: objectPartsOf(later) }));
-  return { clusterId, headers, requested, timeline, runs, laterRuns, acceptsLoss, warnings };
+  const ofCluster = listing.headers.filter((header) => header.clusterId === clusterId);
+  const laterRuns = runsOf(ofCluster).filter(
+    ({ view, catalogs }) => view.isWholeSite && site && timeline.compare(catalogs.at(-1)!, site.catalogs.at(-1)!) > 0,
+  );
+  const earlier = new Set(own);
+  const laterHeaders = ofCluster.filter((header) => !earlier.has(header));
+  return { clusterId, headers, requested, timeline, runs, laterRuns, laterHeaders, acceptsLoss, warnings };
 }
 
 function limitInTime(headers: readonly Header[], { at, run: id }: SiteRestoreRequest) {
@@ -92,20 +97,6 @@ function hasData(manifests: readonly Header[]): boolean {
     manifests.some(({ part, dataBytes }) => part !== 'catalog' && dataBytes > 0) ||
     runsOf(manifests).some(({ view }) => view.accounts > 0 || view.volumes > 1)
   );
-}
-
-/** A manifest without a readable header may be the newest catalog or backup, unless its file predates the run. */
-async function refuseUnknown(id: string, site: Run | undefined, { target }: TargetContext): Promise<void> {
-  try {
-    // An unfinished backup has a header, and counts as none.
-    await readHeader(target, id);
-  } catch (error) {
-    if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
-    if (site && (await predates(target, id, site.catalogs[0]!))) return;
-    throw new ArchipelagoError(error.code, `${error.message}; it may be the newest catalog or backup`, {
-      hint: 'add --i-accept-loss to use older ones in its place, or choose a complete run with --run',
-    });
-  }
 }
 
 /** The newest cluster is not the default: it may be the replacement of the lost one, or a neighbor. */
@@ -141,7 +132,7 @@ async function readRun(
     return { ...run, catalog: await readCatalog(id, context) };
   } catch (error) {
     if (!hasCode(error, 'corrupt')) throw error;
-    const hint = 'add --i-accept-loss to use the previous catalog, or choose another run with --run';
+    const hint = 'add --i-accept-loss to use the previous catalog, which may have revoked keys';
     if (!acceptsLoss) throw new ArchipelagoError('corrupt', error.message, { hint });
     warnings.push(error.message);
     const [rest] = runsOf(run.manifests.filter((header) => header.id !== id));

@@ -93,7 +93,7 @@ export function markFailed(result: RestoredItem, problem: string): void {
   result.problem = problem;
 }
 
-async function describeCluster({ client, signal }: ClusterContext): Promise<VolumeDescription[]> {
+export async function describeCluster({ client, signal }: ClusterContext): Promise<VolumeDescription[]> {
   const all: VolumeDescription[] = [];
   for (;;) {
     const query = { after: all.at(-1)?.name };

@@ -5,6 +5,7 @@ import type { VolumeRow } from '../../api/volumes/volumes.ts';
 import { ACCOUNT_LABEL, GANETI_LABEL, labelPolicy } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header } from '../manifest.ts';
+import { describeGrants, hasGrants, remainingGrants } from './grants.ts';
 import { describeBackup } from './items.ts';
 import { filterLabels, isBinding, restorableLabels } from './labels.ts';
 
@@ -14,6 +15,8 @@ export interface SettingsRequest {
   readonly withSettings?: boolean | undefined;
   /** Applies the access grants. */
   readonly withAccess?: boolean | undefined;
+  /** Restores damaged and missing chunks as zeros, and salvages a damaged manifest. */
+  readonly acceptLoss?: boolean | undefined;
 }
 
 export interface ChosenSettings extends Pick<RestoredVolume, 'omitted' | 'warnings'> {
@@ -23,9 +26,10 @@ export interface ChosenSettings extends Pick<RestoredVolume, 'omitted' | 'warnin
 export async function chooseSettings(
   header: Header,
   name: string,
-  { account, withSettings = false, withAccess = false }: SettingsRequest,
-  { client, clock }: ClusterContext,
+  { account, withSettings = false, withAccess = false, acceptLoss = false }: SettingsRequest,
+  context: ClusterContext,
 ): Promise<ChosenSettings> {
+  const { client, clock } = context;
   const old = describeBackup(header);
   const recorded = filterLabels(
     restorableLabels(old.labels, header.clusterId),
@@ -54,13 +58,15 @@ export async function chooseSettings(
     warnings.push(`'${name}' was restored without ${omissions.map(([, text]) => text).join(', ')}`);
   if (header.settings === undefined)
     warnings.push(`backup ${header.id} is from version 0.4.0, which recorded no I/O limits, protection or grants`);
+  const access = withAccess && hasGrants(old) ? await remainingGrants(header, acceptLoss, context) : [];
+  if (withAccess) warnings.push(...describeGrants(old.access, access).map((warning) => `'${name}': ${warning}`));
   const settings = {
     name,
     labels: { ...labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) },
     accountId: null,
     limits: withSettings ? old.limits : null,
     protected: withSettings && old.protected,
-    access: withAccess ? old.access : [],
+    access,
     createdAt: new Date(clock.wallMs()).toISOString(),
     restoredFrom: isReplacement ? { clusterId: header.clusterId, id: old.id, backup: header.id } : null,
   };

@@ -17,6 +17,10 @@ export interface AccessOptions {
   readonly backupAtMs?: number | undefined;
   /** The accounts that were reset after the backup, according to a later one. */
   readonly resetAccounts?: readonly string[] | undefined;
+  /** Ignores the times of revocations, but not those of resets. */
+  readonly withRevokedAccess?: boolean | undefined;
+  /** The cluster has not recorded those times throughout the period since the backup. */
+  readonly isUnrecorded?: boolean | undefined;
 }
 
 export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: number }): Headers {
@@ -25,11 +29,10 @@ export function withoutUrlKeys(headers: Headers, omitted: { temporaryUrlKeys: nu
   return Object.fromEntries(kept);
 }
 
-export const REVOKED_ACCESS = 'it lacks keys, links or grants of the backup; --with-access restores them';
-
-const ACCESS_NOUNS: Record<AccessKind, string> = {
+export const ACCESS_NOUNS: Record<AccessKind, string> = {
   link: 'links',
-  share: 'shares and folder links',
+  folderLink: 'folder links',
+  share: 'shares',
   group: 'groups',
   urlKey: 'temporary URL keys',
   acl: 'ACLs',
@@ -38,8 +41,8 @@ const ACCESS_NOUNS: Record<AccessKind, string> = {
 };
 
 export const describeRevocation = (kind: AccessKind): string =>
-  `its missing ${ACCESS_NOUNS[kind]} do not return, because access was revoked after the backup; ` +
-  'an account admin can grant it again';
+  `its missing ${ACCESS_NOUNS[kind]} do not return, because some access was revoked after the backup; ` +
+  'an account admin can grant them again, and --with-revoked-access restores all of them';
 
 /** Leaves out the keys, ACLs and groups that `present` lacks, if their kind is revoked. */
 export function withoutRevoked(wanted: Headers, present: Headers, isRevoked: (kind: AccessKind) => boolean): Headers {
@@ -53,15 +56,26 @@ export function missingAccess(wanted: Headers, present: Headers): [name: string,
   return Object.entries(wanted).filter(([name]) => !(name in present) && accessKindOf(name) !== null);
 }
 
+export const accessKindsIn = (headers: readonly (readonly [string, string])[]): Set<AccessKind> =>
+  new Set(headers.flatMap(([name]) => accessKindOf(name) ?? []));
+
 export class AccessFilter {
   readonly omitted = { temporaryUrlKeys: 0, publicLinks: 0, grants: 0 };
   readonly withAccess: boolean;
+  /** The note for a record in use whose missing access counts as revoked. */
+  readonly missingAccessNote: string;
+  private readonly ignoresRevocations: boolean;
   private readonly trusted: ReadonlySet<string>;
   private readonly replacedUsers: ReadonlySet<string>;
   private readonly backupAtMs: number;
   private readonly resetAccounts: ReadonlySet<string>;
 
-  constructor({ withAccess, trusted, replacedUsers, backupAtMs = 0, resetAccounts }: AccessOptions) {
+  constructor({ withAccess, trusted, replacedUsers, backupAtMs = 0, resetAccounts, ...options }: AccessOptions) {
+    this.ignoresRevocations = options.withRevokedAccess === true;
+    this.missingAccessNote = options.isUnrecorded
+      ? 'it lacks keys, links or grants of the backup, and revocations below feature level 6 left no record; ' +
+        '--with-revoked-access restores them'
+      : 'it lacks keys, links or grants of the backup; --with-access restores them';
     this.resetAccounts = new Set(resetAccounts);
     this.backupAtMs = backupAtMs;
     this.withAccess = withAccess;
@@ -83,7 +97,7 @@ export class AccessFilter {
 
   /** Whether the present record shows that access of this kind was revoked after the backup. */
   isRevoked(kind: AccessKind, present: Revocations | null): boolean {
-    return (present?.revokedAtMs?.[kind] ?? -1) >= this.backupAtMs;
+    return !this.ignoresRevocations && (present?.revokedAtMs?.[kind] ?? -1) >= this.backupAtMs;
   }
 
   /** Filters the metadata of an account or a bucket. */

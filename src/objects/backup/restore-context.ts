@@ -10,6 +10,8 @@ interface Counts {
   bytes: number;
 }
 
+type ReportList = 'conflicts' | 'lost' | 'changed' | 'unconfirmedLinks' | 'unconfirmedGrants';
+
 export interface RestoreContext {
   readonly index: IndexCaller;
   readonly access: AccessFilter;
@@ -23,7 +25,7 @@ export interface RestoreContext {
     addedSettings: number;
     pausedBuckets: number;
   };
-  report(list: 'conflicts' | 'lost' | 'changed' | 'unconfirmedLinks', key: ObjectKey, problem: string): void;
+  report(list: ReportList, key: ObjectKey, problem: string): void;
   /** Whether the access that the account and its existing buckets lack counts as revoked. */
   keepsRevocations(account: string): boolean;
   /** Throws if the name has passed to another tenant. */

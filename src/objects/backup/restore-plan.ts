@@ -2,7 +2,7 @@
 import type { ObjectKey } from '../core/keys.ts';
 import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
-import { describeRevocation, REVOKED_ACCESS, withoutRevoked } from './access.ts';
+import { ACCESS_NOUNS, accessKindsIn, describeRevocation, missingAccess, withoutRevoked } from './access.ts';
 import type { NamedVersion, Placement } from './calls.ts';
 import type { RestoreContext } from './restore-context.ts';
 import type { RestoreScope } from './restore-scope.ts';
@@ -104,10 +104,12 @@ export class RestorePlanner {
     const headers = withoutRevoked(wanted, present?.headers ?? {}, (kind) => {
       const isRevoked = access.isRevoked(kind, present);
       const isLeftOut = isRevoked || (present !== null && keepsRevocations(account));
-      if (isLeftOut) notes.add(isRevoked ? describeRevocation(kind) : REVOKED_ACCESS);
+      if (isLeftOut) notes.add(isRevoked ? describeRevocation(kind) : access.missingAccessNote);
       return isLeftOut;
     });
     for (const note of notes) report('changed', row, note);
+    for (const kind of accessKindsIn(missingAccess(headers, present?.headers ?? {})))
+      report('unconfirmedGrants', row, ACCESS_NOUNS[kind]);
     const settings = { ...row.settings, headers };
     if (!dryRun) await confirmTenant(account);
     if (dryRun || (await index('restoreAccount', { account, settings })))

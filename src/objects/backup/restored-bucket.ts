@@ -11,16 +11,18 @@ import {
   type ContainerRecord,
   type Headers,
   MAX_NAME_BYTES,
+  type Revocations,
 } from '../core/records.ts';
 import { idOf } from '../core/versions.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { parsePolicy } from '../policy/parse.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Matcher } from '../policy/wildcards.ts';
+import { admitsUsers } from '../sharing/grants.ts';
 import { isFolderLink, parseLink } from '../sharing/links.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { deletesByAge } from '../trash/retention.ts';
-import { describeRevocation, missingAccess, REVOKED_ACCESS, withoutRevoked } from './access.ts';
+import { ACCESS_NOUNS, accessKindsIn, describeRevocation, missingAccess, withoutRevoked } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
 import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
 import type { RestoreContext } from './restore-context.ts';
@@ -52,8 +54,13 @@ export class RestoredBucket {
   private record: Pick<ContainerRecord, 'versioning' | 'lock' | 'createdAtMs'>;
   /** The present account, as of the last lookup. */
   private owner: AccountRecord | null = null;
-  /** The present records of this bucket and, for a copy, of its original. They record revocations. */
-  private live: { readonly own: ContainerRecord | null; readonly original: ContainerRecord | null } | null = null;
+  /** The present records of this bucket, of its account and, for a copy, of its original. */
+  private live: Record<'own' | 'account' | 'original', Revocations | null> = {
+    own: null,
+    account: null,
+    original: null,
+  };
+  private readonly unconfirmed = new Set<AccessKind>();
   private hasLifecycle = false;
   private isPaused = false;
   /** The resources that a Deny of the backup covered, and that the present policy leaves open. */
@@ -83,7 +90,7 @@ export class RestoredBucket {
     const problem = names && this.findRenamingProblem(names.from, names.to);
     if (problem) return this.refuse(problem);
     const before = await this.lookUp();
-    await this.readRevocations(before);
+    await this.readRevocations();
     const policy = admitted !== denials && this.withholds('policy') ? denials : admitted;
     const wanted = context.access.headers(row.settings.headers, this.admitsSecrets);
     const settings = { ...row.settings, headers: withoutRevoked(wanted, before?.headers ?? {}, this.withholds) };
@@ -101,6 +108,7 @@ export class RestoredBucket {
     if (after?.hasShares && row.shares > 0) await this.shares.readPresent(context.index, key);
     if (!this.isNew) return this.openExisting(after!, settings.headers, policy, denials);
     context.totals.restored.buckets++;
+    this.reportSettings(Object.entries(settings.headers), policy !== denials);
     if (policy === null) this.note('its policy is lost, so it is closed until an owner sets or deletes the policy');
     if (settings.hasClaim && after !== null && !after.hasClaim)
       this.note(
@@ -158,6 +166,7 @@ export class RestoredBucket {
     if (version !== undefined && this.mayAddAccess()) {
       if (!dryRun) await index('changeAttributes', { ...this.key, name, version, change: { isPublic: true } });
       this.countSettings(1);
+      this.reportGrants('objectAcl');
     }
     const problem = placement.state === 'absent' ? this.findExposure(name) : null;
     return problem === null ? placement : { state: 'conflict', problem };
@@ -179,6 +188,7 @@ export class RestoredBucket {
       return;
     }
     if (isManifest(settings)) this.noteSegments(settings);
+    if (placement.state === 'absent' && settings.attributes?.isPublic) this.reportGrants('objectAcl');
     const counts = placement.state === 'absent' ? totals.restored : totals.present;
     counts[placement.isLatest && !settings.isMarker ? 'objects' : 'versions']++;
     counts.bytes += settings.size;
@@ -195,7 +205,7 @@ export class RestoredBucket {
     const { access, index, dryRun, confirmTenant } = this.context;
     if (this.isRefused || this.row.shares === 0) return;
     // The restore of the objects may have taken hours.
-    await this.readRevocations((await this.look(this.key.container))?.container ?? null);
+    await this.readRevocations();
     const paths = this.shares
       .select(access, this.admitsSecrets)
       .map((path) => this.unrevokedPartOf(path))
@@ -204,6 +214,7 @@ export class RestoredBucket {
     if (!this.shares.isComplete) return this.note('a share is lost, so none was restored', 'lost');
     if (!this.isOriginal) return this.note('it was created again after the backup, so no share or link was restored');
     if (!this.mayAddAccess()) return;
+    if (paths.some(({ grants }) => grants.some(admitsUsers))) this.reportGrants('share');
     if (dryRun) for (const path of paths) this.reportLink(path);
     if (dryRun) return this.countSettings(paths.length);
     await confirmTenant(this.key.account);
@@ -223,35 +234,50 @@ export class RestoredBucket {
   /** The link of a folder must not return without the shares that hide its parts. */
   private unrevokedPartOf(path: SharedPath): SharedPath {
     const getsGrants = this.shares.lacksGrants(path) && !this.withholds('share');
-    const getsLink =
-      this.shares.lacksLink(path) && !this.withholds('link') && !(isFolderLink(path.link) && this.withholds('share'));
+    const causes = isFolderLink(path.link) ? (['link', 'folderLink', 'share'] as const) : (['link'] as const);
+    const getsLink = this.shares.lacksLink(path) && !this.withholds('link', causes);
     return { ...path, grants: getsGrants ? path.grants : [], link: getsLink ? path.link : '' };
   }
 
-  private async readRevocations(own: ContainerRecord | null): Promise<void> {
+  private async readRevocations(): Promise<void> {
     const { container } = this.row;
+    const { account = null, container: own = null } = (await this.look(this.key.container)) ?? {};
     const original = container === this.key.container ? null : await this.look(container);
-    this.live = { own, original: original?.container ?? null };
+    this.live = { own, account, original: original?.container ?? null };
   }
 
-  /** Whether access of this kind was revoked after the backup. Reports it if so. */
-  private readonly withholds = (kind: AccessKind): boolean => {
-    const { access } = this.context;
-    const { own = null, original = null } = this.live ?? {};
-    // A copy lacks any Deny that its original has got since.
+  /** Whether access of this kind does not return, because one of the `causes` was revoked. Reports it if so. */
+  private readonly withholds = (kind: AccessKind, causes: readonly AccessKind[] = [kind]): boolean => {
+    const { access, keepsRevocations } = this.context;
+    const { own, account, original } = this.live;
+    if (original !== null && keepsRevocations(this.key.account)) {
+      this.note(access.missingAccessNote);
+      return true;
+    }
     const isRevoked =
-      access.isRevoked(kind, own) || access.isRevoked(kind, original) || access.isRevoked('policy', original);
+      [own, account, original].some((record) => causes.some((cause) => access.isRevoked(cause, record))) ||
+      // The restored bucket lacks any Deny that a deleted bucket, or the original of a copy, has got since.
+      [account, original].some((record) => access.isRevoked('policy', record));
     if (isRevoked) this.note(describeRevocation(kind));
     return isRevoked;
   };
 
-  /** The record of a revocation is lost with its bucket, so any link that the cluster lacks may have been revoked. */
+  /** The cluster that has revoked a link may be lost, so every link that returns is listed. */
   private reportLink(path: SharedPath): void {
     const link = this.shares.lacksLink(path) && parseLink(path.link);
     if (!link) return;
-    const until = link.expiresAtMs === null ? '' : ` (until ${new Date(link.expiresAtMs).toISOString()})`;
-    const problem = `its public link${until} returns, but may have been revoked after the backup`;
-    this.context.report('unconfirmedLinks', { ...this.key, name: path.name }, problem);
+    const until = link.expiresAtMs === null ? '' : ` until ${new Date(link.expiresAtMs).toISOString()}`;
+    this.context.report('unconfirmedLinks', { ...this.key, name: path.name }, `public link${until}`);
+  }
+
+  private reportSettings(headers: readonly [string, string][], hasAllow: boolean): void {
+    for (const kind of accessKindsIn(headers)) this.reportGrants(kind);
+    if (hasAllow) this.reportGrants('policy');
+  }
+
+  private reportGrants(kind: AccessKind): void {
+    if (!this.unconfirmed.has(kind)) this.context.report('unconfirmedGrants', this.key, ACCESS_NOUNS[kind]);
+    this.unconfirmed.add(kind);
   }
 
   /** A manifest is never rewritten, so it reads the segments that its names have in this cluster. */
@@ -290,7 +316,7 @@ export class RestoredBucket {
   /** Whether access that the bucket lacks may return. Reports it otherwise. */
   private mayAddAccess(): boolean {
     const isRevoked = !this.isNew && this.context.keepsRevocations(this.key.account);
-    if (isRevoked) this.note(REVOKED_ACCESS);
+    if (isRevoked) this.note(this.context.access.missingAccessNote);
     else if (this.unprotected.length > 0) this.note(`its access was not restored: ${MISSING_DENIAL}`, 'conflicts');
     return !isRevoked && this.unprotected.length === 0;
   }
@@ -327,6 +353,7 @@ export class RestoredBucket {
     const { index, dryRun } = this.context;
     const fits = dryRun || (await index('completeBucket', { bucket: this.identity!, headers, policy, replaces }));
     if (!fits) this.note('its keys and ACLs do not fit beside its present metadata', 'conflicts');
+    if (fits && getsAccess) this.reportSettings(missing, lacksAllow);
     this.countSettings((fits ? Object.keys(headers).length : 0) + Number(policy !== null));
   }
 

@@ -30,10 +30,14 @@ export interface Quota {
   readonly objects?: number;
 }
 
-export type AccessKind = 'link' | 'share' | 'group' | 'urlKey' | 'acl' | 'objectAcl' | 'policy';
+/** `folderLink` stands for the links that end with the last file of their folder. */
+export type AccessKind = 'link' | 'folderLink' | 'share' | 'group' | 'urlKey' | 'acl' | 'objectAcl' | 'policy';
 
 export interface Revocations {
-  /** When access of each kind was last reduced. No older backup restores that kind. From feature level 6. */
+  /**
+   * When access of each kind was last reduced. No older backup restores that kind. An account also has the times of
+   * its deleted buckets. From feature level 6.
+   */
   readonly revokedAtMs?: Readonly<Partial<Record<AccessKind, number>>>;
 }
 

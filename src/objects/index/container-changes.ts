@@ -13,7 +13,7 @@ import { enforceLimit } from './account-counts.ts';
 import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
 import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
-import { revokedByHeaders, withRevocations } from './revocations.ts';
+import { revokedByHeaders, withRevocations, withRevocationsOf } from './revocations.ts';
 import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import { inheritRetention } from './trash/steps.ts';
@@ -101,6 +101,7 @@ export function removeContainer(
   if (before.uploads || before.postedBytes) throw new UploadsRemain();
   step.remove(key);
   releaseBucket(step, { account, container }, before);
+  step.put(accountEntry(accountKey(account), withRevocationsOf(readAccount(step, account, clock), before)));
   countContainer(step, clock, account, -1);
   return null;
 }

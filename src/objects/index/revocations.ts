@@ -7,6 +7,7 @@ import { accessKindOf } from '../auth/acl.ts';
 import { containerEntry, containerOf } from '../codec.ts';
 import { containerKey } from '../core/keys.ts';
 import type { AccessKind, Headers, Revocations } from '../core/records.ts';
+import type { SharedPath } from '../sharing/paths.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { Step } from './step.ts';
 
@@ -39,4 +40,22 @@ export function noteRevocation(step: Step, clock: Clock, place: ContainerName, k
   const before = containerOf(step.get(key));
   const after = before && withRevocations(step, clock, before, [kind]);
   if (after !== null && after !== before) step.put(containerEntry(key, after));
+}
+
+/** A share or link that moves to another bucket can be revoked there, which a restore of this one would not find. */
+export function noteDeparture(step: Step, clock: Clock, place: ContainerName, { grants, link }: SharedPath): void {
+  step.changeAtEnd(() => {
+    if (grants.length > 0) noteRevocation(step, clock, place, 'share');
+    if (link !== '') noteRevocation(step, clock, place, 'link');
+  });
+}
+
+/** Returns the account with the times of a bucket that is being deleted. No folder can take a link's name in it. */
+export function withRevocationsOf<Stored extends Revocations>(account: Stored, bucket: Revocations): Stored {
+  const { folderLink: _, ...times } = bucket.revokedAtMs ?? {};
+  if (Object.keys(times).length === 0) return account;
+  const revokedAtMs = { ...account.revokedAtMs };
+  for (const [kind, atMs] of Object.entries(times) as [AccessKind, number][])
+    revokedAtMs[kind] = Math.max(atMs, revokedAtMs[kind] ?? 0);
+  return { ...account, revokedAtMs };
 }

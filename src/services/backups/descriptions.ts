@@ -24,6 +24,12 @@ export function describeVolume(registry: Registry, record: VolumeRecord): Volume
   return { id: String(id), name, kind, labels: { ...labels }, ...settingsOf(registry, record) };
 }
 
+export function describeTrash(registry: Registry, afterId: number, limit: number): VolumeDescription[] {
+  const records = registry.trashed.records().filter(({ id }) => id > afterId);
+  const page = records.sort((a, b) => a.id - b.id).slice(0, limit);
+  return page.map((record) => ({ ...describeVolume(registry, record), name: record.trashed.name }));
+}
+
 /** Returns true for the records that a site backup stores. A restore derives all other origins from their clones. */
 export function belongsToSite(registry: Registry, record: VolumeRecord): boolean {
   if (!isListed(record) || isInternal(record)) return false;

@@ -76,6 +76,7 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
     lost: new ProblemList(),
     changed: new ProblemList(),
     unconfirmedLinks: new ProblemList(MAX_LISTED_LINKS),
+    unconfirmedGrants: new ProblemList(MAX_LISTED_LINKS),
   };
   let access: AccessFilter;
   let restorer: ObjectRestorer;
@@ -111,13 +112,14 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
     async finishRestore({ problems }) {
       await restorer.finish(problems);
       host.onFinished();
-      const { conflicts, lost, changed, unconfirmedLinks } = lists;
+      const { conflicts, lost, changed, unconfirmedLinks, unconfirmedGrants } = lists;
       return {
         ...totals,
         conflicts: conflicts.view,
         lost: lost.view,
         changed: changed.view,
         unconfirmedLinks: unconfirmedLinks.view,
+        unconfirmedGrants: unconfirmedGrants.view,
         omitted: access.omitted,
       };
     },

@@ -17,7 +17,7 @@ import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../vol
 import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';
 import { viewVolume } from '../volumes/lists.ts';
-import { describeVolume } from './descriptions.ts';
+import { describeTrash, describeVolume } from './descriptions.ts';
 
 const PAGE_RECORDS = 1000;
 
@@ -46,6 +46,7 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
     async describeVolumes({ query }) {
       await cluster.barrier();
       requireFeature(registry.level, 'siteBackups', 'restoring volumes with their settings');
+      if (query.trashedAfter !== undefined) return describeTrash(registry, Number(query.trashedAfter), PAGE_RECORDS);
       const page: VolumeRecord[] = [];
       for (const record of registry.sortedRecords(query.after))
         if (isListed(record) && page.push(record) === PAGE_RECORDS) break;

@@ -43,6 +43,7 @@ export function descriptionHandlers(cluster: ClusterAccess, { config, files }: A
         clusterId: config.clusterId,
         at: cluster.now(),
         nextVolumeId: registry.nextVolumeId,
+        level: registry.level,
         accounts: names
           .flatMap((name) => registry.account(name) ?? [])
           .map(({ name, accountId }) => ({ name, accountId })),

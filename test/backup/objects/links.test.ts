@@ -54,14 +54,14 @@ it('returns links and temporary URL keys only from a backup that is newer than t
   expect((await fresh.restore(backup, { backupAtMs: backupAtMs + 1 })).unconfirmedLinks?.count).toBe(2);
 });
 
-it('keeps the revocations and expiry times that a later backup records, also if the bucket is gone since', async () => {
+it('keeps the revocations and expiry times that a later backup records, also if the account is gone since', async () => {
   const { site, fresh, backup } = await linkedSites();
   await change(site, 'dir/file', { link: '' });
   await change(site, 'dir', { link: '' });
   await change(site, 'moved', { link: 'hush3.folder.4000000000000' });
-  const { parts } = await site.backUp();
+  const later = await site.backUp();
   await fresh.createBucket('bert/other');
-  const result = await fresh.restore(backup, { laterParts: [(await fresh.backUp()).parts, parts] });
+  const result = await fresh.restore(backup, { laterBackups: [await fresh.backUp(), later] });
   expect(result).toMatchObject({ omitted: { publicLinks: 1 }, unconfirmedLinks: { count: 1 }, lost: { count: 0 } });
   expect(await fresh.call('findLink', { token: 'hush4' })).toBeNull();
   expect(JSON.stringify(await fresh.dump())).toContain('hush3.folder.4000000000000');

@@ -98,7 +98,7 @@ it.each([
   });
   const newer = await store(2, 0, { part: 'objects' });
   const { objects, volumes } = await contents();
-  expect(objects).toEqual({ at: at(1), parts: [newer, older], accounts: new Set(accounts) });
+  expect(objects).toEqual({ at: at(1), level: 0, parts: [newer, older], accounts: new Set(accounts) });
   expect(accountOf(volumes[0]!.description)).toBe(owner);
 });
 
@@ -117,7 +117,8 @@ it('passes over an unreadable manifest only if it cannot be the newest one, or w
   files.files.set(key, Buffer.from('damaged'));
   files.modifiedAtMs.set(key, Date.parse(at(3)));
   await expect(contents()).rejects.toThrow('may be the newest');
-  for (const request of [{ acceptLoss: true }, { run: idOf(1) }])
+  await expect(contents({ run: idOf(1) })).rejects.toThrow('record revocations');
+  for (const request of [{ acceptLoss: true }, { run: idOf(1), all: false }])
     expect((await contents(request)).warnings).toHaveLength(1);
   await run(4);
   expect((await contents()).site?.view.id).toBe(idOf(4));

@@ -76,7 +76,12 @@ test('an earlier run revives neither a revoked API token nor a rotated token sec
   await run(1, 'a', 'b');
   await run(2, 'b');
   commit({ type: 'reserveAccount', ...account, replaces: null });
-  await restoreSite({ all: true, run: idOf(1), withAccess: true }, contextOf(site, api));
+  const request = { all: true, run: idOf(1), withAccess: true };
+  await restoreSite(request, contextOf(site, api));
+  // The backed-up cluster itself lacks both.
+  expect(registry.tokens()).toEqual([]);
+  const { settings } = await restoreSite({ ...request, withRevokedAccess: true }, contextOf(site, api));
+  expect(settings.at(-1)).toMatchObject({ name: 'b', problem: expect.stringContaining('may have been revoked') });
   expect(registry.tokens().map(({ name }) => name)).toEqual(['b']);
   expect(registry.tokenSecret).not.toBe('1'.repeat(64));
 });
@@ -99,24 +104,54 @@ test.each([
   if (record === 'a later run') await site.run(4, { accounts, objects: { at: at(4), parts: [], accounts, resets } });
   else await objects.markAccessReset({ account: 'demo' });
   const context = contextOf(site, (name, input) => admin.request(name, input));
-  const result = await restoreSite({ account: 'demo', reuse: ['demo'], run: idOf(2), withAccess: true }, context);
+  const request = { account: 'demo', reuse: ['demo'], run: idOf(2), withAccess: true, withRevokedAccess: true };
+  const result = await restoreSite(request, context);
   const stored = users.map(({ name }) => keysOf(registry.user('demo', name)!).map((each) => each.name));
   expect(stored).toEqual([keys, ['default']]);
   expect(result.keys!.map(({ unconfirmed }) => unconfirmed)).toEqual(stored);
 });
 
-test('a member whom only the live account lacks returns without keys', async () => {
-  const { admin, addUser, registry } = await newAccountCluster();
-  await addUser('demo:anna');
-  const anna = registry.user('demo', 'anna');
-  const body = { accounts: [{ name: 'demo', accountId: 'a'.repeat(16), reuse: true }], dryRun: false };
-  await admin.request('restoreAccounts', { body });
+test.each([[[]], [['demo']]])(
+  'a member whom the live account lacks returns without keys; --reuse %j',
+  async (reuse) => {
+    const { admin, addUser, registry } = await newAccountCluster();
+    await addUser('demo:anna');
+    const anna = registry.user('demo', 'anna');
+    const body = { accounts: [{ name: 'demo', accountId: 'a'.repeat(16), reuse: true }], dryRun: false };
+    await admin.request('restoreAccounts', { body });
+    const site = siteTarget();
+    vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
+    const users = [user('anna'), user('carl', { role: 'member', keys: [key('spare')] })];
+    // A recovery drops the id of an account.
+    const account = { ...registry.account('demo')!, ...(reuse.length > 0 && { accountId: 'b'.repeat(16) }) };
+    await site.run(2, { accounts: [account], secrets: { users, tokens: [], tokenSecret: null } });
+    const context = contextOf(site, (name, input) => admin.request(name, input));
+    const { keys } = await restoreSite({ account: 'demo', withAccess: true, reuse }, context);
+    expect(keys).toEqual([{ user: 'demo:carl', unconfirmed: [], revoked: ['default', 'spare'] }]);
+    expect([keysOf(registry.user('demo', 'carl')!), registry.user('demo', 'anna')]).toEqual([[], anna]);
+  },
+);
+
+test('an unreadable later catalog stops the restore before any change, unless that is accepted', async () => {
+  const { api, commit, registry } = await newSlowCluster(LATEST_LEVEL);
+  const account = { name: 'demo', accountId: 'a'.repeat(16) };
   const site = siteTarget();
   vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
-  const users = [user('anna'), user('carl', { role: 'member', keys: [key('spare')] })];
-  await site.run(2, { accounts: [registry.account('demo')!], secrets: { users, tokens: [], tokenSecret: null } });
-  const context = contextOf(site, (name, input) => admin.request(name, input));
-  const { keys } = await restoreSite({ account: 'demo', withAccess: true }, context);
-  expect(keys).toEqual([{ user: 'demo:carl', unconfirmed: [], revoked: ['default', 'spare'] }]);
-  expect([keysOf(registry.user('demo', 'carl')!), registry.user('demo', 'anna')]).toEqual([[], anna]);
+  const catalogOf = (...keys: string[]) => {
+    const users = [user('anna', { keys: keys.map((name) => key(name)) })];
+    return { accounts: [account], secrets: { users, tokens: [], tokenSecret: null } };
+  };
+  await site.run(1, catalogOf('kept', 'leaked'));
+  site.damage(await site.run(2, catalogOf('kept')));
+  commit({ type: 'reserveAccount', ...account, replaces: null });
+  const request = { all: true, run: idOf(1) };
+  await expect(restoreSite(request, contextOf(site, api))).rejects.toMatchObject({
+    code: 'corrupt',
+    message: expect.stringContaining(`the later run ${idOf(2)}`),
+    hint: expect.stringContaining('--i-accept-loss'),
+  });
+  expect([registry.siteRestore, registry.users()]).toEqual([null, []]);
+  // The first catalog of that run is intact.
+  const { keys, warnings } = await restoreSite({ ...request, acceptLoss: true }, contextOf(site, api));
+  expect([keys![0]!.revoked, warnings]).toEqual([['leaked'], [expect.stringContaining(idOf(2))]]);
 });

@@ -82,7 +82,7 @@ requireTools(['python3'])('restores', () => {
     for (const name of ['db', 'log']) await fill(name, { account: 'acme' });
     await api('labelVolume', { name: 'db', body: labels });
     await api('limitVolume', { name: 'db', body: { iops: 5000 } });
-    await api('grantAccess', { name: 'db', body: { client: 'host1' } });
+    for (const client of ['host1', 'host2']) await api('grantAccess', { name: 'db', body: { client } });
     for (const { name } of await api('snapshotGroup', { body: { suffix: 'both', volumes: ['db', 'log'] } }))
       await createBackup({ volume: name }, context);
 
@@ -97,6 +97,8 @@ requireTools(['python3'])('restores', () => {
     expect(copies.map((copy) => copy.labels)).toEqual([{ tier: 'gold' }, {}]);
     for (const name of ['db', 'log']) expect(await hash(`${name}.old`)).toBe(await hash(name));
 
+    await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+    await api('revokeAccess', { name: 'db', client: 'host2' });
     await api('removeVolume', { name: 'db', query: {} });
     const whole = await restore('latest:db', 'db', '--with-settings', '--with-access', '--account', 'acme');
     expect(whole).toMatchObject({ labels, limits: { iops: 5000 }, omitted: [] });

@@ -1,13 +1,20 @@
 /**
- * A restore must not undo a revocation that a later backup records. For each account, bucket and object, the newest
- * backup that still has it decides, because its deletion is what a restore undoes.
+ * A restore must not undo a revocation that a later backup records. The newest one that has the account decides. It
+ * cannot show whether a grant was revoked before its file or bucket was moved or deleted, so that grant ends too.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { ObjectKey } from '../../../objects/index.ts';
 import type { TargetContext } from '../../context.ts';
+import { ProblemList } from '../problems.ts';
+import type { ObjectRestoreRequest } from '../requests.ts';
 import { type RowOf, type Rows, type StoredRow, sortKeyOf } from '../rows.ts';
 import { LaterBackup } from './backup.ts';
 import { narrowHeaders, narrowPolicy, type OmittedAccess } from './settings.ts';
 import { narrowShares, type SharedPath } from './shares.ts';
+
+const WITHHELD =
+  'the grants that a later backup lacks do not return, because they may have been revoked; ' +
+  '--with-revoked-access restores them';
 
 const countLinks = (paths: readonly SharedPath[]) => paths.filter(({ link }) => link !== '').length;
 const pathsIn = (rows: readonly StoredRow[]) => rows.flatMap((row) => (row.kind === 'share' ? row.path : []));
@@ -15,16 +22,15 @@ const pathsIn = (rows: readonly StoredRow[]) => rows.flatMap((row) => (row.kind 
 export class LaterRevocations {
   /** What `filter` has removed, except for the grants of shares, which the node counts. */
   readonly omitted: OmittedAccess = { temporaryUrlKeys: 0, publicLinks: 0, grants: 0 };
+  /** The accounts, buckets and objects that `filter` has changed. */
+  readonly withheld = new ProblemList();
   private readonly backups: readonly LaterBackup[];
+  /** The rows of an object or a folder come with all shares of their bucket. */
+  private readonly selectedPrefix: string;
 
-  /** `laterParts` has the newest backup first. */
-  constructor(laterParts: readonly (readonly string[])[], context: TargetContext) {
-    // The warnings of a reader would appear to concern the restored backup.
-    this.backups = laterParts.map((parts) => new LaterBackup(parts, { ...context, onWarning: () => undefined }));
-  }
-
-  get hasGaps(): boolean {
-    return this.backups.some(({ hasGaps }) => hasGaps);
+  constructor({ laterBackups = [], acceptLoss = false, object }: ObjectRestoreRequest, context: TargetContext) {
+    this.backups = laterBackups.map((backup) => new LaterBackup(backup, acceptLoss, context));
+    this.selectedPrefix = object?.name.replace(/\/$/, '') ?? '';
   }
 
   filter(rows: Rows, hasAccountSettings: boolean): Rows {
@@ -49,81 +55,57 @@ export class LaterRevocations {
 
   private async narrowAccount(row: RowOf<'account'>): Promise<StoredRow> {
     const { settings } = row;
-    for (const backup of this.backups) {
-      const [later] = await backup.rowsOf(row);
-      if (later?.kind !== 'account' || later.settings.createdAtMs !== settings.createdAtMs) continue;
-      const headers = narrowHeaders(settings.headers, later.settings.headers, this.omitted);
-      return { ...row, settings: { ...settings, headers } };
-    }
-    return row;
+    const rows = await this.laterRows(row, (each) => each.kind === 'account');
+    if (rows === null) return row;
+    const later = rows.find((each) => each.kind === 'account');
+    const headers = narrowHeaders(settings.headers, later?.settings.headers ?? {}, this.omitted);
+    if (!isDeepStrictEqual(headers, settings.headers)) this.withheld.add(row, WITHHELD);
+    return { ...row, settings: { ...settings, headers } };
   }
 
   /** `rest` has the shares and gaps that follow the row. */
   private async *narrowBucket(row: RowOf<'bucket'>, rest: readonly StoredRow[]): Rows {
+    const isSame = (each: StoredRow) =>
+      each.kind === 'bucket' && each.settings.createdAtMs === row.settings.createdAtMs;
+    const rows = await this.laterRows(row, isSame);
+    if (rows === null) return yield* [row, ...rest];
+    const later = rows.find((each) => each.kind === 'bucket');
     const before = pathsIn(rest);
-    const paths = before.length === 0 ? before : await this.narrowPaths(row, before);
+    const paths = narrowShares(before, pathsIn(rows));
     this.omitted.publicLinks += countLinks(before) - countLinks(paths);
-    yield { ...(await this.narrowSettings(row)), shares: row.shares + paths.length - before.length };
+    const headers = narrowHeaders(row.settings.headers, later?.settings.headers ?? {}, this.omitted);
+    const { policy: original, ...others } = row.configurations;
+    const policy = narrowPolicy(original, later?.configurations.policy ?? undefined, this.omitted);
+    const selected = (all: SharedPath[]) => all.filter(({ name }) => name.startsWith(this.selectedPrefix));
+    if (!isDeepStrictEqual([headers, policy, selected(paths)], [row.settings.headers, original, selected(before)]))
+      this.withheld.add(row, WITHHELD);
+    yield {
+      ...row,
+      settings: { ...row.settings, headers },
+      configurations: { ...others, ...(policy !== undefined && { policy }) },
+      shares: row.shares + paths.length - before.length,
+    };
     yield* rest.filter(({ kind }) => kind !== 'share');
     for (const path of paths) yield { kind: 'share', account: row.account, container: row.container, name: '', path };
   }
 
-  private async narrowSettings(row: RowOf<'bucket'>): Promise<RowOf<'bucket'>> {
-    let { policy, ...others } = row.configurations;
-    let { headers } = row.settings;
-    for await (const { later } of this.laterStates(row)) {
-      headers = narrowHeaders(headers, later.settings.headers, this.omitted);
-      if (later.configurations.policy === null) continue;
-      policy = narrowPolicy(policy, later.configurations.policy, this.omitted);
-      break;
-    }
-    const configurations = { ...others, ...(policy !== undefined && { policy }) };
-    return { ...row, settings: { ...row.settings, headers }, configurations };
-  }
-
-  private async narrowPaths(row: RowOf<'bucket'>, before: SharedPath[]): Promise<SharedPath[]> {
-    let result: Map<string, SharedPath> | undefined;
-    // The share of a file also ends with its deletion, so only a backup that has the file shows a revocation.
-    const undecided = new Set(before.filter(({ isFolder, grants }) => !isFolder && grants.length > 0));
-    for await (const { backup, later, paths } of this.laterStates(row)) {
-      if (paths.length !== later.shares) continue;
-      const narrowed = new Map(narrowShares(before, paths).map((path) => [path.name, path]));
-      const names = new Set(paths.map(({ name }) => name));
-      result ??= narrowed;
-      for (const path of undecided) {
-        const { name } = path;
-        const decides = names.has(name) || !(await isDeleted(backup, { ...row, name }));
-        result.set(name, { ...result.get(name)!, grants: (decides ? narrowed.get(name)! : path).grants });
-        if (decides) undecided.delete(path);
-      }
-      if (undecided.size === 0) break;
-    }
-    return result ? [...result.values()] : before;
-  }
-
-  private async *laterStates(row: RowOf<'bucket'>) {
-    for (const backup of this.backups) {
-      const [later, ...rest] = await backup.rowsOf(row);
-      if (later?.kind === 'bucket' && later.settings.createdAtMs === row.settings.createdAtMs)
-        yield { backup, later, paths: pathsIn(rest) };
-    }
-  }
-
   private async narrowVersion(row: RowOf<'version'>): Promise<StoredRow> {
-    for (const backup of this.backups) {
-      const versions = (await backup.rowsOf(row)).filter((each) => each.kind === 'version');
-      const later = versions.find(({ settings }) => settings.firstUpload === row.settings.firstUpload);
-      if (later === undefined) continue;
-      if (later.settings.attributes?.isPublic) break;
-      const { isPublic: _, ...attributes } = row.settings.attributes!;
-      this.omitted.grants++;
-      return { ...row, settings: { ...row.settings, attributes } };
-    }
-    return row;
+    const isSame = (each: StoredRow): each is RowOf<'version'> =>
+      each.kind === 'version' && each.settings.firstUpload === row.settings.firstUpload;
+    const rows = await this.laterRows(row, isSame);
+    if (rows === null || rows.find(isSame)?.settings.attributes?.isPublic) return row;
+    const { isPublic: _, ...attributes } = row.settings.attributes!;
+    this.omitted.grants++;
+    this.withheld.add(row, WITHHELD);
+    return { ...row, settings: { ...row.settings, attributes } };
   }
-}
 
-async function isDeleted(backup: LaterBackup, key: ObjectKey): Promise<boolean> {
-  const [newest] = await backup.rowsOf(key);
-  return newest === undefined ? !backup.hasGaps : newest.kind === 'version' && newest.settings.isMarker === true;
+  /** Returns no rows if the deciding backup has the account without this record, and null if no backup decides. */
+  private async laterRows(key: ObjectKey, isSame: (row: StoredRow) => boolean): Promise<StoredRow[] | null> {
+    for (const backup of this.backups) {
+      const rows = backup.accounts.has(key.account) ? await backup.rowsOf(key) : null;
+      if (rows !== null) return rows.some(isSame) ? rows : [];
+    }
+    return null;
+  }
 }

@@ -24,6 +24,7 @@ export interface SiteRestoreOptions extends FromOptions {
   reuse?: string[];
   dryRun?: true;
   withAccess?: true;
+  withRevokedAccess?: true;
   iAcceptLoss?: true;
 }
 
@@ -37,6 +38,7 @@ export const siteRestoreOptions = () =>
     new Option('--recursive', 'restore a folder with all its objects'),
     new Option('--version-id <id>', 'only this version of an object'),
     repeatable('--reuse <account>', "give the account's data to the present tenant of its name"),
+    new Option('--with-revoked-access', 'like --with-access, but also restore grants that may have been revoked'),
     new Option('--dry-run', 'print the plan, and change nothing'),
   ].map((option) => option.helpGroup('Sites, accounts and objects:'));
 
@@ -53,12 +55,12 @@ export function isSiteRestore(
 }
 
 export async function runSiteRestore(call: CommandContext<SiteRestoreOptions>): Promise<Result> {
-  const { all, account, label, at, run, cluster, versionId, reuse, dryRun, withAccess, iAcceptLoss } = call.options;
-  const { recursive } = call.options;
+  const { all, account, label, at, run, cluster, versionId, reuse, dryRun, iAcceptLoss } = call.options;
+  const { recursive, withRevokedAccess, withAccess = withRevokedAccess } = call.options;
   const [path, newPath] = call.args.map(pathOf);
   const selection = { all, account, path, newPath, recursive, versionId, labels: label && parseLabels({ label }) };
   const source = { at: at === undefined ? undefined : parseTime(at, '--at'), run, cluster };
-  const request = { ...selection, ...source, reuse, dryRun, withAccess, acceptLoss: iAcceptLoss };
+  const request = { ...selection, ...source, reuse, dryRun, withAccess, withRevokedAccess, acceptLoss: iAcceptLoss };
   parseScope(request);
   const result = await runOnTarget(call, call.options.from, 'restoreSite', request, dryRun ? 'Planning' : 'Restoring');
   warn(result.warnings);

@@ -39,7 +39,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     new Option('--with-access', 'also restore grants, and the users, keys and links of an account'),
     new Option(
       '--i-accept-loss',
-      'restore damaged and missing chunks as zeros and list them; salvage a damaged manifest',
+      'restore damaged and missing chunks as zeros and list them; salvage a damaged manifest; skip unreadable runs',
     ),
     forceNameOption(),
     asOfOption(),

@@ -22,6 +22,7 @@ export function siteRestoreReport(restore: SiteRestore, account: string | undefi
     handles.length === 0 ? '' : table(['VOLUME', 'CLAIM', 'OLD HANDLE', 'NEW HANDLE'], handles),
     handles.length === 0 ? '' : 'To give Kubernetes the new handles, see: archipelago kubernetes replacements --help',
     keyReport(restore),
+    grantReport(restore),
     lines(notes(restore)),
     lines(conclusion(restore, account)),
   ]
@@ -41,6 +42,22 @@ function keyReport({ keys }: SiteRestore): string {
     table(['USER', 'UNCONFIRMED KEYS', 'STILL REVOKED'], rows),
     'Users must repeat each revocation that followed the last backup.',
     ...(isLockedOut ? ['A user without a key gets one with: archipelago account key USER'] : []),
+  ].join('\n');
+}
+
+function grantReport({ objects }: SiteRestore): string {
+  const lists = [objects?.unconfirmedLinks, objects?.unconfirmedGrants].flatMap((list) => list ?? []);
+  const entries = lists.flatMap(({ first }) => first).sort((a, b) => a.path.localeCompare(b.path));
+  if (entries.length === 0) return '';
+  const rows = Array.from(
+    Map.groupBy(entries, ({ path }) => path),
+    ([path, same]) => [`object:${path}`, same.map(({ problem }) => problem).join(', ')],
+  );
+  const unlisted = lists.reduce((sum, { count }) => sum + count, 0) - entries.length;
+  return [
+    table(['PATH', 'UNCONFIRMED ACCESS'], rows),
+    ...(unlisted > 0 ? [`and ${unlisted} more`] : []),
+    'The owners must review this access, because it may have been revoked after the last backup.',
   ].join('\n');
 }
 
@@ -67,7 +84,6 @@ function notes({ settings, volumes, objects, failures, omitted }: SiteRestore): 
       ),
     ),
     ...(objects === null ? [] : [objects.changed, objects.conflicts, objects.lost].flatMap(problemLines)),
-    ...(objects?.unconfirmedLinks ? problemLines(objects.unconfirmedLinks) : []),
     ...failures,
     ...omitted.map((omission) => `Left out ${omission}.`),
   ];

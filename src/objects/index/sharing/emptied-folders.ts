@@ -21,7 +21,7 @@ export function endLinksOfEmptied(step: Step, clock: Clock, removed: ObjectKey):
     for (const path of findEmptied(step, removed)) {
       storeLink(step, clock, removed, path, '');
       // A restore from a backup would otherwise return the link, whatever has the folder's name by then.
-      noteRevocation(step, clock, removed, 'link');
+      noteRevocation(step, clock, removed, 'folderLink');
     }
   });
 }

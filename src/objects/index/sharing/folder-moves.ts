@@ -8,6 +8,7 @@ import type { Folder, FolderMove, FolderProgress, FolderRefusal } from '../../sh
 import { folderPrefix, isFile } from '../../sharing/paths.ts';
 import { countedAudiences, tallyKey, tallyOf } from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
+import { noteDeparture } from '../revocations.ts';
 import { firstEntry } from '../scans.ts';
 import type { Steps } from '../step.ts';
 import { FolderMovePlan, type FolderState, type PathWrite } from './folder-move-plan.ts';
@@ -50,6 +51,7 @@ export async function moveShares(parts: IndexParts, move: FolderMove): Promise<F
       for (const { container, before, after } of writes) {
         storePath(step, clock, { account, container, name: after.name }, before, after);
         if (after.grants.some(admitsUsers)) claimBucket(step, { account, container });
+        if (before && container !== to.container) noteDeparture(step, clock, { account, container }, before);
       }
       // A full store must not leave moved objects without their shares.
       if (move.phase === 'begin') step.grow();

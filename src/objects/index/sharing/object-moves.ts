@@ -12,6 +12,7 @@ import { type AccessKeeping, isWithinRights } from '../../sharing/moves.ts';
 import { folderPrefix, isFile, isTooDeep, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import { sharedPathOf, tallyKey, tallyOf } from '../../sharing/records.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
+import { noteDeparture } from '../revocations.ts';
 import { firstEntry } from '../scans.ts';
 import type { Step } from '../step.ts';
 import { folderKeysOf, suspendLinksOfMoved } from './emptied-folders.ts';
@@ -58,6 +59,7 @@ export function keepAccess(step: Step, clock: Clock, move: ObjectMove): Refused 
     store(vacated, { ...own, grants: exposure.remainderOf(from, own.grants), link: carried.link ? '' : own.link });
     store(to, { ...exposure.withArrival(present(), carried), isFolder: present().isFolder });
     if (carried.grants.some(admitsUsers)) claimBucket(step, to);
+    if (from.container !== to.container) noteDeparture(step, clock, from, carried);
   }
   // The marker of a folder that is there already discloses nothing.
   const isExposed = () => !allowsExposure && !(isFolder && isOccupied) && exposure.isExposedByShare(from, to);

@@ -123,7 +123,7 @@ function VolumeOptions() {
         label="Restore labels, limits and protection"
         hint="Without its labels, a volume is covered only by schedules for all volumes."
       />
-      <Checkbox name="withAccess" label="Restore access grants" hint="This includes those that were revoked since." />
+      <Checkbox name="withAccess" label="Restore access grants" hint="Recorded revocations still hold." />
       <Checkbox
         name="acceptLoss"
         label="Accept the loss of damaged data"
