@@ -83,8 +83,8 @@ export function describeGrants(backedUp: Grants, restored: Grants): string[] {
   const clientsOf = (grants: Grants) => grants.map(({ client }) => `'${client}'`).join(', ');
   return [
     revoked.length > 0 &&
-      `the access of ${clientsOf(revoked)} was revoked or reduced after the backup, and stays so; ` +
+      `the NBD access of ${clientsOf(revoked)} was revoked or reduced after the backup, and stays so; ` +
         '`archipelago access grant` gives it again',
-    restored.length > 0 && `the access of ${clientsOf(restored)} returns; repeat any revocation since the last backup`,
+    restored.length > 0 && `the NBD access of ${clientsOf(restored)} returns; repeat any later revocation`,
   ].flatMap((warning) => warning || []);
 }

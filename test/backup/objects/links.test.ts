@@ -54,7 +54,7 @@ it('returns links and temporary URL keys only from a backup that is newer than t
   expect((await fresh.restore(backup, { backupAtMs: backupAtMs + 1 })).unconfirmedLinks?.count).toBe(2);
 });
 
-it('keeps the revocations and expiry times that a later backup records, also if the account is gone since', async () => {
+it('keeps the revocations and expiry times in a later backup, also if the account is gone since', async () => {
   const { site, fresh, backup } = await linkedSites();
   await change(site, 'dir/file', { link: '' });
   await change(site, 'dir', { link: '' });

@@ -133,6 +133,8 @@ function place(step: Step, key: ObjectKey, { settings, isLatest, undelete }: Nam
     };
   }
   if (number < (current === null ? marker : numberOf(current))) return { state: 'absent', isLatest: false };
+  if (current !== null && settings.isMarker)
+    return conflict('the backup has it as deleted, but a restore deletes nothing');
   if (current !== null) return conflict('the name has an older object, which this version would replace');
   return { state: 'absent', isLatest: isLatest || (settings.isMarker === true && (count === 0 || marker !== 0)) };
 }
