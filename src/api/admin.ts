@@ -13,6 +13,7 @@ import { siteBackupOperations } from './backups/site.ts';
 import { siteStateOperations } from './backups/site-state.ts';
 import { backupTargetOperations } from './backups/targets.ts';
 import { bucketOperations } from './buckets.ts';
+import { cacheOperations } from './caches.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
@@ -68,6 +69,7 @@ export const OPERATIONS = {
   ...siteStateOperations,
   ...scheduleOperations,
   ...scrubOperations,
+  ...cacheOperations,
   ...clusterOperations,
   ...healthOperations,
   ...diagnosticsOperations,

@@ -47,6 +47,7 @@ export const EVENT_TYPES = [
   'cluster.restoreStarted',
   'cluster.restoreConfirmed',
   'cluster.secretRotated',
+  'cluster.cachesDropped',
   'health.muted',
   'health.unmuted',
   'trash.purged',

@@ -2,6 +2,7 @@
 import { publicFlag } from './buckets.ts';
 import { timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
+import { diskCacheProbe } from './probes.ts';
 import { nameOnly } from './volumes/volumes.ts';
 
 export const DEFAULT_LOAD_VOLUMES = 50;
@@ -27,7 +28,7 @@ const measurement = (z: Zod) =>
     time: timestamp(z),
     intervalMs: z.number().describe('the time that the rates cover: the longest among the nodes'),
     nodes: z
-      .array(z.object({ name: z.string(), ...rates(z).shape }))
+      .array(z.object({ name: z.string(), ...rates(z).shape, diskCache: diskCacheProbe(z).exactOptional() }))
       .describe('the I/O of the clients that are attached to each node; without the nodes in `missing`'),
     missing: z.array(z.string()).describe('nodes that did not report in time, whose clients are in no figure'),
   });

@@ -83,6 +83,20 @@ const logDiskProbe = (z: Zod) =>
     error: cause(z),
   });
 
+export type DiskCacheProbe = Infer<typeof diskCacheProbe>;
+export const diskCacheProbe = (z: Zod) =>
+  z.object({
+    state: z.enum(['ok', 'failing']).describe('a fault counts for ten minutes'),
+    location: z.string().describe('its directory'),
+    sizeBytes: z.number(),
+    usedBytes: z.number(),
+    hits: z.number().describe('reads of block objects that the cache has served since the data process started'),
+    misses: z.number().describe('those that went to Ceph'),
+    hitsPerSecond: z.number().describe('the average of a few seconds'),
+    missesPerSecond: z.number(),
+    error: cause(z),
+  });
+
 const peersByLink = (z: Zod) => z.object({ control: z.array(z.string()), data: z.array(z.string()) });
 
 const volumeErrors = (z: Zod) =>
@@ -97,6 +111,7 @@ export const nodeProbes = (z: Zod) =>
     objectIndex: indexProbe(z).describe("this node's part; the cluster status has the overall state"),
     store: storeProbe(z),
     logDisk: logDiskProbe(z).describe('the file system of the Raft log'),
+    diskCache: diskCacheProbe(z).exactOptional().describe('absent without `store.diskCache`'),
     linksDown: peersByLink(z).describe('the first 20 nodes with a lease to which a needed link stays down'),
     linksFlapping: peersByLink(z).describe('the first 20 nodes to which a link keeps losing its connection'),
     ioErrors: volumeErrors(z).describe(

@@ -9,10 +9,12 @@ export class BufferPool {
   /** A buffer that is never released is left to the garbage collector. */
   private readonly taken = new WeakSet<Uint8Array>();
   private readonly maxFreeBytes: number;
+  private readonly allocate: (length: number) => Uint8Array;
 
   /** When the free buffers reach the limit they are all dropped, so the pool follows the sizes in use. */
-  constructor(maxFreeBytes = 16 << 20) {
+  constructor(maxFreeBytes = 16 << 20, allocate: (length: number) => Uint8Array = Buffer.allocUnsafeSlow) {
     this.maxFreeBytes = maxFreeBytes;
+    this.allocate = allocate;
   }
 
   /** Returns a buffer of exactly this length, with arbitrary content. */
@@ -20,8 +22,7 @@ export class BufferPool {
     const power = sizePower(length);
     let bytes = this.free[power]!.pop();
     if (bytes !== undefined) this.freeBytes -= 2 ** power;
-    if (bytes?.byteLength !== length)
-      bytes = new Uint8Array((bytes ?? Buffer.allocUnsafeSlow(2 ** power)).buffer, 0, length);
+    if (bytes?.byteLength !== length) bytes = new Uint8Array((bytes ?? this.allocate(2 ** power)).buffer, 0, length);
     this.taken.add(bytes);
     return bytes;
   }

@@ -172,6 +172,8 @@ export const FEATURES = {
   userSuspension: 6,
   /** Users sign in to the files page and out of it, and download with tickets. */
   sessions: 6,
+  /** The disk cache keeps immutable data across restarts, and `cache drop` empties the caches of all nodes. */
+  cacheStamps: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,9 +1,11 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
+export { DiskCache } from './disk-cache/cache.ts';
+export { CacheDirectory } from './disk-cache/disk.ts';
 export { mayBeBadSector } from './errors.ts';
 export { localBackupParts } from './file/backup-parts.ts';
 export { openFileStore } from './file/open.ts';
 export { openSmallReads } from './file/reads/native-reads.ts';
-export { loadReadHelper } from './file/reads/read-helper.ts';
+export { findReadHelper, loadReadHelper } from './file/reads/read-helper.ts';
 export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';
@@ -19,6 +21,7 @@ export type {
   BlockObject,
   BlockStore,
   CollectedKind,
+  DiskCacheStatus,
   IndexReserve,
   JournalSegment,
   NodeStore,

@@ -131,6 +131,11 @@ export interface VolumeStore {
   readonly hasCheapFence?: boolean;
   object(generation: Generation, index: number): WritableBlockObject;
   /**
+   * Declares that no owner will ever change an object of a lower generation, so that what this owner has cached of them
+   * may outlive the ownership. Absent if the store caches nothing for owners.
+   */
+  shareBelow?(generation: number): void;
+  /**
    * Writes `bytes` at `position` of a journal segment, and creates the segment if it is missing. Any bytes that a
    * failed or short append has left from `position` on are truncated first. The caller must keep at most one append per
    * volume in flight. The store owns `bytes` until the operation completes.
@@ -316,6 +321,29 @@ export interface StatusRecordStore {
   writeStatusRecord(node: string, record: Uint8Array): Promise<void>;
 }
 
+export interface DiskCacheStatus {
+  readonly location: string;
+  readonly sizeBytes: number;
+  /** Includes chunks that were invalidated since. */
+  readonly usedBytes: number;
+  /** These count the reads of block objects that the memory cache did not serve. */
+  readonly hits: number;
+  readonly misses: number;
+  readonly writtenBytes: number;
+  /** Failed checksums, I/O errors and reads that took too long. */
+  readonly errors: number;
+  readonly problem: string | null;
+}
+
+export interface DiskCacheControl {
+  /**
+   * Sets the value that cached data must have to survive a restart; with null, nothing survives one. The stamp must
+   * change whenever an immutable object does, and only after that object was evicted. The first call opens the cache.
+   */
+  setStamp(stamp: string | null): void;
+  status(): DiskCacheStatus;
+}
+
 /** The store as a driver opens it for a node: volume data, plus the data that belongs to no volume. */
 export interface NodeStore extends BlockStore, StatusRecordStore {
   /**
@@ -328,6 +356,7 @@ export interface NodeStore extends BlockStore, StatusRecordStore {
   readonly backups: BackupParts;
   /** The directory of a `file` store. Writes wait while it is displaced. */
   readonly pin?: PinnedDirectory | undefined;
+  readonly diskCache?: DiskCacheControl | undefined;
 }
 
 /** The part of a store's reserve that depends on the object index. */

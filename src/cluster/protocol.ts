@@ -15,7 +15,7 @@ import {
   type PageRef,
   type VolumeId,
 } from '../base/index.ts';
-import type { ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
+import type { DiskCacheStatus, ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { TrafficOrder, TrafficReport } from '../gateway/object-http/traffic.ts';
@@ -90,6 +90,8 @@ export interface RegistryTable {
   /** The `damageKey` of each entry for which `isDamageTracked` holds. The index process does not receive them. */
   readonly damageKeys?: readonly string[];
   readonly healings?: readonly Healing[];
+  /** See `Registry.cacheStamp`. */
+  readonly cacheStamp?: string | null;
 }
 
 export interface Activate extends RegistryTable {
@@ -149,7 +151,8 @@ export interface NodeStatus extends MemberStatus {
   readonly store: ClusterView['store'];
 }
 
-export interface DataProbes extends Pick<NodeProbes, 'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors'> {
+export interface DataProbes
+  extends Pick<NodeProbes, 'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors' | 'diskCache'> {
   /** The peers whose data links are needed, and have no connection at the moment. */
   readonly disconnected: readonly string[];
   /** The lost connections of this process, by peer. */
@@ -159,6 +162,8 @@ export interface DataProbes extends Pick<NodeProbes, 'objectIndex' | 'certificat
   readonly storeProblem?: string | undefined;
 }
 
+export type NodeLoad = LoadReport & Pick<NodeProbes, 'diskCache'>;
+
 /** The statistics of a data process since its start, for the node's metrics. */
 export interface DataStatistics extends IoStatistics {
   /** The number of attached NBD clients. */
@@ -166,6 +171,7 @@ export interface DataStatistics extends IoStatistics {
   readonly clientLimit: number;
   readonly unfencedBytes: number;
   readonly readAhead: ReadAheadStatistics;
+  readonly diskCache?: DiskCacheStatus | undefined;
   readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
 }
 
@@ -314,6 +320,8 @@ const PROCESS_METHODS = {
   /** A GC cycle has ended on some node. */
   collected: method<None>(ESSENTIAL),
   damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
+  /** The earlier notices have named all blocks that were healed up to this stamp. */
+  cacheStamp: method<{ stamp: string | null }>(ESSENTIAL),
   /** The node is draining. Until `endDrain`, it acquires the object index or a volume only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
   endDrain: method<None>(ESSENTIAL),
@@ -371,7 +379,7 @@ const LOAD_METHODS = {
     replyBytes: 256 << 10,
     level: FEATURES.loadHistory,
   }),
-  load: method<LoadQuery, LoadReport | LoadPending>({
+  load: method<LoadQuery, NodeLoad | LoadPending>({
     ...QUERY,
     timeoutMs: 1000,
     replyBytes: 256 << 10,

@@ -27,6 +27,8 @@ const MIN_DRIFT_PART = 1 / 50;
 const DEFAULT_DRIFT_PART = 1 / 20;
 /** The election timeout must span this many heartbeats, or a single lost one would depose the leader. */
 const MIN_HEARTBEATS_PER_ELECTION = 3;
+export const MIN_DISK_CACHE_BYTES = 16 << 20;
+export const MAX_DISK_CACHE_BYTES = 2 ** 42;
 const MAX_ERROR_CHARACTERS = 2_000;
 const HOST_LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i;
 
@@ -72,6 +74,15 @@ export const storeSchema = z.discriminatedUnion('kind', [
       .max(2 ** 40)
       .default(256 * 2 ** 20)
       .describe('The size of the memory cache for blocks of snapshots and base images, shared by all clones'),
+    diskCache: path
+      .optional()
+      .describe('A directory on a local SSD for the read cache of this node alone. Off when absent'),
+    diskCacheBytes: z
+      .int()
+      .min(MIN_DISK_CACHE_BYTES)
+      .max(MAX_DISK_CACHE_BYTES)
+      .optional()
+      .describe('The size of that cache, which is required with `diskCache`. Its index takes 0.75 % of it in memory'),
   }),
 ]);
 
@@ -444,7 +455,14 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
     dataDirectory: home,
     identityFile: absolute('identity.key'),
     raftDirectory: absolute('raft'),
-    store: store.kind === 'rados' ? { ...store, cephConf: absolute(store.cephConf) } : store,
+    store:
+      store.kind === 'rados'
+        ? {
+            ...store,
+            cephConf: absolute(store.cephConf),
+            ...(store.diskCache && { diskCache: absolute(store.diskCache) }),
+          }
+        : store,
     nbd: {
       socket: absolute(given.nbd.socket),
       access: accessOf(given.nbd),
@@ -581,6 +599,8 @@ function relationProblem({
     return "'objects.cert' and 'objects.key' belong together: set both or neither";
   if (objects.publicUrl !== undefined && objects.listen === undefined)
     return "'objects.publicUrl' needs 'objects.listen'";
+  if (store.kind === 'rados' && (store.diskCache === undefined) !== (store.diskCacheBytes === undefined))
+    return "'store.diskCache' and 'store.diskCacheBytes' belong together: set both or neither";
   if (objects.processes > 1 && store.kind === 'memory')
     return "'objects.processes' must be 1 with the store 'memory', which processes cannot share";
   const gatewayHost = hostPort(objects.listen)?.host ?? 'localhost';

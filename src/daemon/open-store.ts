@@ -1,8 +1,23 @@
 /** Opens the store that a node.toml names. */
+import { totalmem } from 'node:os';
 import { installation, type Log, type Turns } from '../base/index.ts';
-import { type NodeStore, openFileStore, openMemoryStore, openRadosStore, openSmallReads } from '../blocker/index.ts';
+import {
+  CacheDirectory,
+  DiskCache,
+  findReadHelper,
+  type NodeStore,
+  openFileStore,
+  openMemoryStore,
+  openRadosStore,
+  openSmallReads,
+} from '../blocker/index.ts';
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
+
+/** The index of the disk cache then takes less than a quarter of the host's memory. */
+const MAX_CACHE_PER_MEMORY = 32;
+
+type RadosConfig = Extract<NodeConfig['store'], { kind: 'rados' }>;
 
 /** What a process does with its store. `takeovers` is for a process whose event loop a takeover must not block. */
 export interface StoreRole {
@@ -12,6 +27,7 @@ export interface StoreRole {
   readonly followsRemount?: true;
   readonly usesReadHelper?: true;
   readonly isolatesStreams?: true;
+  readonly usesDiskCache?: true;
   readonly allowsLinkFences?: () => boolean;
   readonly errorDescriptor?: number | undefined;
 }
@@ -46,6 +62,7 @@ export async function openStore(
   return openRadosStore({
     ...radosLocation(store, clusterId),
     cacheBytes: store.cacheBytes,
+    diskCache: role.usesDiskCache && createDiskCache(store, log),
     mustExist: exists,
     isolatesStreams: role.isolatesStreams === true,
     onBlocklisted,
@@ -54,7 +71,15 @@ export async function openStore(
   });
 }
 
-export function radosLocation(store: Extract<NodeConfig['store'], { kind: 'rados' }>, clusterId: string) {
+function createDiskCache({ diskCache, diskCacheBytes }: RadosConfig, log: Log): DiskCache | undefined {
+  if (diskCache === undefined || diskCacheBytes === undefined) return undefined;
+  const sizeBytes = Math.min(diskCacheBytes, totalmem() * MAX_CACHE_PER_MEMORY);
+  if (sizeBytes < diskCacheBytes) log.warn({ sizeBytes }, "the host's memory limits the size of the disk cache");
+  const disk = new CacheDirectory(diskCache, findReadHelper(installation().directory, log));
+  return new DiskCache({ disk, sizeBytes, clock: systemClock, log });
+}
+
+export function radosLocation(store: RadosConfig, clusterId: string) {
   const { cephConf, client, mapsPool, blocksPool, namespace = clusterId } = store;
   return { confFile: cephConf, user: client.replace(/^client\./, ''), mapsPool, blocksPool, namespace, clusterId };
 }

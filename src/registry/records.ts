@@ -425,6 +425,8 @@ export const counters = z.strictObject({
    * error.
    */
   level: z.int().min(2).optional(),
+  /** Counts the healings and the drops of all caches, so that a node detects those that it has missed while down. */
+  evictions: counter.optional(),
 });
 
 export type Counters = Frozen<z.output<typeof counters>>;

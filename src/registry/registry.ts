@@ -293,6 +293,11 @@ export class Registry implements StateMachine {
     return [...this.state.damage.values()].sort((a, b) => a.generation - b.generation || a.index - b.index);
   }
 
+  /** Changes with each healing, `cache drop` and recovery. Null at a level that does not count the first two. */
+  get cacheStamp(): string | null {
+    return supports(this.level, 'cacheStamps') ? this.state.cacheStamp : null;
+  }
+
   damageInUse(): DamageEntry[] {
     return (this.damageEntries() ?? []).filter((entry) => isDamageInUse(entry, this.scrub()));
   }

@@ -13,6 +13,7 @@ import type { DamageEntry } from './health/damage.ts';
 import type { HealthMute } from './health/mutes.ts';
 import { NO_SCRUB, type ScrubRecord } from './health/scrub.ts';
 import { IdGroups } from './id-groups.ts';
+import { incarnationOf } from './incarnations.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import { InvalidRecord } from './packing.ts';
 import type {
@@ -65,6 +66,8 @@ export type RegistryChange =
   | { readonly kind: 'schedule'; readonly scheduleId: string }
   | { readonly kind: 'scrub' }
   | { readonly kind: 'damage'; readonly entry: DamageEntry; readonly isDropped: boolean }
+  /** It follows the `damage` events of a healing. */
+  | { readonly kind: 'eviction'; readonly stamp: string; readonly isTotal: boolean }
   | { readonly kind: 'users'; readonly account: string }
   | { readonly kind: 'reset' };
 
@@ -259,6 +262,15 @@ export class State {
     this.setCounters({ ...this.counters, level });
     this.pendingEvents.push({ kind: 'level', level });
     return level;
+  }
+
+  get cacheStamp(): string {
+    return `${incarnationOf(this.counters.nextGeneration)}/${this.counters.evictions ?? 0}`;
+  }
+
+  countEviction(isTotal: boolean): void {
+    this.setCounters({ ...this.counters, evictions: (this.counters.evictions ?? 0) + 1 });
+    this.pendingEvents.push({ kind: 'eviction', stamp: this.cacheStamp, isTotal });
   }
 
   gc(): GcRecord {

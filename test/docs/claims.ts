@@ -52,6 +52,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     NFS: { test: 'nfs/network.ts' },
     GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
   },
+  'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/kubernetes.md': {
     Installation: KUBERNETES,

@@ -433,6 +433,7 @@ const TYPES: [Command['type'], number][] = [
   ['completeSiteRestore', 2],
   ['confirmSiteRestore', 2],
   ['recordHealing', 1],
+  ['dropCaches', 1],
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
@@ -767,6 +768,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'recordDamage':
     case 'recordHealing':
       return { type, blocks: [{ generation: generation(1), index: Number(flag), sha256: 'ab', failedDigest: null }] };
+    case 'dropCaches':
+      return { type };
     case 'muteFinding':
       return { type, mute: { code: `code-${flag}`, mutedUntil: NOON, severity: 'warning', count: 1, checksums: [7] } };
     case 'unmuteFinding':

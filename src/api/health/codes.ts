@@ -24,6 +24,7 @@ export const HEALTH_CODES = {
   'link-flapping': code('Link flapping', 'warning'),
   'clock-skew': code('Clock skew', 'warning'),
   'log-disk-failing': code('Raft log disk failing', 'warning', 'critical'),
+  'disk-cache-failing': code('Disk cache failing', 'warning'),
   'data-process-failing': code('Data process failing', 'critical'),
   'front-failing': code('Front failing', 'critical'),
   'node-no-lease': code('Node without a lease', 'warning'),

@@ -5,6 +5,7 @@
  */
 import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
 import type { BackupParts } from '../backup-parts.ts';
+import type { DiskCache } from '../disk-cache/cache.ts';
 import { pageMissing } from '../errors.ts';
 import { ObjectCache } from '../object-cache.ts';
 import type { SpaceMeter } from '../space-meter.ts';
@@ -43,6 +44,8 @@ export interface RadosStoreOptions extends RadosConnection {
   readonly mustExist: boolean;
   /** The size of the cache for immutable objects; 0 disables it. */
   readonly cacheBytes: number;
+  /** The store closes it. */
+  readonly diskCache?: DiskCache | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -70,6 +73,7 @@ class RadosStore implements NodeStore {
   readonly backups: BackupParts;
   readonly uploads: UploadGate;
   readonly meter: SpaceMeter;
+  readonly diskCache: DiskCache | undefined;
   private readonly space: () => Promise<PoolSpace>;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
@@ -82,7 +86,7 @@ class RadosStore implements NodeStore {
   constructor(
     client: RadosClient,
     superblocks: Superblocks,
-    { mapsPool, blocksPool, namespace, cacheBytes, clock }: RadosStoreOptions,
+    { mapsPool, blocksPool, namespace, cacheBytes, diskCache, clock }: RadosStoreOptions,
   ) {
     this.client = client;
     this.superblocks = superblocks;
@@ -91,10 +95,8 @@ class RadosStore implements NodeStore {
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
     this.space = () => poolSpace(client, mapsPool, blocksPool);
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
-    this.cache =
-      cacheBytes > 0
-        ? new ObjectCache(cacheBytes, (generation, index, reader) => immutableObject(client, generation, index, reader))
-        : null;
+    this.diskCache = diskCache;
+    this.cache = cacheBytes > 0 ? new ObjectCache(cacheBytes, this.openBelowMemory.bind(this)) : null;
   }
 
   readStatusRecord(node: string): Promise<Uint8Array | null> {
@@ -117,7 +119,8 @@ class RadosStore implements NodeStore {
     const log = await sealAndReadLog(this.client, volume, epoch);
     const quiet = clean || log.epoch === null || this.lastClosed.get(volume) === log.epoch;
     this.lastClosed.delete(volume);
-    const store = new RadosVolumeStore(this.client, volume, epoch, log, (ended) => this.closed(ended));
+    const cache = this.diskCache?.forOwner() ?? null;
+    const store = new RadosVolumeStore(this.client, volume, epoch, log, cache, (ended) => this.closed(ended));
     this.volumes.add(store);
     return { store, header: log.header, segments: log.segments, from: log.epoch, quiet };
   }
@@ -132,15 +135,22 @@ class RadosStore implements NodeStore {
   }
 
   immutableObject(generation: Generation, index: number, reader?: VolumeId): BlockObject {
-    return this.cache?.object(generation, index, reader) ?? immutableObject(this.client, generation, index, reader);
+    return this.cache?.object(generation, index, reader) ?? this.openBelowMemory(generation, index, reader);
   }
 
-  evict({ generation, index }: ObjectName): void {
-    this.cache?.forget(generation, index);
+  private openBelowMemory(generation: Generation, index: number, reader?: VolumeId): BlockObject {
+    const stored = immutableObject(this.client, generation, index, reader);
+    return this.diskCache?.immutableObject(stored, reader !== undefined) ?? stored;
+  }
+
+  evict(name: ObjectName): void {
+    this.cache?.forget(name.generation, name.index);
+    this.diskCache?.evict(name);
   }
 
   evictAll(): void {
     this.cache?.forgetAll();
+    this.diskCache?.evictAll();
   }
 
   async restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
@@ -221,7 +231,7 @@ class RadosStore implements NodeStore {
 
   async close(): Promise<void> {
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
-    await this.uploads.idle();
+    await Promise.all([this.uploads.idle(), this.diskCache?.close()]);
     await this.client.close();
   }
 }

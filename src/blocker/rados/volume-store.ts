@@ -6,6 +6,7 @@
  * admitted, or they free space. New data does not have it.
  */
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
+import type { OwnerCache } from '../disk-cache/cache.ts';
 import { refuse, storeClosed, volumeText } from '../errors.ts';
 import type { ObjectName, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
 import {
@@ -39,6 +40,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   /** Set once this owner must stop. Every later call fails with it. */
   failure: ArchipelagoError | null = null;
   private readonly client: RadosClient;
+  private readonly cache: OwnerCache | null;
   /** The listed segments, ascending. */
   private listed: readonly number[];
   /** The most recently started update of the segment list. */
@@ -55,9 +57,11 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     volume: VolumeId,
     epoch: Epoch,
     log: StoredLog,
+    cache: OwnerCache | null,
     ended: (store: RadosVolumeStore) => void,
   ) {
     this.client = client;
+    this.cache = cache;
     this.volume = volume;
     this.epoch = epoch;
     this.listed = [...log.listed];
@@ -66,7 +70,12 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   object(generation: Generation, index: number): WritableBlockObject {
-    return new RadosObject(this.client, this, generation, index);
+    const stored = new RadosObject(this.client, this, generation, index);
+    return this.cache?.object(stored) ?? stored;
+  }
+
+  shareBelow(generation: number): void {
+    this.cache?.shareBelow(generation);
   }
 
   appendJournal(
@@ -225,6 +234,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   private async closeOnce(): Promise<void> {
     this.failure ??= storeClosed(`the store of ${volumeText(this.volume)}`);
+    this.cache?.close();
     if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
     this.ended(this);
   }

@@ -101,6 +101,7 @@ export class NodeLiveness {
         break;
       case 'level':
         channel?.notify('registry', { level: change.level });
+        channel?.notify('cacheStamp', { stamp: this.options.registry.cacheStamp });
         break;
       case 'collection':
         // This includes the GC cycles of other nodes, because each process has its own open descriptors.
@@ -108,6 +109,10 @@ export class NodeLiveness {
         break;
       case 'damage':
         channel?.notify('damageChanged', change);
+        break;
+      case 'eviction':
+        if (change.isTotal) channel?.notify('table', this.table());
+        else channel?.notify('cacheStamp', { stamp: change.stamp });
         break;
       case 'reset':
         channel?.notify('table', this.table());
@@ -120,7 +125,8 @@ export class NodeLiveness {
     const { registry } = this.options;
     const entries = registry.damageEntries() ?? [];
     const damage = { damageKeys: entries.filter(isDamageTracked).map(damageKey), healings: healingsOf(entries) };
-    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level: registry.level, ...damage };
+    const { level, cacheStamp } = registry;
+    return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level, cacheStamp, ...damage };
   }
 
   /**

@@ -66,7 +66,11 @@ export class Invitations implements NonMemberService {
         invitation: id,
         secret,
         expiresAt,
-        store: config.store,
+        // The disk cache is local to this node. JSON omits the undefined keys.
+        store: {
+          ...config.store,
+          ...(config.store.kind === 'rados' && { diskCache: undefined, diskCacheBytes: undefined }),
+        },
         ...host,
         members,
       }),

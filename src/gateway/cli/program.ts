@@ -7,6 +7,7 @@ import { addAccessCommands } from './accounts/access.ts';
 import { addAccountCommands } from './accounts/account.ts';
 import { addTokenCommands } from './accounts/token.ts';
 import { addBackupCommands } from './backup/commands.ts';
+import { addCacheCommands } from './cache.ts';
 import { addBackupCommand } from './cluster/backup.ts';
 import { addClusterCommands, type CliHandlers } from './cluster/cluster.ts';
 import { addMemberCommands } from './cluster/members.ts';
@@ -124,6 +125,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addTrashCommands(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);
+  addCacheCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addTokenCommands(program, session);
   addAccessCommands(program, session);

@@ -11,6 +11,7 @@ import { backupHandlers } from '../../services/backups/handlers.ts';
 import { objectTransferHandlers } from '../../services/backups/object-transfers.ts';
 import { restoreSessionHandlers } from '../../services/backups/restore-sessions.ts';
 import { backupSessionHandlers } from '../../services/backups/sessions.ts';
+import { cacheHandlers } from '../../services/caches/handlers.ts';
 import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
 import { type GcHandlerOptions, gcHandlers } from '../../services/gc/handlers.ts';
 import { healthHandlers } from '../../services/health/handlers.ts';
@@ -75,6 +76,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...backupHandlers(options.backupProcesses),
     ...siteHandlers(cluster, options, options.backupProcesses),
     ...scheduleHandlers(cluster, options),
+    ...cacheHandlers(cluster),
     ...scrubHandlers(cluster, options.config, options.runJob),
     ...clusterHandlers(cluster, options),
     ...healthHandlers(cluster, options.health),

@@ -133,6 +133,7 @@ function storeRole(takeovers: Turns): StoreRole {
     followsRemount: true,
     usesReadHelper: true,
     isolatesStreams: true,
+    usesDiskCache: true,
     errorDescriptor: front.storeDescriptor,
     allowsLinkFences: () => supports(data().notices.level, 'linkFences'),
   };
@@ -258,6 +259,7 @@ function serveNbd(
 
 async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   const { notices, servers, kept, routes } = data();
+  data().healings.setStamp(table.cacheStamp ?? null);
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();
@@ -277,6 +279,7 @@ function probe(): DataProbes {
     objectIndex: index.sample(),
     certificates: certificatesInUse(systemClock.wallMs()),
     ...recentErrors(meter, volumes.catalog),
+    ...data().diskCache.sample(),
     disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
     losses: peers.losses(),
     isLogOnStoreDisk: data().isLogOnStoreDisk,
@@ -289,6 +292,7 @@ function statistics(): DataStatistics {
   return {
     ...meter.statistics(),
     readAhead: data().readAheadBudget.statistics,
+    diskCache: data().store.diskCache?.status(),
     unfencedBytes: data().volumes.unfencedBytes,
     clients: servers.reduce((sum, { clients }) => sum + clients, 0),
     clientLimit: maxNbdClients(),

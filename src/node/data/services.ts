@@ -4,7 +4,7 @@
  */
 
 import { type FeatureCheck, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
-import type { NodeStore, ObjectName } from '../../blocker/index.ts';
+import type { NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
 import { IndexRoutes } from '../../cluster/index-routes.ts';
@@ -20,6 +20,7 @@ import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { WriterPids } from '../../services/nbd-clients/writer-pids.ts';
+import { DiskCacheWatch } from '../../services/probes/disk-cache.ts';
 import {
   type Binding,
   BlockBudget,
@@ -34,6 +35,7 @@ import {
   Volumes,
 } from '../../volume/index.ts';
 import type { ControlNotices } from './control-notices.ts';
+import { Healings } from './healings.ts';
 
 /** The default of `volume.readAheadBytes`. For the `file` store, the kernel reads ahead. */
 const RADOS_READ_AHEAD_BYTES = 64 << 20;
@@ -60,6 +62,8 @@ export interface DataServices {
   readonly volumes: Volumes;
   readonly writers: NamedWriters;
   readonly readAheadBudget: ReadAheadBudget;
+  readonly healings: Healings;
+  readonly diskCache: DiskCacheWatch;
   readonly index: IndexChild;
   readonly routes: IndexRoutes;
   /** Resolves when this process has received everything that was committed before the call. */
@@ -130,19 +134,14 @@ export function createDataServices(options: DataServicesOptions): DataServices {
       propose: (command) => request('propose', command),
     }),
     readAheadBudget,
+    healings: new Healings(store, readAheadBudget, config.clusterId),
+    diskCache: new DiskCacheWatch(() => store.diskCache?.status(), clock),
     index,
     routes,
     countGarbageEvents,
     barrier,
     supports,
   };
-}
-
-/** Without a name, any block object may have been healed. */
-function evictHealed({ store, readAheadBudget }: DataServices, name?: ObjectName): void {
-  if (name === undefined) store.evictAll?.();
-  else store.evict?.(name);
-  readAheadBudget.dropAll();
 }
 
 async function checkpointForGc(data: DataServices, { timeoutMs, ids }: ParametersOf<DataMethods, 'checkpointForGc'>) {
@@ -187,19 +186,19 @@ export function serviceMethods(
     ...inspectionMethods(data),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {
-      // The changes that the table replaces may have healed any block.
-      evictHealed(data());
+      data().healings.skipTo(table.cacheStamp ?? null);
       data().notices.table(table);
     },
     registry: (notice) => {
       // Below feature level 5, blocks are healed without a notice.
-      if ('level' in notice) evictHealed(data());
+      if ('level' in notice) data().healings.evict();
       data().notices.registry(notice);
     },
     damageChanged: ({ entry, isDropped }) => {
-      if (entry.isHealed) evictHealed(data(), entry);
+      if (entry.isHealed) data().healings.evict(entry);
       data().notices.damageChanged(entry, isDropped);
     },
+    cacheStamp: ({ stamp }) => data().healings.setStamp(stamp),
     lease: (notice) => data().notices.lease(notice),
     liveness: (notice) => data().notices.liveness(notice),
     ping: () => undefined,
@@ -230,7 +229,7 @@ export function serviceMethods(
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
-    load: (query) => data().volumes.loads.windows.report(query),
+    load: (query) => ({ ...data().volumes.loads.windows.report(query), ...data().diskCache.sample() }),
     loadHistory: (query) => data().volumes.loads.history.report(query),
     volumeSeries: ({ limit }) => data().volumes.loads.series.scrape(limit),
     sealLogs: ({ seals }) => sealLogs(data().store, seals),

@@ -3,7 +3,7 @@
  * evict a healed block from its caches, however late it applies the change. An entry keeps no block from GC.
  */
 import { z } from 'zod';
-import { FEATURES, hex16 } from '../../base/index.ts';
+import { FEATURES, hex16, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { counter, type Frozen, generation } from '../records.ts';
 import type { State } from '../state.ts';
@@ -108,16 +108,30 @@ export const damageCommands = {
   recordHealing: command(
     { blocks: z.array(report) },
     z.array(damageEntry),
-    (state, { blocks }) =>
-      blocks.flatMap((block) => {
+    (state, { blocks }) => {
+      const healed = blocks.flatMap((block) => {
         const before = state.damage.get(damageKey(block));
         const fits = before !== undefined || makeSpace(state);
         const { nextVolumeId } = state.nextNumbers();
         const entry = state.putDamage({ ...before, ...block, run: state.scrub().run, isHealed: true, nextVolumeId });
         if (!fits) state.dropDamage(entry);
         return before?.isHealed ? [] : [entry];
-      }),
+      });
+      if (supports(state.level, 'cacheStamps')) state.countEviction(false);
+      return healed;
+    },
     FEATURES.damageRecord,
+  ),
+
+  /** The operator has changed the store directly. Every node empties its caches, also one that is down now. */
+  dropCaches: command(
+    {},
+    z.null(),
+    (state) => {
+      state.countEviction(true);
+      return null;
+    },
+    FEATURES.cacheStamps,
   ),
 };
 

@@ -185,6 +185,7 @@ const MAINTENANCE_EVENTS = {
           message: `Damage was healed in ${plural(blocks, 'block')}`,
           details: { blocks },
         },
+  dropCaches: () => ({ type: 'cluster.cachesDropped', message: 'The read caches were dropped', details: {} }),
   cancelScrub: ({ command: { run } }) => ({
     type: 'scrub.cancelled',
     message: `Scrub ${run} was cancelled`,

@@ -21,6 +21,7 @@ import { scrubMetrics } from '../scrub/metrics.ts';
 import { trashMetrics } from '../trash/metrics.ts';
 import { coverageMetric } from '../volume-lists/metrics.ts';
 import type { ControlCounts } from './counts.ts';
+import { diskCacheMetrics } from './disk-cache.ts';
 import { healthMetrics } from './health.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
 import { readAheadMetrics } from './read-ahead.ts';
@@ -104,7 +105,9 @@ export class NodeMetrics {
       ...this.ofNode(remote, this.sources.registry.indexes.byTrait.count('unclean')),
       ...this.ofRaft(),
       ...this.ofLinks(remote),
-      ...(data === null ? [] : [...ofIo(data), ...readAheadMetrics(data.readAhead)]),
+      ...(data === null
+        ? []
+        : [...ofIo(data), ...readAheadMetrics(data.readAhead), ...diskCacheMetrics(data.diskCache)]),
       ...(data === null ? [] : volumeMetrics(data.series, this.sources.registry)),
       ...ofStore(remote),
       gauge(

@@ -107,7 +107,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
 
   registryChanged(change: RegistryChange): void {
     if (change.kind === 'damage') this.notified?.notify('damageChanged', change);
-    if (change.kind === 'reset' || change.kind === 'level')
+    if (change.kind === 'reset' || change.kind === 'level' || (change.kind === 'eviction' && change.isTotal))
       this.notified?.notify('damageEntries', { entries: this.options.registry.damageEntries() });
   }
 

@@ -80,6 +80,7 @@ export class Prober {
       objectIndex: isServing && latest !== null ? latest.objectIndex : { state: 'unknown' },
       store: { ...this.storeState(), usedBytes: null, availableBytes: null },
       logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
+      ...(isServing && latest?.diskCache && { diskCache: latest.diskCache }),
       linksDown: { control: this.controlLinks.unreachablePeers, data: this.dataLinks.unreachablePeers },
       linksFlapping: { control: this.controlFlaps.flappingPeers, data: this.dataFlaps.flappingPeers },
       ioErrors: latest?.ioErrors ?? [],

@@ -1,9 +1,11 @@
 /** Gathers the load reports of all nodes, and sums them per cluster, node and volume. It needs no quorum. */
+
 import type { LoadHistoryView, LoadView, Output, VolumeRates } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { DEFAULT_LOAD_VOLUMES, MAX_LOAD_VOLUMES } from '../../api/load.ts';
 import { pause, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { NodeLoad } from '../../cluster/protocol.ts';
 import { isHidden, type VolumeRecord } from '../../registry/index.ts';
 import {
   LOAD_WINDOW_MS,
@@ -31,7 +33,7 @@ type LoadCluster = Pick<
 interface Gathered {
   readonly time: string;
   readonly intervalMs: number;
-  readonly reports: readonly (LoadReport & { readonly node: string })[];
+  readonly reports: readonly (NodeLoad & { readonly node: string })[];
   readonly missing: string[];
 }
 
@@ -74,7 +76,11 @@ class ClusterLoad {
       time,
       intervalMs,
       total: total.rates(),
-      nodes: reports.map(({ node, total, intervalMs }) => ({ name: node, ...ratesOf(total, intervalMs) })),
+      nodes: reports.map(({ node, total, intervalMs, diskCache }) => ({
+        name: node,
+        ...ratesOf(total, intervalMs),
+        ...(diskCache && { diskCache }),
+      })),
       volumes: ranked.slice(0, limit).map(({ record, volume }) => volumeRates(record, volume)),
       missing,
     };
@@ -123,7 +129,7 @@ class ClusterLoad {
   }
 
   /** Returns null for a node that is unreachable or slow, is restarting, or is too old to have the method. */
-  private async request(nodes: readonly string[], query: LoadQuery): Promise<(LoadReport | null)[]> {
+  private async request(nodes: readonly string[], query: LoadQuery): Promise<(NodeLoad | null)[]> {
     const { cluster } = this;
     const call = (called: readonly string[]) =>
       cluster.atNodes(called, 'id' in query ? 'volumeLoad' : 'load', () => query);

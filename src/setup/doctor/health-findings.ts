@@ -52,6 +52,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'link-flapping': { check: 'node' },
   'clock-skew': { check: 'clock' },
   'log-disk-failing': { check: 'log-disk' },
+  'disk-cache-failing': { check: 'store' },
   'data-process-failing': { check: 'node' },
   'front-failing': { check: 'node' },
   'node-no-lease': {

@@ -7,6 +7,7 @@ import { ArchipelagoError, frontUnitOf, UNIT_DIRECTORY, unitOf, writeAtomically 
 import type { NodeConfig } from '../../daemon/config.ts';
 import { resolvedPath } from '../../daemon/layout.ts';
 import type { SystemUser } from '../../daemon/users.ts';
+import { diskCacheDirectory } from '../local/disk-cache.ts';
 import { listeners } from '../local/ports.ts';
 import { configuredFiles } from './configured-files.ts';
 
@@ -67,7 +68,8 @@ export function dropInText(config: NodeConfig, user: SystemUser): string {
 
 function confinement(config: NodeConfig, user: SystemUser, directories: readonly string[]): string[] {
   const files = [config.nbd.socket, config.http.socket, config.objects?.accessLog ?? []].flat();
-  const written = [...directories, ...withTargets(files)];
+  // The disk cache is not among the required mounts, because the node must start without it.
+  const written = [...directories, ...withTargets([files, diskCacheDirectory(config) ?? []].flat())];
   const used = [...written, ...withTargets(configuredFiles(config))];
   const anyBelow = (paths: readonly string[], ...roots: string[]) =>
     paths.some((path) => roots.some((root) => `${path}/`.startsWith(`${root}/`)));

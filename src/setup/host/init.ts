@@ -27,6 +27,7 @@ import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkSocketPath } from '../../sockets/unix-socket.ts';
 import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
+import { diskCacheKeys } from '../local/disk-cache.ts';
 import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
 import { prepareStoreDirectory } from './new-store.ts';
 import {
@@ -97,7 +98,7 @@ function nodeToml(options: InitOptions, clusterId: string, peerId: string): stri
     listen: control,
     dataListen: data,
     ...placementKeys(options),
-    store: storeTable(options),
+    store: { ...storeTable(options), ...diskCacheKeys(options.diskCache, options.store, name) },
     ...objectsTable(options.objects),
     bootstrap: { members: [{ name, peerId, control, data }] },
   };

@@ -41,6 +41,7 @@ import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkSocketPath, closedDirectory } from '../../sockets/unix-socket.ts';
 import { quoted } from '../../terminal/text.ts';
 import { nextPort, parseListenAddress } from '../local/addresses.ts';
+import { diskCacheDirectory, diskCacheKeys, prepareDiskCache } from '../local/disk-cache.ts';
 import { type JoinEnvironment, requestJoin } from '../local/join-request.ts';
 import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
 import { freePorts } from '../local/ports.ts';
@@ -117,7 +118,10 @@ async function planNode(options: JoinOptions, token: JoinToken, directory: strin
   const { name } = options;
   const paths = nodePaths(directory, name);
   for (const socket of ['admin.sock', 'nbd.sock']) checkSocketPath(join(paths.directory, socket));
-  const store = storeFor(token, options.storeDirectory);
+  const store = {
+    ...storeFor(token, options.storeDirectory),
+    ...diskCacheKeys(options.diskCache, token.store.kind, name),
+  };
   const { control, data } = await addressesFor(options, token);
   const inside = store.kind === 'file' && store.directory.startsWith(`${directory}/`);
   const own = {
@@ -149,6 +153,7 @@ async function joinOnly(
   const user = await checkPlainNode(plan.config, options.user ?? null, environment.clock);
   const shape = readDirectoryFile(directory);
   if (shape !== null) checkCluster(directory, shape, token, paths.name);
+  prepareDiskCache(diskCacheDirectory(plan.config), user);
   const config = await redeem(plan, environment);
   if (user !== null) {
     giveDirectory(paths.directory, user);

@@ -22,6 +22,7 @@ import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
 import { nodePaths } from '../../daemon/layout.ts';
 import { installUnits, isServiceRunning, journalTail } from '../../daemon/systemd.ts';
 import { giveDirectory, newNodeUser, nodeUser, type SystemUser } from '../../daemon/users.ts';
+import { diskCacheDirectory, prepareDiskCache } from '../local/disk-cache.ts';
 import { isFree, listeners } from '../local/ports.ts';
 import { checkAccess } from './access.ts';
 import { dropInText, withTargets, writeDropIns } from './drop-in.ts';
@@ -58,8 +59,8 @@ export function hostNodes(): NodeConfig[] {
 export async function checkHost(config: NodeConfig, user: SystemUser): Promise<void> {
   // Throws for a path that a unit file cannot represent.
   dropInText(config, user);
-  if (config.store.kind === 'file')
-    for (const path of withTargets([config.store.directory])) await refuseUnmounted(path);
+  const directory = config.store.kind === 'file' ? config.store.directory : diskCacheDirectory(config);
+  for (const path of withTargets(directory === undefined ? [] : [directory])) await refuseUnmounted(path);
   if (!(await isServiceRunning(config.name))) return checkPorts(config);
   if (existsSync(config.file)) return;
   throw new ArchipelagoError('in-use', `an earlier node ${config.name} still runs, although its directory is gone`, {
@@ -103,6 +104,7 @@ export function checkStore(
 /** Gives a new node's directory to its user and writes the drop-ins. Returns true if they changed. */
 export async function installService(config: NodeConfig, user: SystemUser): Promise<boolean> {
   if (nodeUser(config) === null) giveDirectory(config.dataDirectory, user);
+  prepareDiskCache(diskCacheDirectory(config), user);
   // It may have been created under a strict umask.
   if (user.uid !== 0) chmodSync(HOST_DIRECTORY, statSync(HOST_DIRECTORY).mode | 0o055);
   await installUnits(config.name);

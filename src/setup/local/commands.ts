@@ -24,10 +24,10 @@ export async function upCommand(
   const ceph = { ...options.ceph, conf: options.ceph.conf === null ? null : resolve(options.ceph.conf) };
   const environment: UpEnvironment = { ...executable, note: output.note, progress: output.note };
   const stop = stopSignal();
-  const { nodes, listen, keepLevel, timeoutMs } = options;
+  const { nodes, listen, keepLevel, timeoutMs, diskCache } = options;
   const storeDirectory = options.storeDirectory === null ? null : resolve(options.storeDirectory);
   const result = await up(
-    { directory, nodes, store, ceph, listen, storeDirectory, keepLevel, timeoutMs },
+    { directory, nodes, store, ceph, diskCache, listen, storeDirectory, keepLevel, timeoutMs },
     environment,
     stop,
   );

@@ -15,7 +15,9 @@ import {
   writeDirectoryFile,
 } from '../../daemon/layout.ts';
 import type { CephOptions } from '../../gateway/cli/cluster/cluster.ts';
+import type { DiskCacheOptions } from '../../gateway/cli/cluster/host-setup.ts';
 import { nextPort, parseListenAddress } from './addresses.ts';
+import { diskCacheKeys, prepareDiskCache } from './disk-cache.ts';
 import { freePorts, ownLoopback } from './ports.ts';
 
 export interface ClusterShape {
@@ -23,6 +25,7 @@ export interface ClusterShape {
   store: StoreKind;
   /** For the `rados` store only. Null options use the defaults of node.toml. */
   ceph: CephOptions;
+  diskCache?: DiskCacheOptions | undefined;
   /** The address at which other hosts reach the single node. Null for a single-host cluster. */
   listen: string | null;
   /** For the `file` store only. Null puts the store in the data directory. */
@@ -36,6 +39,7 @@ export interface ShapeOptions {
   nodes: number | null;
   store: StoreKind | null;
   ceph: CephOptions;
+  diskCache?: DiskCacheOptions | undefined;
   listen: string | null;
   storeDirectory: string | null;
   keepLevel?: boolean;
@@ -130,7 +134,7 @@ function newShape(wanted: ShapeOptions): ClusterShape {
   if (store === 'rados' && wanted.ceph.conf === null)
     throw new ArchipelagoError('invalid-argument', 'the store rados needs --ceph-conf FILE');
   if (store !== 'rados') for (const { option } of cephOptions(wanted.ceph)) throw notForStore(option, store);
-  const { ceph, listen, storeDirectory, keepLevel } = wanted;
+  const { ceph, diskCache, listen, storeDirectory, keepLevel } = wanted;
   if (listen !== null && nodes !== 1) {
     const hint = 'add --nodes 1; nodes on other hosts can then join it';
     throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that starts with one node', { hint });
@@ -140,6 +144,7 @@ function newShape(wanted: ShapeOptions): ClusterShape {
     nodes,
     store,
     ceph,
+    diskCache,
     listen: listen === null ? null : parseListenAddress(listen, '--listen'),
     storeDirectory,
     keepLevel,
@@ -158,6 +163,7 @@ async function createDirectory(
   const names = nodeNames(shape.nodes);
   refuseForeignNodes(directory);
   refuseForeignLinks(directory);
+  for (const name of names) prepareDiskCache(diskCacheKeys(shape.diskCache, shape.store, name).diskCache);
   if (shape.store === 'file') mkdirSync(shape.storeDirectory ?? storeDirectory(directory), { recursive: true });
   const host = ownLoopback();
   const ports = await freePorts(4 * shape.nodes, host);
@@ -242,7 +248,7 @@ function nodeToml(
       ...(shape.listen !== null && { sharedDirectory: true }),
     },
     memory: { kind: 'memory' },
-    rados: cephTable(shape.ceph),
+    rados: { ...cephTable(shape.ceph), ...diskCacheKeys(shape.diskCache, shape.store, self.name) },
   };
   const content = {
     name: self.name,

@@ -6,9 +6,11 @@ import { ArchipelagoError, isLoopback, pathExists, refuseProblem, zoneProblem } 
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { JoinOptions } from '../../gateway/cli/cluster/cluster.ts';
 import { type PlacementOptions, placementOf } from '../../gateway/cli/cluster/host-setup.ts';
+import { diskCacheDirectory } from './disk-cache.ts';
 
 /** Files that an interrupted run may leave: the identity, and temporary files from atomic writes. */
 const LEFTOVER = /^identity\.key|\.\d+\.new$/;
+const NO_DISK_CACHE = { diskCache: null, diskCacheBytes: null };
 
 export function refuseUsed(home: string, allowed: readonly string[] = []): void {
   const found = pathExists(home)
@@ -63,8 +65,8 @@ export function refuseOtherSettings(existing: NodeConfig, planned: NodeConfig): 
   const settings = ({ listen, dataListen, store, objects, files, zone, voter }: NodeConfig) => ({
     listen,
     dataListen,
-    store: { ...store, cacheBytes: null },
-    // A zone, `voter = false` or a gateway that was configured later does not conflict with the command.
+    store: { ...store, cacheBytes: null, ...(diskCacheDirectory(planned) === undefined && NO_DISK_CACHE) },
+    // A zone, `voter = false`, a disk cache or a gateway that was configured later does not conflict with the command.
     zone: planned.zone && zone,
     voter: planned.voter || voter,
     objects: planned.objects && objects && [objects.host, objects.port, objects.tls],

@@ -24,6 +24,7 @@ import {
   refuseOtherLocations,
   type ShapeOptions,
 } from './directory.ts';
+import { refuseOtherDiskCache } from './disk-cache.ts';
 import { finishUpgrade, raiseNewCluster } from './feature-level.ts';
 import { StartMonitor } from './start-monitor.ts';
 import { StartingCluster } from './starting-cluster.ts';
@@ -83,6 +84,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
       });
     }
     refuseOtherCeph(directory, request.ceph, nodes[0]!.config.store);
+    refuseOtherDiskCache(request.diskCache, nodes[0]!.config);
     refuseOtherLocations(directory, request, nodes[0]!.config);
     return await start(request, shape, nodes, environment, signal);
   } finally {

@@ -121,6 +121,10 @@ export class BlockTable {
     if (writable && fencer && owned?.map.isUnclean(generation) && !fencer.has(index)) this.fence(block, writable);
   }
 
+  confirmClosed(): void {
+    this.closed?.confirm();
+  }
+
   private openClosed({ generation, index }: ObjectName): BlockObject {
     if (generation === ZEROS.generation) return ZEROS;
     return this.closed?.open(generation, index) ?? this.blockStore.immutableObject(generation, index);

@@ -42,9 +42,12 @@ export class ClosedObjects {
     return generation < this.immutableBelow;
   }
 
-  private confirm(): void {
-    const { closedBelow } = this.map;
-    if (closedBelow > this.immutableBelow && this.isOwner()) this.immutableBelow = closedBelow;
+  /** Shares the generations that have become immutable. */
+  confirm(): void {
+    const { closedBelow, store } = this.map;
+    if (closedBelow <= this.immutableBelow || !this.isOwner()) return;
+    this.immutableBelow = closedBelow;
+    store.shareBelow?.(closedBelow);
   }
 }
 

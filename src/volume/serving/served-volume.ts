@@ -514,6 +514,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.blocks.clear();
   }
 
+  /** Lets backups, clones and later owners use what this owner has cached of the generations that a snapshot closed. */
+  confirmClosed(): void {
+    this.blocks.confirmClosed();
+  }
+
   /** Drops all map entries from `index` on, with one record. The volume must be drained. */
   dropBlocksFrom(index: number): Promise<void> {
     assert(!this.responses.admitting && this.responses.inFlight === 0, 'a volume is truncated while it is drained');

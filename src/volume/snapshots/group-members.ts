@@ -91,6 +91,7 @@ async function runMember(context: VolumeContext, volume: Volume, steps: Coordina
         return takeSnapshotPoint(served, generation);
       });
       await point.durable;
+      served.confirmClosed();
       await steps.waitFor('leave', { id, epoch, generation, root: point.root });
     } finally {
       // If the publication is in flight, the registry applies whichever command comes first.

@@ -62,6 +62,7 @@ function snapshotFenced(
       await prepared;
       const point = await volume.whileStopped(served, () => takeSnapshotPoint(served, generation));
       await point.durable;
+      served.confirmClosed();
       const createdAt = new Date(context.clock.wallMs()).toISOString();
       return await context.registry.propose<'snapshot' | 'scheduledSnapshot' | 'exportSnapshot'>({
         ...selectCommand(context, run, exporter),

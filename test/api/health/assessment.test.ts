@@ -25,6 +25,16 @@ const certificate = (expiresAt: string | null, more = {}) =>
   probes({ certificates: [{ listener: 'nbd', kind: 'certificate', file: '/etc/a.pem', expiresAt, ...more }] });
 const cut = (control: string[], data: string[] = []) => ({ linksDown: { control, data } });
 const logDisk = (state: NodeProbes['logDisk']['state'], holdsStore = false) => ({ logDisk: { state, holdsStore } });
+const DISK_CACHE = {
+  state: 'ok',
+  location: '/ssd',
+  sizeBytes: 9,
+  usedBytes: 1,
+  hits: 1,
+  misses: 1,
+  hitsPerSecond: 0,
+  missesPerSecond: 0,
+} as const;
 const fullStore = (change: Partial<NodeProbes>) =>
   view({ store: { ...HEALTHY.cluster.store, availableBytes: 0 } }, [{ probes: { ...PROBES, ...change } }]);
 const failedIo = (...names: string[]) => ({
@@ -123,6 +133,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['critical data-process-failing', 'n2', probes(cut([], ['n2']), { dataProcess: { state: 'hung' } })],
   ['warning link-flapping', 'n1 to n2 (data)', probes({}, { linksFlapping: { control: [], data: ['n1'] } })],
   ['warning log-disk-failing', 'n2 (full)', probes({}, logDisk('full'), {})],
+  [
+    'warning disk-cache-failing',
+    'n2. No data is at risk',
+    probes({ diskCache: DISK_CACHE }, { diskCache: { ...DISK_CACHE, state: 'failing' } }),
+  ],
   ['critical log-disk-failing', 'quorum', probes({}, logDisk('failing', true), logDisk('unresponsive'))],
   ['critical store-full', 'Writes', fullStore(logDisk('full', true))],
   ['critical store-full, critical log-disk-failing', 'Writes', fullStore(logDisk('full'))],

@@ -26,7 +26,13 @@ import {
   UPGRADE_WITHOUT_PROBES,
 } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
-import { failedWriteBack, KILLED_OSD, MISSING_MANAGER, STORE_FAULTS } from '../support/health/store-faults.ts';
+import {
+  failedWriteBack,
+  KILLED_OSD,
+  MISSING_CACHE_DISK,
+  MISSING_MANAGER,
+  STORE_FAULTS,
+} from '../support/health/store-faults.ts';
 import { UNREACHABLE_TARGET } from '../support/health/target-faults.ts';
 import { LAUNCHER } from '../support/processes.ts';
 
@@ -155,7 +161,7 @@ requireTools(['root', 'faketime', 'chattr', ...DISK_TOOLS])('health findings of 
 });
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
-  testFaults([MISSING_MANAGER, KILLED_OSD], () => startCluster({ store: 'rados', nodes: 1 })),
+  testFaults([MISSING_MANAGER, MISSING_CACHE_DISK, KILLED_OSD], () => startCluster({ store: 'rados', nodes: 1 })),
 );
 
 requireTools(['root', 'minio', ...DISK_TOOLS])('health findings with S3', () =>

@@ -74,6 +74,7 @@ const EXPECTED = {
     'POST /v1/schedules/:name/resume',
     'POST /v1/scrub',
     'DELETE /v1/scrub',
+    'DELETE /v1/caches',
     'POST /v1/health/mutes/:code',
     'DELETE /v1/health/mutes/:code',
     'POST /v1/snapshot-groups',

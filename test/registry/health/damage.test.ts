@@ -30,3 +30,25 @@ it('gives up only healed blocks when it is full, and still announces each healin
   expect([extra, block(7), block(3)].map((each) => record.entryOf(each)?.isHealed)).toEqual([false, true, undefined]);
   expect(harness.reload().damageInUse()).toHaveLength(MAX_DAMAGE_ENTRIES - 1);
 });
+
+it('changes the stamp of the disk caches after the notices of a healing, and stores none below level 6', () => {
+  const harness = new RegistryHarness();
+  harness.startNode('n1');
+  harness.do({ type: 'raiseLevel', level: 5 });
+  harness.do({ type: 'recordHealing', blocks: [block(1)] });
+  harness.refuse({ type: 'dropCaches' }, 'conflict');
+  expect(harness.registry.cacheStamp).toBeNull();
+  harness.do({ type: 'raiseLevel', level: 6 });
+  expect(harness.registry.cacheStamp).toBe('0/0');
+  const changes: unknown[] = [];
+  harness.registry.onChange((change) => changes.push(change.kind === 'eviction' ? change : change.kind));
+  harness.do({ type: 'recordHealing', blocks: [block(1), block(2)] });
+  harness.do({ type: 'dropCaches' });
+  expect(changes).toEqual([
+    'damage',
+    'damage',
+    { kind: 'eviction', stamp: '0/1', isTotal: false },
+    { kind: 'eviction', stamp: '0/2', isTotal: true },
+  ]);
+  expect(harness.reload().cacheStamp).toBe('0/2');
+});

@@ -1,4 +1,4 @@
-/** The health rules for the I/O of running nodes: their links, their Raft log disks, and the requests of clients. */
+/** The health rules for the I/O of running nodes: their links, their local disks, and the requests of clients. */
 import type { ClusterView } from '../../cluster.ts';
 import type { NodeProbes } from '../../probes.ts';
 import type { HealthFacts } from '../facts.ts';
@@ -7,7 +7,7 @@ import { causeOf, type HealthProblem, listOf, namesOf, problemOf, type RuleResul
 import { spaceOf } from './probe.ts';
 
 export function checkIo({ cluster }: HealthFacts): RuleResults {
-  return [...checkLinks(cluster), checkLogDisks(cluster), ...checkClientErrors(cluster)];
+  return [...checkLinks(cluster), checkLogDisks(cluster), checkDiskCaches(cluster), ...checkClientErrors(cluster)];
 }
 
 function checkLinks(cluster: ClusterView): RuleResults {
@@ -75,6 +75,18 @@ function checkLogDisks(cluster: ClusterView): HealthProblem | false {
       keys: () => faulty.map(({ name, state }) => `${name} ${state}`),
     };
   });
+}
+
+function checkDiskCaches({ nodes }: ClusterView): HealthProblem | false {
+  const faulty = nodes.flatMap(({ name, probes }) =>
+    probes?.diskCache?.state === 'failing' ? { ...probes.diskCache, name } : [],
+  );
+  return problemOf('disk-cache-failing', 'node', faulty, () => ({
+    message:
+      `The disk cache is faulty on ${namesOf('node', faulty)}. No data is at risk, but more reads go to Ceph.` +
+      causeOf(faulty),
+    hint: 'Free space for `store.diskCache`, or repair its disk or mount. This clears 10 minutes after the last fault.',
+  }));
 }
 
 function checkClientErrors(cluster: ClusterView): RuleResults {

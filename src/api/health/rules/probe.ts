@@ -54,7 +54,10 @@ export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): R
 }
 
 /** Returns one probe of each node that has reported it, with the node's name. */
-export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates'>>({ nodes }: ClusterView, key: Key) {
+export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates' | 'diskCache'>>(
+  { nodes }: ClusterView,
+  key: Key,
+) {
   return nodes.flatMap(({ name, probes }) => (probes === undefined ? [] : [{ ...probes[key], name }]));
 }
 

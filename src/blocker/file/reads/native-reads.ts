@@ -2,7 +2,7 @@
 import { type Clock, ERRNO, type Log, systemErrorName } from '../../../base/index.ts';
 import { systemFiles } from '../system/file-system.ts';
 import type { Reader } from '../system/transfer.ts';
-import { loadReadHelper, type ReadHelper } from './read-helper.ts';
+import { findReadHelper, type ReadHelper } from './read-helper.ts';
 import { ReadRing } from './read-ring.ts';
 import { type ReadHistory, type SmallReads, TimedReads } from './small-reads.ts';
 
@@ -12,15 +12,8 @@ const UNSUPPORTED = [ERRNO.EINVAL, ERRNO.ENOSYS, ERRNO.EOPNOTSUPP, ERRNO.EPERM];
 /** Returns the fastest implementation that the installation in `directory` has. Call it once, on the main thread. */
 export function openSmallReads(directory: string, clock: Clock, log: Log): SmallReads {
   const fallback = new TimedReads(systemFiles, clock);
-  let helper: ReadHelper;
-  try {
-    helper = loadReadHelper(directory);
-  } catch (error) {
-    const [reason] = (error as Error).message.split('\n');
-    log.info({ reason }, 'the read helper is not used; `npm run build:read-helper` builds it');
-    return fallback;
-  }
-  return new NativeReads(helper, fallback, log);
+  const helper = findReadHelper(directory, log);
+  return helper === null ? fallback : new NativeReads(helper, fallback, log);
 }
 
 /** @public Tests wrap the helper. */

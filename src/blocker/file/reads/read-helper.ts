@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import type { Log } from '../../../base/index.ts';
 
 /** No function throws. A negative result is an errno. */
 export interface ReadHelper {
@@ -29,4 +30,15 @@ export function loadReadHelper(directory: string): ReadHelper {
   const stamp = `sources-${createHash('sha256').update(source).digest('hex')}`;
   if (!readFileSync(path).includes(stamp)) throw new Error(`${path} was built for another version`);
   return createRequire(import.meta.url)(path) as ReadHelper;
+}
+
+/** Like `loadReadHelper`, but logs the error and returns null. */
+export function findReadHelper(directory: string, log: Log): ReadHelper | null {
+  try {
+    return loadReadHelper(directory);
+  } catch (error) {
+    const [reason] = (error as Error).message.split('\n');
+    log.info({ reason }, 'the read helper is not used; `npm run build:read-helper` builds it');
+    return null;
+  }
 }

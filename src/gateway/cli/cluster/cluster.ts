@@ -18,6 +18,10 @@ import {
   type CephFlags,
   cephOf,
   cephOptions,
+  type DiskCacheFlags,
+  type DiskCacheOptions,
+  diskCacheOf,
+  diskCacheOptions,
   type GatewayOptions,
   type InitOptions,
   type PlacementOptions,
@@ -45,6 +49,7 @@ export interface UpOptions {
   nodes: number | null;
   store: string | null;
   ceph: CephOptions;
+  diskCache?: DiskCacheOptions | undefined;
   /** Address at which nodes on other hosts reach the first node. */
   listen: string | null;
   storeDirectory: string | null;
@@ -56,7 +61,7 @@ export interface UpOptions {
 }
 
 /** The options under commander's names. */
-interface UpFlags extends CephFlags {
+interface UpFlags extends CephFlags, DiskCacheFlags {
   nodes?: number;
   data: string;
   store?: string;
@@ -77,6 +82,7 @@ export interface JoinOptions extends Partial<ServiceOptions>, PlacementOptions {
   dataListen: string | null;
   storeDirectory: string | null;
   objects?: GatewayOptions | null;
+  diskCache?: DiskCacheOptions | undefined;
 }
 
 export interface StartOptions {
@@ -177,6 +183,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
         'address at which nodes on other hosts reach the first node, for example /ip4/10.0.0.1/tcp/7001',
       ),
       ...cephOptions('Ceph configuration file, for --store rados'),
+      ...diskCacheOptions(),
       new Option('--detach', 'run in the background, and return when the cluster has a leader and every node responds'),
       new Option(
         '--timeout <time>',
@@ -195,6 +202,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
       'up --detach --timeout 10m',
       'up --nodes 1 --listen /ip4/10.0.0.1/tcp/7001 --store-directory /mnt/archipelago',
       'up --store rados --ceph-conf /etc/ceph/ceph.conf --ceph-user client.archipelago --ceph-namespace prod',
+      'up --store rados --ceph-conf /etc/ceph/ceph.conf --disk-cache /mnt/ssd --disk-cache-size 100G',
     ],
     local: true,
     async run({ options, asJson }) {
@@ -209,10 +217,10 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
       } = options;
       if (isRemote({}, currentContext()))
         printDiagnostic('warning: ARCHIPELAGO_URL is set, so other commands will not use this cluster', 'warn');
-      const ceph = cephOf(options);
+      const [ceph, diskCache] = [cephOf(options), diskCacheOf(options)];
       const timeoutMs = options.timeout === undefined ? null : parseTimeout(options.timeout);
       await handlers.up(
-        { directory: data, nodes, store, ceph, listen, storeDirectory, detach, keepLevel, timeoutMs },
+        { directory: data, nodes, store, ceph, diskCache, listen, storeDirectory, detach, keepLevel, timeoutMs },
         outputFor(asJson),
       );
       return null;

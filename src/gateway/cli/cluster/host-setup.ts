@@ -1,5 +1,7 @@
 /** `archipelago cluster init` and `node enable`, and the options that they share with `cluster join` and `up`. */
 import { type Command, Option } from 'commander';
+import { parseArgument } from '../../../api/text/arguments.ts';
+import { parseSize } from '../../../api/text/quantities.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { parseTimeout } from '../options/durations.ts';
@@ -22,6 +24,11 @@ export interface GatewayOptions {
   files?: string;
 }
 
+export interface DiskCacheOptions {
+  directory: string;
+  sizeBytes: number;
+}
+
 /** These are also the options under commander's names. */
 export interface PlacementOptions {
   zone?: string;
@@ -36,6 +43,7 @@ export interface InitOptions extends ServiceOptions, PlacementOptions {
   storeDirectory: string | null;
   ceph: CephOptions;
   objects: GatewayOptions | null;
+  diskCache?: DiskCacheOptions | undefined;
 }
 
 /** The `…Flags` types have the options under commander's names. */
@@ -60,7 +68,12 @@ export interface CephFlags {
   cephNamespace?: string;
 }
 
-interface InitFlags extends PlacementOptions, ServiceFlags, GatewayFlags, CephFlags {
+export interface DiskCacheFlags {
+  diskCache?: string;
+  diskCacheSize?: string;
+}
+
+interface InitFlags extends PlacementOptions, ServiceFlags, GatewayFlags, CephFlags, DiskCacheFlags {
   name: string;
   listen: string;
   dataListen?: string;
@@ -90,6 +103,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
         'directory of the `file` store; must be empty or new, and mounted on all hosts',
       ),
       ...cephOptions('Ceph configuration file, for --store rados (default: /etc/ceph/ceph.conf)'),
+      ...diskCacheOptions(),
       ...gatewayOptions(),
       ...serviceOptions(),
     ],
@@ -110,6 +124,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
         storeDirectory,
         ceph: cephOf(options),
         objects: gatewayOf(options),
+        diskCache: diskCacheOf(options),
       };
       await handlers.init({ ...node, ...placementOf(options), ...serviceOf(options) }, outputFor(asJson));
       return null;
@@ -203,4 +218,23 @@ export function cephOf(flags: CephFlags): CephOptions {
   const { cephConf: conf = null, cephUser: user = null, cephNamespace: namespace = null } = flags;
   const { cephMapsPool: mapsPool = null, cephBlocksPool: blocksPool = null } = flags;
   return { conf, user, mapsPool, blocksPool, namespace };
+}
+
+export function diskCacheOptions(): Option[] {
+  return [
+    new Option(
+      '--disk-cache <dir>',
+      'directory on a local SSD for a read cache of Ceph; each node gets a subdirectory',
+    ),
+    new Option('--disk-cache-size <size>', 'size of the disk cache of each node, such as 200G'),
+  ];
+}
+
+export function diskCacheOf({ diskCache, diskCacheSize }: DiskCacheFlags): DiskCacheOptions | undefined {
+  if (diskCache === undefined && diskCacheSize === undefined) return undefined;
+  if (!diskCache || diskCacheSize === undefined)
+    throw new ArchipelagoError('invalid-argument', '--disk-cache and --disk-cache-size must be used together', {
+      hint: 'for example --disk-cache /mnt/ssd --disk-cache-size 200G',
+    });
+  return { directory: diskCache, sizeBytes: parseArgument('--disk-cache-size', diskCacheSize, parseSize) };
 }

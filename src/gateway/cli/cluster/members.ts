@@ -12,6 +12,9 @@ import { upgradeReport } from '../views.ts';
 import type { CliHandlers } from './cluster.ts';
 import { outputFor } from './handler-output.ts';
 import {
+  type DiskCacheFlags,
+  diskCacheOf,
+  diskCacheOptions,
   type GatewayFlags,
   gatewayOf,
   gatewayOptions,
@@ -135,7 +138,7 @@ function joinOptionsHint(): string {
   return installation().kind === 'deb' ? '--listen ADDRESS' : `--listen ADDRESS --data ${HOST_DIRECTORY}`;
 }
 
-interface JoinFlags extends PlacementOptions, ServiceFlags, GatewayFlags {
+interface JoinFlags extends PlacementOptions, ServiceFlags, GatewayFlags, DiskCacheFlags {
   name: string;
   data?: string;
   listen?: string;
@@ -171,6 +174,7 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
         '--store-directory <dir>',
         "path of the cluster's `file` store on this host (default: the same as on the inviting node)",
       ),
+      ...diskCacheOptions(),
       zoneOption(),
       new Option('--no-voter', 'keep the node a Raft learner, so that it never votes or leads'),
       ...gatewayOptions(),
@@ -186,7 +190,7 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
       const { name, data: directory = null, listen = null, dataListen = null, storeDirectory = null } = options;
       const node = { name, directory, listen, dataListen, storeDirectory, objects: gatewayOf(options) };
       await handlers.join(
-        { token: args[0]!, ...node, ...placementOf(options), ...serviceOf(options) },
+        { token: args[0]!, ...node, diskCache: diskCacheOf(options), ...placementOf(options), ...serviceOf(options) },
         outputFor(asJson),
       );
       return null;

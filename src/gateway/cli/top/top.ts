@@ -24,8 +24,9 @@ export function addTopCommand(program: Command, session: CliSession): void {
       'On a terminal, the display refreshes every second: press i, t or l to sort by IOPS, throughput or latency, ' +
       'and q to quit. In a pipe or with --json, the command prints one sample of about a second. A node shows the ' +
       'I/O of the clients that are attached to it. OTHER counts flush, trim and write-zeroes requests. R-LAT and ' +
-      'W-LAT are mean latencies, and P99 covers reads and writes. Object traffic is the average of the last ten ' +
-      'seconds, and ERR/S counts server errors. Only admins see buckets, and which of them are public.',
+      'W-LAT are mean latencies, and P99 covers reads and writes. HITS and CACHED show the disk cache of a ' +
+      'node. Object traffic is the average of the last ten seconds, and ERR/S counts server errors. Only admins ' +
+      'see buckets, and which of them are public.',
     options: [
       new Option('--sort <order>', 'what counts as busy').choices(LOAD_ORDERS).default('iops'),
       new Option('--limit <count>', `show at most this many rows of each list, up to ${MAX_LOAD_VOLUMES}`)

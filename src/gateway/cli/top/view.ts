@@ -1,5 +1,7 @@
 /** Renders the cluster's load as text, for a terminal of a given size or for a pipe. */
 import type { LoadView, ObjectLoadView, Rates } from '../../../api/admin.ts';
+import type { DiskCacheProbe } from '../../../api/probes.ts';
+import { hitRatioText } from '../../../api/text/disk-cache.ts';
 import type { ScreenLine } from '../../../terminal/screen.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { shorten } from '../../../terminal/text.ts';
@@ -34,6 +36,7 @@ interface Row extends Rates {
   readonly name: string;
   readonly owner?: string | null;
   readonly clients?: number;
+  readonly diskCache?: DiskCacheProbe;
 }
 
 const COLUMNS: readonly Column<Row>[] = [
@@ -51,6 +54,22 @@ const COLUMNS: readonly Column<Row>[] = [
 const VOLUME_COLUMNS: readonly Column<Row>[] = [
   { title: 'OWNER', width: 5, priority: 4, text: (row) => shorten(row.owner ?? NOTHING, MIN_NAME_COLUMNS) },
   { title: 'CLIENTS', width: 7, priority: 2, text: (row) => String(row.clients ?? NOTHING) },
+];
+
+/** The table of nodes has these in the place of the volumes' columns. */
+const CACHE_COLUMNS: readonly Column<Row>[] = [
+  {
+    title: 'HITS',
+    width: 5,
+    priority: 4,
+    text: ({ diskCache: cache }) => (cache ? hitRatioText(cache.hitsPerSecond, cache.missesPerSecond) : NOTHING),
+  },
+  {
+    title: 'CACHED',
+    width: 7,
+    priority: 2,
+    text: ({ diskCache: cache }) => (cache ? formatSize(cache.usedBytes) : NOTHING),
+  },
 ];
 
 /** Returns at most `size.rows` lines. They exceed `size.columns` only if even one column does not fit. */
@@ -76,7 +95,9 @@ function volumeLines(view: LoadView, order: Order, size: Size): ScreenLine[] {
     order,
     size.columns,
   );
-  const nodeColumns = columns.filter(({ title }) => COLUMNS.some((column) => column.title === title));
+  const shared = columns.filter(({ title }) => COLUMNS.some((column) => column.title === title));
+  const hasCaches = view.nodes.some(({ diskCache }) => diskCache !== undefined);
+  const nodeColumns = [...shared, ...CACHE_COLUMNS.slice(0, hasCaches ? columns.length - shared.length : 0)];
   return [
     ...warnings,
     ...tableLines('NODE', nodeRows, nodeColumns, nameWidth),

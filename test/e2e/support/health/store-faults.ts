@@ -2,13 +2,14 @@
 import { rmSync, statfsSync } from 'node:fs';
 import { expect } from 'vitest';
 import { ceph, startManager } from '../../../../chaos/ceph/cluster.ts';
+import { loadConfig } from '../../../../src/daemon/config.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import type { OvercommittedDisk } from '../../../support/overcommitted-disk.ts';
 import { fillUp } from '../../../support/small-disk.ts';
 import { sharedCeph } from '../ceph.ts';
 import type { Cluster } from '../cluster.ts';
 import { run } from '../processes.ts';
-import { type Fault, freeze, storeOf } from './fault.ts';
+import { configOf, type Fault, freeze, reconfigure, storeOf } from './fault.ts';
 
 async function leaveFree(cluster: Cluster, fraction: number) {
   const filler = storeOf(cluster, 'filler');
@@ -80,6 +81,16 @@ export const MISSING_MANAGER: Fault = {
   findings: { 'store-space-unknown': 'note' },
   // The Ceph cluster of the tests starts without one.
   cause: async () => async () => startManager(await sharedCeph()),
+};
+
+export const MISSING_CACHE_DISK: Fault = {
+  name: 'a cache disk that is not mounted',
+  findings: { 'disk-cache-failing': 'warning' },
+  affects: 'n1',
+  cause(cluster) {
+    const { store } = loadConfig(configOf(cluster, 'n1'));
+    return reconfigure(cluster, 'n1', { store: { ...store, diskCache: 'ssd/n1', diskCacheBytes: 16 << 20 } });
+  },
 };
 
 export const KILLED_OSD: Fault = {

@@ -43,6 +43,18 @@ it('shows nodes, their total and volumes in the same columns, and names the node
   ]);
 });
 
+it('adds the hit ratio and the size of disk caches to the nodes', () => {
+  const view = viewOf(['a'], 2);
+  const counts = { hits: 0, misses: 9, hitsPerSecond: 999, missesPerSecond: 1 };
+  const diskCache = { state: 'ok', location: '/ssd', sizeBytes: 2 ** 30, usedBytes: 5 << 20, ...counts } as const;
+  const lines = textOf({ ...view, nodes: [{ ...view.nodes[0]!, diskCache }, view.nodes[1]!] }, 'iops');
+  expect(lines.slice(0, 3).map((line) => line.slice(-16))).toEqual([
+    '   HITS   CACHED',
+    '    99%       5M',
+    '      -        -',
+  ]);
+});
+
 it.each(LOAD_ORDERS)('fits hostile names into any terminal, and keeps the columns of the order %s', (order) => {
   const view = viewOf(['\x1b[2J\x07\r', '磁盘'.repeat(40), `${'👩‍🔬'.repeat(20)}@end`, `e${'\u0301'.repeat(99)}`], 2, [
     'n3',

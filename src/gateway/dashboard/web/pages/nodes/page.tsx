@@ -7,6 +7,7 @@ import { can } from '../../session.ts';
 import { cluster } from '../../stream.ts';
 import { Button, Empty, Loading, Notice, Page, Search } from '../../ui.ts';
 import { confirmFinishUpgrade } from './actions.tsx';
+import { DiskCaches } from './disk-caches.tsx';
 import { Gateways } from './gateways.tsx';
 import { Invitations, showInvite } from './invitations.tsx';
 import { byImportance, searchNodes } from './selection.ts';
@@ -55,6 +56,7 @@ function NodeTables({ view }: { view: ClusterView }) {
         <>
           <Members view={view} rows={rows} />
           <Performance view={view} rows={rows} />
+          <DiskCaches nodes={rows} pageRows={PAGE_NODES} />
           <Gateways nodes={rows} pageRows={PAGE_NODES} />
         </>
       )}

@@ -1,0 +1,15 @@
+/** The read caches of the nodes. Their state is in the probes of the cluster status. */
+import type { Operations } from './operation.ts';
+
+export const cacheOperations = {
+  dropCaches: {
+    route: 'DELETE /v1/caches',
+    summary: 'Empty the disk cache and the memory cache of every node',
+    role: 'operator',
+    response: (z) =>
+      z.object({
+        pending: z.array(z.string()).describe('nodes that did not confirm; each drops its caches when it returns'),
+      }),
+    olderNodeHint: 'upgrade it, or select another node with --node NAME',
+  },
+} as const satisfies Operations;

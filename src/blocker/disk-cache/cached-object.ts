@@ -1,0 +1,246 @@
+/**
+ * Handles of block objects that read through the disk cache, with the rules of invalidation. The rules do not rely on
+ * the caller's range locks:
+ *
+ * - A change drops the chunks that it touches before it starts.
+ * - Data enters the cache only after the store has succeeded, and only if no other change has overlapped the operation.
+ */
+import type { ArchipelagoError, Generation } from '../../base/index.ts';
+import { CHUNK_BYTES } from '../chunk-table.ts';
+import { measureRanges } from '../ranges.ts';
+import type { BlockObject, ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
+import { type Policy, readPolicy } from './admission.ts';
+import type { HitRequest } from './hits.ts';
+import type { Scope } from './scope.ts';
+
+/** An operation is part of a scan from this size on, together with the operations that it continues. */
+const SCAN_BYTES = 256 << 10;
+export const ALL_CHUNKS = Number.POSITIVE_INFINITY;
+
+/** The part of the cache that handles use. */
+export interface ChunkCache {
+  read(request: HitRequest): 'hit' | 'pending' | 'miss';
+  /** Caches the whole chunks of the ranges that are absent or old. */
+  fill(name: ObjectName, scope: Scope, ranges: readonly ObjectRange[], policy: Policy): void;
+  drop(name: ObjectName, first: number, end: number): void;
+  count(isHit: boolean): void;
+  release(object: OpenObject): void;
+}
+
+/** The state that all handles of one object share, whatever their scope. */
+export class OpenObject implements ObjectName {
+  readonly generation: Generation;
+  readonly index: number;
+  readonly cache: ChunkCache;
+  handles = 0;
+  private readonly operations: Operation[] = [];
+
+  constructor(cache: ChunkCache, { generation, index }: ObjectName) {
+    this.cache = cache;
+    this.generation = generation;
+    this.index = index;
+  }
+
+  begin(operation: Operation): void {
+    for (const other of this.operations) {
+      if (other.first >= operation.end || operation.first >= other.end) continue;
+      if (operation.isChange) other.policy = 'never';
+      if (other.isChange) operation.policy = 'never';
+    }
+    if (operation.isChange) this.cache.drop(this, operation.first, operation.end);
+    this.operations.push(operation);
+  }
+
+  end(operation: Operation): void {
+    const last = this.operations.pop()!;
+    if (last !== operation) this.operations[this.operations.indexOf(operation)] = last;
+  }
+
+  /** Keeps the data of the operations in flight out of the cache. */
+  cancelFills(): void {
+    for (const operation of this.operations) operation.policy = 'never';
+  }
+}
+
+/** A read or a change in flight, on the chunks from `first` to `end`, exclusive. */
+class Operation implements StoreWaiter {
+  readonly name: OpenObject;
+  readonly scope: Scope;
+  /** The data that may enter the cache. */
+  readonly ranges: readonly ObjectRange[];
+  readonly first: number;
+  readonly end: number;
+  readonly isChange: boolean = true;
+  policy: Policy;
+  protected readonly waiter: StoreWaiter;
+
+  constructor(handle: Handle, ranges: readonly ObjectRange[], extent: Extent, policy: Policy, waiter: StoreWaiter) {
+    this.name = handle.object;
+    this.scope = handle.scope;
+    this.ranges = ranges;
+    this.first = Math.floor(extent.start / CHUNK_BYTES);
+    this.end = Math.ceil(extent.end / CHUNK_BYTES);
+    this.policy = policy;
+    this.waiter = waiter;
+  }
+
+  /** Takes and returns the result of the store call. */
+  started(isDone: boolean): boolean {
+    if (isDone) this.finish(null);
+    return isDone;
+  }
+
+  storeDone(error: ArchipelagoError | null): void {
+    this.finish(error);
+    this.waiter.storeDone(error);
+  }
+
+  protected finish(error: ArchipelagoError | null): void {
+    const { name, scope, ranges, policy } = this;
+    name.end(this);
+    if (error === null && policy !== 'never') name.cache.fill(name, scope, ranges, policy);
+  }
+}
+
+class Read extends Operation implements HitRequest {
+  override readonly isChange = false;
+  hasOldChunk = false;
+  private readonly stored: BlockObject;
+
+  constructor(handle: Handle, ranges: readonly ObjectRange[], policy: Policy, waiter: StoreWaiter) {
+    super(handle, ranges, extentOf(ranges), policy, waiter);
+    this.stored = handle.stored;
+  }
+
+  start(): boolean {
+    this.name.begin(this);
+    const outcome = this.name.cache.read(this);
+    if (outcome === 'miss') return this.readStore();
+    if (outcome === 'hit') this.finishHit();
+    return outcome === 'hit';
+  }
+
+  cacheDone(outcome: 'hit' | 'late' | 'damaged'): void {
+    if (outcome === 'damaged') this.name.cache.drop(this.name, this.first, this.end);
+    if (outcome === 'hit') this.finishHit();
+    else if (!this.readStore()) return;
+    this.waiter.storeDone(null);
+  }
+
+  private finishHit(): void {
+    this.name.cache.count(true);
+    if (this.policy !== 'never') this.policy = this.hasOldChunk ? 'always' : 'never';
+    this.finish(null);
+  }
+
+  private readStore(): boolean {
+    const { stored, ranges } = this;
+    const { offset, bytes } = ranges[0]!;
+    this.name.cache.count(false);
+    return this.started(ranges.length === 1 ? stored.read(offset, bytes, this) : stored.readRanges(ranges, this));
+  }
+}
+
+/** A range of an object in bytes. */
+interface Extent {
+  readonly start: number;
+  readonly end: number;
+}
+
+const WHOLE_OBJECT: Extent = { start: 0, end: ALL_CHUNKS };
+
+function extentOf(ranges: readonly ObjectRange[]): Extent {
+  const last = ranges.at(-1)!;
+  return { start: ranges[0]!.offset, end: last.offset + last.bytes.byteLength };
+}
+
+interface Handle {
+  readonly object: OpenObject;
+  readonly scope: Scope;
+  readonly stored: BlockObject;
+}
+
+export class DiskCachedObject<Stored extends BlockObject = BlockObject> implements BlockObject, Handle {
+  readonly generation: Generation;
+  readonly index: number;
+  readonly object: OpenObject;
+  readonly scope: Scope;
+  readonly stored: Stored;
+  private readonly isGuest: boolean;
+  /** The end and the size of the run of adjacent operations that the latest one belongs to. */
+  private runEnd = -1;
+  private runBytes = 0;
+
+  /** @param isGuest false if the reads serve a snapshot. */
+  constructor(object: OpenObject, scope: Scope, stored: Stored, isGuest: boolean) {
+    this.generation = stored.generation;
+    this.index = stored.index;
+    this.object = object;
+    this.scope = scope;
+    this.stored = stored;
+    this.isGuest = isGuest;
+  }
+
+  release(): void {
+    this.stored.release();
+    this.object.cache.release(this.object);
+  }
+
+  read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
+    // An empty read checks that the object exists, which requires the store.
+    if (into.byteLength === 0) return this.stored.read(offset, into, waiter);
+    return this.readRanges([{ offset, bytes: into }], waiter);
+  }
+
+  readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    return new Read(this, ranges, readPolicy(this.isGuest, this.isScan(ranges)), waiter).start();
+  }
+
+  protected isScan(ranges: readonly ObjectRange[]): boolean {
+    const { start, end } = extentOf(ranges);
+    this.runBytes = (start === this.runEnd ? this.runBytes : 0) + measureRanges(ranges);
+    this.runEnd = end;
+    return this.runBytes >= SCAN_BYTES;
+  }
+}
+
+export class DiskCachedWritableObject extends DiskCachedObject<WritableBlockObject> implements WritableBlockObject {
+  create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+    const change = this.begin(WHOLE_OBJECT, data.byteLength > 0 ? [{ offset, bytes: data }] : [], waiter);
+    return change.started(this.stored.create(offset, data, change));
+  }
+
+  createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
+    const change = this.begin(WHOLE_OBJECT, ranges, waiter);
+    return change.started(this.stored.createRanges(ranges, change));
+  }
+
+  write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
+    const extent = { start: offset, end: offset + data.byteLength };
+    const change = this.begin(extent, data.byteLength > 0 ? [{ offset, bytes: data }] : [], waiter);
+    return change.started(this.stored.write(offset, data, change));
+  }
+
+  zero(offset: number, length: number, waiter: StoreWaiter): boolean {
+    const change = this.begin({ start: offset, end: offset + length }, [], waiter);
+    return change.started(this.stored.zero(offset, length, change));
+  }
+
+  remove(waiter: StoreWaiter): boolean {
+    const change = this.begin(WHOLE_OBJECT, [], waiter);
+    return change.started(this.stored.remove(change));
+  }
+
+  /** A previous owner's write may land until the fence has completed. */
+  fence(waiter: StoreWaiter): boolean {
+    const change = this.begin(WHOLE_OBJECT, [], waiter);
+    return change.started(this.stored.fence(change));
+  }
+
+  private begin(extent: Extent, ranges: readonly ObjectRange[], waiter: StoreWaiter): Operation {
+    const policy = ranges.length === 0 || this.isScan(ranges) ? 'never' : 'always';
+    const change = new Operation(this, ranges, extent, policy, waiter);
+    this.object.begin(change);
+    return change;
+  }
+}

@@ -1,0 +1,157 @@
+/** Keeps the files of the disk cache in step with its ring: loads, writes and removes segments, and saves indexes. */
+import { type Clock, TokenBucket } from '../../base/index.ts';
+import { CHUNK_BYTES } from '../chunk-table.ts';
+import type { CacheDisk, SegmentFile } from './disk.ts';
+import { checkIndex, indexBytes } from './index-file.ts';
+import type { CacheMonitor } from './monitor.ts';
+import type { Segment } from './segment.ts';
+import type { SegmentRing } from './segment-ring.ts';
+
+/** The cache may share its file system with the Raft log, or land on the root file system if a mount is missing. */
+const FREE_SHARE = 1 / 20;
+const MAX_KEPT_FREE_BYTES = 8 * 2 ** 30;
+/** A snapshot or a healing can outdate all indexes at once. */
+const INDEX_BYTES_PER_SECOND = 2 << 20;
+const INDEX_BURST_MS = 8_000;
+
+export interface SegmentFilesOptions {
+  readonly ring: SegmentRing;
+  readonly disk: CacheDisk;
+  readonly monitor: CacheMonitor;
+  readonly clock: Clock;
+  /** Returns the stamp of new indexes, or null if none may be saved. */
+  readonly stamp: () => string | null;
+  /** Receives each error of the disk. The caller must then close this object. */
+  readonly failed: (error: unknown) => void;
+}
+
+export class SegmentFiles {
+  private readonly options: SegmentFilesOptions;
+  private readonly indexBudget = new TokenBucket(INDEX_BYTES_PER_SECOND, INDEX_BURST_MS);
+  /** One task at a time uses the disk, so that none finds a file removed by another. */
+  private lastTask: Promise<void> = Promise.resolve();
+  private isWriteQueued = false;
+  private isClosed = false;
+
+  constructor(options: SegmentFilesOptions) {
+    this.options = options;
+    options.ring.onBatch = () => this.queueWrite();
+  }
+
+  /** Keeps the segments whose indexes have the stamp of `loadedStamp`, and then lets the ring accept chunks. */
+  open(loadedStamp: () => string | null): Promise<void> {
+    const { ring, disk, monitor } = this.options;
+    return this.inTurn(async () => {
+      const numbers = await monitor.watch(disk.list());
+      for (const [place, number] of numbers.entries()) {
+        if (this.isClosed) return;
+        const fits = numbers.length - place <= ring.geometry.frames;
+        // A segment that cannot be read is lost like one without an index.
+        const isLoaded = fits && (await monitor.watch(this.load(number, loadedStamp)).catch(() => false));
+        if (!isLoaded) await monitor.watch(disk.remove(number));
+      }
+      if (!this.isClosed) ring.nextNumber = (numbers.at(-1) ?? 0) + 1;
+    });
+  }
+
+  /** Writes the open batch and outdated indexes, and detects deleted files. `isFinal` lifts the rate limit. */
+  async maintain(isFinal = false): Promise<void> {
+    const { ring, disk, monitor, clock } = this.options;
+    ring.endBatch();
+    await this.inTurn(async () => {
+      const segment = ring.segments().findLast(({ file }) => file !== null);
+      if (segment !== undefined) await monitor.watch(disk.expect(segment.number));
+    });
+    for (const segment of ring.segments().reverse()) {
+      if (!segment.needsIndex) continue;
+      if (!isFinal && !this.indexBudget.tryTake(indexBytes(segment.writtenSlots), clock.nowMs())) return;
+      await this.inTurn(() => this.saveIndex(segment));
+    }
+  }
+
+  /** Waits for the operations in flight, however long the disk stalls. It never rejects. */
+  async close(): Promise<void> {
+    const { ring, monitor } = this.options;
+    this.isClosed = true;
+    ring.nextNumber = null;
+    await this.lastTask;
+    const files = [...ring.evicted, ...ring.segments()].flatMap(({ file }) => file ?? []);
+    // The chunks have checksums, so an error of a close is harmless.
+    for (const file of files) await Promise.allSettled([monitor.watch(file.close())]);
+  }
+
+  private async load(number: number, loadedStamp: () => string | null): Promise<boolean> {
+    const { ring, disk } = this.options;
+    const index = loadedStamp() === null ? null : await disk.readIndex(number);
+    if (index === null) return false;
+    const file = await disk.open(number);
+    // A healing may have arrived during the reads.
+    const stamp = loadedStamp();
+    const slots = stamp === null || this.isClosed ? 0 : checkIndex(index, stamp);
+    const isUsable = slots > 0 && slots <= ring.geometry.segmentSlots;
+    if (isUsable) ring.load(number, slots, index).file = file;
+    else await file.close();
+    return isUsable;
+  }
+
+  private queueWrite(): void {
+    if (this.isWriteQueued || this.options.ring.nextBatch() === null) return;
+    this.isWriteQueued = true;
+    void this.inTurn(async () => {
+      this.isWriteQueued = false;
+      // Later batches wait for their own turn, so that constant fills do not starve the indexes.
+      for (let count = this.options.ring.batches.length; count > 0 && !this.isClosed; count--)
+        await this.options.monitor.watch(this.writeBatch());
+    });
+  }
+
+  private async writeBatch(): Promise<void> {
+    const { ring, monitor } = this.options;
+    const batch = ring.nextBatch();
+    if (batch === null) return;
+    const { segment, firstSlot, slots, buffer } = batch;
+    segment.file ??= await this.create(segment);
+    await segment.file.write(buffer.subarray(0, slots * CHUNK_BYTES), (firstSlot - segment.firstSlot) * CHUNK_BYTES);
+    monitor.writtenBytes += slots * CHUNK_BYTES;
+    ring.batchWritten();
+  }
+
+  /** Evicts further segments if other files have taken the cache's space. */
+  private async create(segment: Segment): Promise<SegmentFile> {
+    const { ring, disk, monitor } = this.options;
+    for (;;) {
+      await this.removeEvicted();
+      const { totalBytes, freeBytes } = await disk.space();
+      const keptFreeBytes = Math.min(totalBytes * FREE_SHARE, MAX_KEPT_FREE_BYTES);
+      if (freeBytes >= keptFreeBytes + ring.geometry.segmentSlots * CHUNK_BYTES) return disk.create(segment.number);
+      const [oldest] = ring.segments();
+      if (oldest === undefined || oldest === segment) throw new Error('its file system is full');
+      monitor.report('its file system has too little free space for the configured size');
+      ring.evict(oldest);
+    }
+  }
+
+  private async removeEvicted(): Promise<void> {
+    const { ring, disk } = this.options;
+    for (let segment = ring.evicted.shift(); segment !== undefined; segment = ring.evicted.shift()) {
+      await segment.file?.close();
+      await disk.remove(segment.number);
+    }
+  }
+
+  private async saveIndex(segment: Segment): Promise<void> {
+    const { ring, monitor } = this.options;
+    const stamp = this.options.stamp();
+    segment.needsIndex = false;
+    if (stamp === null || segment.file === null || ring.segmentOf(segment.firstSlot) !== segment) return;
+    const index = ring.indexOf(segment, stamp);
+    if (index.byteLength === indexBytes(0)) return;
+    await monitor.watch(segment.file.saveIndex(index));
+    monitor.writtenBytes += index.byteLength;
+  }
+
+  private inTurn(task: () => Promise<void>): Promise<void> {
+    this.lastTask = this.lastTask.then(() => (this.isClosed ? undefined : task())).catch(this.options.failed);
+    return this.lastTask;
+  }
+}

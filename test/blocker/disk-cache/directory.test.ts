@@ -1,0 +1,64 @@
+/** The disk cache on a real file system. */
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { withDiskCache } from '../../../chaos/fixtures/disk-cache.ts';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { silentLog } from '../../../src/base/index.ts';
+import { CacheDirectory, DiskCache, openMemoryStore } from '../../../src/blocker/index.ts';
+import { expectBytes, generationOf, pattern, readOf } from '../../contract/store-support.ts';
+import { CHUNK, GUEST, MIB } from './support.ts';
+
+function temporaryDirectory(): string {
+  const parent = mkdtempSync(join(tmpdir(), 'disk-cache-'));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  return parent;
+}
+
+function openCache(directory: string, stamp: string): DiskCache {
+  const disk = new CacheDirectory(directory, null);
+  const cache = new DiskCache({ disk, sizeBytes: 16 * MIB, clock: new ManualClock(), log: silentLog });
+  cache.setStamp(stamp);
+  return cache;
+}
+
+it('keeps private files across a restart, and touches no others', async () => {
+  const directory = join(temporaryDirectory(), 'n1');
+  const store = openMemoryStore();
+  const bytes = pattern(1, 32 * CHUNK);
+  await store.writeBlock(generationOf(1), 0, bytes);
+  const readAll = async (cache: DiskCache) => {
+    const object = withDiskCache(store, cache).immutableObject(generationOf(1), 0, GUEST);
+    const chunks = Array.from({ length: 32 }, (_, at) => (31 - at) * CHUNK);
+    await Promise.all(
+      chunks.map(async (at) => expectBytes(await readOf(object, at, CHUNK), bytes.subarray(at, at + CHUNK))),
+    );
+    return cache.status();
+  };
+  const first = openCache(directory, 'stamp');
+  await vi.waitUntil(async () => (await readAll(first)).usedBytes === bytes.length, { timeout: 60_000 });
+  await first.close();
+  expect(statSync(directory).mode & 0o777).toBe(0o700);
+  expect(readdirSync(directory).map((name) => [name, statSync(join(directory, name)).mode & 0o777])).toEqual([
+    ['0000000000000001.chunks', 0o600],
+    ['0000000000000001.index', 0o600],
+  ]);
+  writeFileSync(join(directory, 'notes.index'), 'of another program');
+
+  const second = openCache(directory, 'stamp');
+  await vi.waitUntil(() => second.status().usedBytes > 0, { timeout: 60_000 });
+  expect(await readAll(second)).toMatchObject({ hits: 32, misses: 0, errors: 0 });
+  await second.close();
+
+  await openCache(directory, 'other').close();
+  expect(readdirSync(directory)).toEqual(['notes.index']);
+});
+
+it('creates no missing parent, which is probably a mount', async () => {
+  const parent = temporaryDirectory();
+  const cache = openCache(join(parent, 'ssd/n1'), 'stamp');
+  await cache.close();
+  expect(cache.status().problem).toMatch('ENOENT');
+  expect(readdirSync(parent)).toEqual([]);
+});

@@ -1,0 +1,125 @@
+/** A damaged, full, slow or missing cache disk costs speed only, and is reported. */
+import { expect, it } from 'vitest';
+import { done, expectBytes, generationOf, pattern, readOf } from '../../contract/store-support.ts';
+import { CacheFixture, CHUNK, idle, MIB } from './support.ts';
+
+async function warm(sizeBytes = 64 * CHUNK) {
+  const fixture = await CacheFixture.start();
+  const { object, bytes } = await fixture.image(1, sizeBytes);
+  await fixture.hitRatio(object, bytes);
+  await fixture.pass();
+  const problem = () => fixture.cache.status().problem;
+  expect(problem()).toBeNull();
+  return { fixture, object, bytes, problem, segments: [...fixture.disk.segments.values()] };
+}
+
+it('replaces a damaged chunk, and reports it for ten minutes', async () => {
+  const { fixture, object, bytes, problem, segments } = await warm();
+  segments[0]!.chunks[CHUNK + 5]! ^= 1;
+  expect(await fixture.hitRatio(object, bytes)).toBe(63 / 64);
+  expect(await fixture.hitRatio(object, bytes)).toBe(1);
+  expect(problem()).toBe('cached data does not match its checksum');
+  await fixture.pass(600_000, 60_000);
+  expect(problem()).toBeNull();
+});
+
+it.each(['overwritten', 'truncated', 'unreadable'])('is suspended if its files are %s, and resumes', async (fault) => {
+  const { fixture, object, bytes, problem, segments } = await warm();
+  for (const segment of segments) {
+    if (fault === 'overwritten') segment.chunks.fill(0);
+    if (fault === 'truncated') segment.chunks = new Uint8Array(0);
+  }
+  if (fault === 'unreadable') fixture.disk.error = new Error('EIO');
+  expect(await fixture.hitRatio(object, bytes)).toBe(0);
+  expect(problem()).not.toBeNull();
+  expect(fixture.cache.status()).toMatchObject({ usedBytes: 0 });
+  expect(fixture.cache.status().errors).toBeLessThan(20);
+  fixture.disk.error = null;
+  await fixture.pass(31_000);
+  await fixture.hitRatio(object, bytes);
+  expect(await fixture.hitRatio(object, bytes)).toBe(1);
+});
+
+it('notices deleted files, and resumes at once when it is dropped', async () => {
+  const { fixture, object, bytes, problem } = await warm();
+  fixture.disk.segments.clear();
+  await fixture.pass();
+  expect(problem()).toMatch('does not exist');
+  fixture.cache.evictAll();
+  await idle();
+  expect(await fixture.hitRatio(object, bytes)).toBe(0);
+  expect(await fixture.hitRatio(object, bytes)).toBe(1);
+});
+
+it('ignores an index with any damaged byte', async () => {
+  const { fixture, bytes, segments } = await warm(CHUNK);
+  const { chunks, index } = segments[0]!;
+  for (let at = 0; at <= index!.length; at++) {
+    const damaged = index!.slice();
+    damaged[at]! ^= 0x10;
+    fixture.disk.segments.clear();
+    fixture.disk.segments.set(1, { chunks, index: damaged });
+    await fixture.restart();
+    expect(await fixture.isHit(fixture.open(1), 0, bytes)).toBe(at === index!.length);
+  }
+});
+
+it('starts without its disk, and loads the files once that is mounted', async () => {
+  const { fixture, bytes, problem } = await warm();
+  fixture.disk.error = new Error('ENOENT');
+  await fixture.restart();
+  expect(await fixture.hitRatio(fixture.open(1), bytes)).toBe(0);
+  expect(problem()).toBe('ENOENT');
+  fixture.disk.error = null;
+  await fixture.pass(31_000);
+  expect(await fixture.hitRatio(fixture.open(1), bytes)).toBe(1);
+});
+
+it('shrinks to leave a twentieth of its file system free', async () => {
+  const { fixture, problem } = await warm();
+  Object.assign(fixture.disk, { totalBytes: 20 * MIB, foreignBytes: 18 * MIB });
+  const { object, bytes } = await fixture.image(2, 3 * MIB);
+  await fixture.hitRatio(object, bytes);
+  await fixture.pass();
+  expect(fixture.disk.usedBytes).toBeLessThan(1.02 * MIB);
+  expect(problem()).toMatch('too little free space');
+  expect(await fixture.hitRatio(object, bytes.subarray(0, MIB / 2))).toBe(1);
+  fixture.disk.foreignBytes = 20 * MIB;
+  await fixture.hitRatio(object, bytes);
+  expect(problem()).toBe('its file system is full');
+});
+
+it("reads the store if the disk stalls, and never lets the late read reach the caller's buffer", async () => {
+  const { fixture, object, bytes, problem } = await warm();
+  const held = fixture.diskGate.hold();
+  const read = readOf(object, 0, CHUNK);
+  await fixture.pass(30, 10);
+  const buffer = await read;
+  expectBytes(buffer, bytes.subarray(0, CHUNK));
+  buffer.fill(7);
+  // No further read waits, although the clock stands still.
+  expect(await fixture.hitRatio(object, bytes)).toBe(0);
+  expect(held).toHaveLength(1);
+  await fixture.pass(1000, 10);
+  expect(problem()).toBe('its disk does not respond');
+  fixture.diskGate.release();
+  expect(buffer.every((byte) => byte === 7)).toBe(true);
+  expect(await fixture.hitRatio(object, bytes)).toBe(0);
+  await fixture.pass(10_000);
+  expect(await fixture.hitRatio(object, bytes)).toBe(1);
+});
+
+it('lets writes and a stop complete while the disk stalls, with bounded memory', async () => {
+  const fixture = await CacheFixture.start(2 ** 30);
+  const owner = await fixture.own();
+  fixture.diskGate.hold();
+  const data = pattern(1, 32 * CHUNK);
+  for (let index = 0; index < 400; index++)
+    await done((waiter) => owner.object(generationOf(5), index).create(0, data, waiter));
+  expect(fixture.cache.status().usedBytes / MIB).toBeCloseTo(24, 0);
+  await fixture.pass(6000);
+  expect(fixture.cache.status().problem).toBe('its disk does not respond');
+  const closed = fixture.cache.close();
+  await fixture.pass(3000);
+  await closed;
+});
