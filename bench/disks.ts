@@ -7,9 +7,11 @@
  * librbd engine, which has no NBD hop, on the same cluster with one OSD. These groups differ:
  *
  * - `plain`: the peer is qemu-storage-daemon, which exports an RBD image without fast-diff over NBD.
- * - `latency`: the OSD receives each request 1 ms late. Here and in the next three groups, the block cache has 1 MiB.
+ * - `latency`: the OSD receives each request 1 ms late. Here and in the next four groups, the block cache has 1 MiB.
  * - `neighbor`: one fio process reads at depth 1, while another streams 1 MiB requests at depth 16 on another disk.
  * - `aged`: a full disk of 128 MiB has had 30 snapshots, each followed by 64 random 4 KiB writes.
+ * - `cache`: with that latency, and a disk cache of 160 MiB under the temporary directory, which it reads with direct
+ *   I/O. The faults hit a cache on a loop device. Memory is that of the data process.
  * - `pgbench`: four clients at scale 10, with that latency, over NBD on all sides. See `disks/postgres.ts`.
  * - `thin` and `space` count allocated bytes in one run, and need no idle machine.
  *

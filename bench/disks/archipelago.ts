@@ -11,6 +11,8 @@ import { collect } from '../support/collection.ts';
 import type { Undoing } from '../support/interruptible.ts';
 import { DATA, withNbd } from '../support/nbd.ts';
 import { type Access, type Backend, type Disk, nbdTarget } from './backend.ts';
+import { CacheControl, type CachePlace } from './disk-cache.ts';
+import { DISK_CACHE_BYTES } from './loads.ts';
 
 const OWNER = 'n1';
 const FORWARDER = 'n2';
@@ -27,6 +29,7 @@ export interface CephStore {
   readonly confFile: string;
   /** The size of the owner's block cache, if it is not the default. */
   readonly cacheBytes?: number;
+  readonly diskCache?: CachePlace;
 }
 
 /** Null selects this checkout, and the `file` store. */
@@ -39,9 +42,18 @@ export async function startArchipelago(
   await sleep(1, undefined, { signal });
   const cluster = await prepareCluster(atEnd);
   if (checkout !== null) cluster.launcher = join(checkout, 'bin/archipelago.js');
-  await cluster.up(...(ceph === null ? [] : ['--store', 'rados', '--ceph-conf', ceph.confFile]));
+  const place = ceph?.diskCache;
+  await cluster.up(
+    ...(ceph === null ? [] : ['--store', 'rados', '--ceph-conf', ceph.confFile]),
+    ...(place === undefined ? [] : ['--disk-cache', place.directory, '--disk-cache-size', `${DISK_CACHE_BYTES}`]),
+  );
   if (ceph?.cacheBytes !== undefined) await resizeCache(cluster, ceph.cacheBytes);
-  return accessCluster(cluster, ceph === null ? join(cluster.directory, 'store') : null);
+  const archipelago = accessCluster(cluster, ceph === null ? join(cluster.directory, 'store') : null);
+  if (place === undefined) return archipelago;
+  return {
+    ...archipelago,
+    owner: { ...archipelago.owner, diskCache: new CacheControl(cluster, OWNER, place, signal) },
+  };
 }
 
 async function resizeCache(cluster: Cluster, cacheBytes: number): Promise<void> {

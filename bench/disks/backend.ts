@@ -1,5 +1,6 @@
 /** The interface that Archipelago and its peers implement for `bench/disks.ts`. */
 import type { Target } from '../support/fio.ts';
+import type { CacheControl } from './disk-cache.ts';
 
 export interface Backend {
   /** The directory that holds the data of all disks. Null on Ceph. */
@@ -31,6 +32,7 @@ export interface Access {
   uri?(disk: Disk): string;
   /** The processes that serve the disk. */
   pids(disk: Disk): readonly number[];
+  readonly diskCache?: CacheControl;
   /** Wraps each measured run. */
   around?<Result>(disk: Disk, body: () => Promise<Result>): Promise<Result>;
 }

@@ -1,13 +1,15 @@
 /** Starts a store with Archipelago and its peers on it. */
 import { join } from 'node:path';
+import { mountStallingDisk } from '../../chaos/process/stalling-disk.ts';
 import { buildBinding, speedUpSnapshots, startBenchCeph } from '../support/ceph.ts';
 import { createDirectory, type Undoing } from '../support/interruptible.ts';
 import { type Archipelago, type CephStore, startArchipelago } from './archipelago.ts';
 import type { Access } from './backend.ts';
 import { countDevice, countOsd, type StoreCounts } from './counters.ts';
+import type { CachePlace } from './disk-cache.ts';
 import { Nbdkit, Qcow2 } from './file-peers.ts';
 import { ExportedRbdImages, RbdImages } from './librbd.ts';
-import { type FixtureKind, MIB, type PeerName } from './loads.ts';
+import { DISK_CACHE_BYTES, type FixtureKind, MIB, type PeerName } from './loads.ts';
 import { buildOsdLatency, type OsdLatency } from './osd-latency.ts';
 import { Databases } from './postgres.ts';
 import { DiskSupply } from './supply.ts';
@@ -22,6 +24,8 @@ export interface Fixture {
   readonly signal: AbortSignal;
   readonly ours: Archipelago;
   readonly otherCheckout: Archipelago | null;
+  /** The same as `ours` without its disk cache, if that has one. */
+  readonly uncached: Archipelago | null;
   readonly peers: Partial<Record<PeerName, Access>>;
   readonly supply: DiskSupply;
   readonly databases: Databases;
@@ -36,10 +40,12 @@ interface Store extends Pick<Fixture, 'peers' | 'count'> {
 
 export async function startFixture(undoing: Undoing, kind: FixtureKind, options: FixtureOptions): Promise<Fixture> {
   const { ceph, latency, peers, count }: Store =
-    kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind === 'ceph-uncached');
+    kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind !== 'ceph');
+  const diskCache = await createCachePlace(undoing, kind);
   return {
     signal: undoing.signal,
-    ours: await startArchipelago(undoing, null, ceph),
+    ours: await startArchipelago(undoing, null, ceph && { ...ceph, ...(diskCache && { diskCache }) }),
+    uncached: diskCache && (await startArchipelago(undoing, null, ceph)),
     otherCheckout: options.against === null ? null : await startArchipelago(undoing, options.against, ceph),
     peers: Object.fromEntries(options.peers.map((name) => [name, peers[name]])),
     supply: new DiskSupply(undoing.signal),
@@ -47,6 +53,11 @@ export async function startFixture(undoing: Undoing, kind: FixtureKind, options:
     withLatency: latency?.during ?? (() => Promise.reject(new Error(`the fixture '${kind}' cannot add latency`))),
     count,
   };
+}
+
+async function createCachePlace({ atEnd }: Undoing, kind: FixtureKind): Promise<CachePlace | null> {
+  if (kind === 'faulty-cache') return mountStallingDisk(atEnd, createDirectory(atEnd), 2 * DISK_CACHE_BYTES);
+  return kind === 'disk-cache' ? { directory: createDirectory(atEnd) } : null;
 }
 
 function createFileStore({ atEnd }: Undoing): Store {

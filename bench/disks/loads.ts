@@ -38,9 +38,14 @@ export type PeerName = keyof typeof PEERS;
 
 /**
  * In `ceph-uncached` the block cache has 1 MiB, so that a small volume behaves like one that exceeds the cache. Only
- * its OSD can add latency.
+ * its OSD can add latency. `disk-cache` adds a disk cache to that, and `faulty-cache` one whose disk can stall.
  */
-export type FixtureKind = 'file' | 'ceph' | 'ceph-uncached';
+export type FixtureKind = 'file' | 'ceph' | 'ceph-uncached' | 'disk-cache' | 'faulty-cache';
+
+export const DISK_CACHE_BYTES = 160 * MIB;
+
+/** The state of the disk cache when a turn starts. All but `cold` begin with a warm cache. */
+export type CacheState = 'cold' | 'warm' | 'snapshotted' | 'restarted' | 'corrupted' | 'deleted' | 'stalled';
 
 export interface NamedLoad {
   /** `GROUP/NAME`. */
@@ -77,6 +82,11 @@ export interface FioLoad extends TimedLoad {
   readonly pageCache?: 'warm' | 'cold';
   /** The lowest acceptable ratio to Archipelago's own rate on a disk without a snapshot. */
   readonly freshTarget?: number;
+  readonly diskCache?: CacheState;
+  /** Further options for the random reads that warm the disk cache. By default they cover the disk once. */
+  readonly warming?: readonly string[];
+  /** The lowest acceptable ratio to Archipelago's own rate without a disk cache. */
+  readonly uncachedTarget?: number;
 }
 
 export interface DatabaseLoad extends TimedLoad {
@@ -138,6 +148,31 @@ const UNCACHED = {
 } as const;
 const NEIGHBOR = { ...UNCACHED, fio: io('randread', '4k', 1), comparesLatency: true, target: 2 } as const;
 const AGED = { ...UNCACHED, state: 'aged' } as const;
+const CACHED = {
+  ...UNCACHED,
+  fixture: 'disk-cache',
+  latencyMs: 1,
+  diskCache: 'warm',
+  fio: io('randread', '4k', 1),
+  peers: ['librbd', 'librbd-writearound'],
+  references: [],
+} as const;
+/** With a center, every run of fio has the same hot blocks. */
+const ZIPF = '--random_distribution=zipf:0.99:0.5';
+const CACHED_ZIPF = {
+  ...CACHED,
+  sizeBytes: 4 * DISK_CACHE_BYTES,
+  warming: [ZIPF, `--io_size=${6 * DISK_CACHE_BYTES}`],
+  target: 1.5,
+} as const;
+const AGAINST_UNCACHED = { ...CACHED, diskCache: 'cold', target: null, uncachedTarget: 0.9 } as const;
+const FAULTY_CACHE = {
+  ...AGAINST_UNCACHED,
+  fixture: 'faulty-cache',
+  sizeBytes: 32 * MIB,
+  peers: [],
+  uncachedTarget: 0.8,
+} as const;
 const PGBENCH = {
   fixture: 'ceph-uncached',
   latencyMs: 1,
@@ -330,6 +365,71 @@ export const LOADS: readonly Load[] = [
     length: 'whole',
     target: 0.7,
   },
+  { ...CACHED, name: 'cache/single-read', title: 'Warm 4 KiB random read, depth 1', target: 5 },
+  {
+    ...CACHED,
+    name: 'cache/read',
+    title: 'Warm 4 KiB random read, depth 16',
+    fio: io('randread', '4k', 16),
+    target: 3,
+  },
+  { ...CACHED, name: 'cache/aged-single-read', title: 'Warm, aged volume, depth 1', state: 'aged', target: 5 },
+  {
+    ...CACHED,
+    name: 'cache/aged-read',
+    title: 'Warm, aged volume, depth 16',
+    state: 'aged',
+    fio: io('randread', '4k', 16),
+    target: 3,
+  },
+  {
+    ...CACHED_ZIPF,
+    name: 'cache/single-zipf',
+    title: 'Zipf over 4 times the cache, 10 % writes, depth 1',
+    fio: [...io('randrw', '4k', 1), '--rwmixwrite=10', ZIPF],
+  },
+  {
+    ...CACHED_ZIPF,
+    name: 'cache/zipf',
+    title: 'The same at depth 16',
+    fio: [...io('randrw', '4k', 16), '--rwmixwrite=10', ZIPF],
+  },
+  { ...AGAINST_UNCACHED, name: 'cache/cold-single-read', title: 'Cold 4 KiB random read, depth 1', length: 'once' },
+  {
+    ...AGAINST_UNCACHED,
+    name: 'cache/cold-read',
+    title: 'Cold 4 KiB random read, depth 16',
+    fio: io('randread', '4k', 16),
+    length: 'once',
+  },
+  {
+    ...AGAINST_UNCACHED,
+    name: 'cache/cold-large-read',
+    title: 'Cold 1 MiB sequential read',
+    fio: io('read', '1m', 8),
+    length: 'once',
+  },
+  { ...AGAINST_UNCACHED, name: 'cache/write', title: '4 KiB random write', fio: io('randwrite', '4k', 16) },
+  {
+    ...CACHED,
+    name: 'cache/snapshot',
+    title: 'Warm, after a snapshot, depth 1',
+    diskCache: 'snapshotted',
+    peers: [],
+    target: null,
+  },
+  {
+    ...CACHED,
+    name: 'cache/restart',
+    title: 'Warm, immutable data after SIGKILL, depth 1',
+    state: 'snapshotted',
+    diskCache: 'restarted',
+    peers: [],
+    target: null,
+  },
+  { ...FAULTY_CACHE, name: 'cache/corrupted', title: 'All cache files are overwritten', diskCache: 'corrupted' },
+  { ...FAULTY_CACHE, name: 'cache/deleted', title: 'The cache directory is deleted', diskCache: 'deleted' },
+  { ...FAULTY_CACHE, name: 'cache/stalled', title: 'The cache disk does not respond', diskCache: 'stalled' },
   { ...PGBENCH, name: 'pgbench/steady', title: 'pgbench, +1 ms', target: 0.95 },
   {
     ...PGBENCH,

@@ -65,12 +65,12 @@ async function warmUp(load: Load, { runner, isArchipelago }: Side, seconds: numb
 }
 
 function listSides(fixture: Fixture, load: Load): Side[] {
-  const { ours, otherCheckout, peers } = fixture;
+  const { ours, otherCheckout, uncached, peers } = fixture;
   const place = load.isForwarded ? 'forwarded' : 'owner';
   const sides: Side[] = [];
   const add = (name: string, role: Side['role'], target: number | null, access: Access | undefined, variant = load) => {
     if (access === undefined) return;
-    const isArchipelago = [ours, otherCheckout].some((cluster) => cluster?.owner.backend === access.backend);
+    const isArchipelago = [ours, otherCheckout, uncached].some((cluster) => cluster?.owner.backend === access.backend);
     sides.push({ name, role, target, isArchipelago, turns: [], runner: new TurnRunner(fixture, variant, access) });
   };
   add('Archipelago', 'ours', null, ours[place]);
@@ -79,6 +79,8 @@ function listSides(fixture: Fixture, load: Load): Side[] {
   for (const name of load.references ?? []) add(PEERS[name], 'reference', null, peers[name]);
   if ('fio' in load && load.freshTarget !== undefined)
     add('fresh volume', 'reference', load.freshTarget, ours[place], { ...load, state: 'written' });
+  if ('fio' in load && load.uncachedTarget !== undefined)
+    add('no disk cache', 'reference', load.uncachedTarget, uncached?.owner);
   add('other checkout', 'reference', load.comparesLatency ? 1 + TOLERANCE : 1 - TOLERANCE, otherCheckout?.[place]);
   return sides;
 }

@@ -20,6 +20,10 @@ const COSTS: readonly Column[] = [
   { title: 'Store operations', read: ({ storeOperations }) => storeOperations },
   { title: 'Store KiB', read: ({ storeBytes }) => storeBytes / 1024 },
 ];
+const CACHE: readonly Column[] = [
+  { title: 'Hits, %', read: ({ hitRatio = Number.NaN }) => 100 * hitRatio },
+  { title: 'Memory, MiB', read: ({ memoryMib = Number.NaN }) => memoryMib },
+];
 
 /** Archipelago and one other side. */
 interface Row {
@@ -74,6 +78,7 @@ export function toResults(comparison: Comparison): BenchResult[] {
 
 /** The ratios are those of the first column. */
 function listColumns(load: Load): readonly [Column, ...Column[]] {
+  if ('diskCache' in load) return [IOPS, P99, COSTS[0]!, ...CACHE];
   return load.comparesLatency ? [P99, IOPS, STREAM] : ['fio' in load ? IOPS : TRANSACTIONS, P99, ...COSTS];
 }
 

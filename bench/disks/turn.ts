@@ -2,10 +2,11 @@
 import { eventually } from '../../chaos/process/wait.ts';
 import { cpuSeconds, exitedChildrenCpuSeconds } from '../support/cpu.ts';
 import { type FioResult, runFio, startFio } from '../support/fio.ts';
+import { pssMib } from '../support/memory.ts';
 import { withNbd } from '../support/nbd.ts';
 import type { Access, Disk } from './backend.ts';
 import type { Fixture } from './fixture.ts';
-import { type DatabaseLoad, type FioLoad, type Load, MIB } from './loads.ts';
+import { type CacheState, type DatabaseLoad, type FioLoad, type Load, MIB } from './loads.ts';
 import { setPageCache } from './supply.ts';
 
 const ONE_READ = ['--rw=read', '--bs=4k', '--number_ios=1'];
@@ -26,6 +27,9 @@ export interface Figures extends Costs {
   readonly rate: number;
   readonly p99Ms: number;
   readonly streamBytesPerSecond: number;
+  /** Only for the loads of the disk cache. */
+  readonly hitRatio?: number;
+  readonly memoryMib?: number;
 }
 
 interface Sample extends Pick<Figures, 'rate' | 'p99Ms'> {
@@ -84,10 +88,25 @@ export class TurnRunner {
       wrap(access.pids(disk), () =>
         load.stream ? this.measureWithStream(load.sizeBytes, load.stream, guest) : this.measure(disk, guest),
       );
-    const figures = await (access.around?.(disk, measured) ?? measured());
+    const figures = await (load.diskCache === undefined
+      ? (access.around?.(disk, measured) ?? measured())
+      : this.measureWithCache(load, load.diskCache, disk, measured));
     // Dirty pages that one side leaves would be written back during the next side's run.
     if (access.uri !== undefined) await withNbd(access.uri(disk), (client) => client.flush());
     return figures;
+  }
+
+  private async measureWithCache(load: FioLoad, state: CacheState, disk: Disk, measured: () => Promise<Figures>) {
+    const { diskCache } = this.access;
+    const counted = async (): Promise<Figures> => {
+      const before = await diskCache?.counts();
+      const figures = await measured();
+      const after = await diskCache?.counts();
+      const [hits, misses] = before && after ? [after.hits - before.hits, after.misses - before.misses] : [0, 0];
+      const [pid] = this.access.pids(disk);
+      return { ...figures, hitRatio: hits / (hits + misses), ...(pid !== undefined && { memoryMib: pssMib(pid) }) };
+    };
+    return diskCache?.inState(state, load, disk, counted) ?? counted();
   }
 
   /**
@@ -147,8 +166,9 @@ function mapCosts(compute: (key: keyof Costs) => number): Costs {
 }
 
 function toSample({ read, write, sync }: FioResult, isEachFlushed: boolean): Sample {
-  const { iops, total_ios: requests, clat_ns: latency } = write.total_ios > 0 ? write : read;
-  return { rate: iops, requests, p99Ms: (p99Ns(latency) + (isEachFlushed ? p99Ns(sync.lat_ns) : 0)) / 1e6 };
+  const { clat_ns: latency } = write.total_ios > read.total_ios ? write : read;
+  const [rate, requests] = [read.iops + write.iops, read.total_ios + write.total_ios];
+  return { rate, requests, p99Ms: (p99Ns(latency) + (isEachFlushed ? p99Ns(sync.lat_ns) : 0)) / 1e6 };
 }
 
 function p99Ns(latency: FioResult['sync']['lat_ns']): number {
