@@ -105,6 +105,17 @@ const SWIFT_CALLS: Call[] = [
   [`PUT ${SWIFT}/drop/new`, { 'x-copy-from': 'snapshots/monday' }],
   [`PUT ${SWIFT}/drop/new`, { 'x-object-manifest': 'snapshots/mon' }],
   [`POST ${FOLDER}?update`, { 'x-object-public': 'folder; expires-after=9' }],
+  // Each condition holds once, and fails once.
+  ...['read=third', 'read='].map(
+    (expected): Call => [
+      `POST ${FOLDER}/shared/?update`,
+      { 'x-if-sharing': expected, 'x-object-sharing': 'read=other' },
+    ],
+  ),
+  [`POST ${FOLDER}/shared/?update`, { 'x-if-sharing': 'read=third', 'x-object-sharing': 'read=' }],
+  ...['staff=group-member', 'staff='].map(
+    (expected): Call => [`POST ${SWIFT}?update`, { 'x-if-group': expected, 'x-account-group-staff': 'other' }],
+  ),
   [`POST ${SWIFT}?bulk-delete`, {}, 'bucket/d/key'],
   [`DELETE ${SWIFT}?bulk-delete`, {}, 'empty'],
   [`POST ${FOLDER}/new?bulk-delete`, {}, 'bucket/d/key'],
@@ -247,6 +258,9 @@ export const URL_CALLS: Call[] = [
 export const IDLE_CALLS: Call[] = [
   ...plain('GET /info', 'GET /healthcheck', 'GET /auth/v1.0', 'POST /auth/v2.0/tokens', 'GET /v1/', 'PUT /bucket'),
   ['DELETE /v1/session'],
+  // The person has no user, and no token of the client may supply one.
+  ['POST /v1/oidc/start', {}, '{}'],
+  ['POST /v1/oidc/finish', {}, '{stranger}'],
   ...plain('GET /v1/whoami', 'POST /auth/account/v1.0/user_catalogs', `PUT ${SWIFT}/bucket`),
   [`POST ${SWIFT}`, { 'x-account-meta-quota-bytes': '9' }],
   [`POST ${SWIFT}/bucket?move=check`, {}, '{"names":[["d/key","d/new"]]}'],

@@ -13,6 +13,7 @@ import { CALLS, IDLE_CALLS, URL_CALLS, VERSION_CALLS } from './calls.ts';
 import { Fixture, isSwift } from './fixture.ts';
 import { titleOf } from './matrix.ts';
 import { observe } from './observer.ts';
+import { SIGN_ON_PREFIX } from './sign-on.ts';
 
 const REQUESTS = [...CALLS, ...VERSION_CALLS, ...URL_CALLS, ...IDLE_CALLS].map(([line, headers = {}]) => {
   const [method = '', url = ''] = line.split(' ');
@@ -34,8 +35,6 @@ const NEUTRAL = [
     'prefix',
     'reverse',
     'version_marker',
-    'x-if-group',
-    'x-if-sharing',
     'x-object-meta-mtime',
   ],
   ...['x-auth-key', 'x-auth-token', 'x-auth-user', 'x-storage-pass', 'x-storage-token', 'x-storage-user'],
@@ -69,6 +68,12 @@ it('has every route for keys, members and the trash', () => {
     ...Object.entries(TRASH_OPERATIONS).map(([name, { method }]) => `^${method} .*[?]trash=?${name}(&|$)`),
   ];
   expect(shapes.filter((shape) => !REQUESTS.some(({ method, url }) => `${method} ${url}`.match(shape)))).toEqual([]);
+});
+
+it('has every route of single sign-on', () => {
+  const code = readFileSync(`${ROOT}/src/gateway/files/oidc/routes.ts`, 'utf8');
+  const sent = REQUESTS.map(({ url }) => url).filter((url) => url.startsWith(SIGN_ON_PREFIX));
+  expect(new Set(sent)).toEqual(new Set(code.match(/\/v1\/oidc\/\w+/g)));
 });
 
 // Swift and Pithos have no route table: parameters and headers select the operation.

@@ -7,17 +7,21 @@
  */
 import { createHmac, createSecretKey, hash } from 'node:crypto';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { SSO_KEY } from '../../../src/base/index.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
 import { TicketDownloads } from '../../../src/gateway/swift/tickets/downloads.ts';
 import type { TableEntry } from '../../../src/mapper/index.ts';
+import { s3KeysOf } from '../../../src/objects/auth/access-keys.ts';
 import type { CredentialService } from '../../../src/objects/auth/credential-service.ts';
+import { findKey } from '../../../src/objects/auth/user-keys.ts';
 import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
 import type { RequestHeaders } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld, type World } from '../swift/world.ts';
+import { SIGN_ON_PREFIX, SignOnSite } from './sign-on.ts';
 
 export const SWIFT = '/v1/AUTH_demo';
 export const URL_KEY = 'account-key';
@@ -28,7 +32,7 @@ export const USERS = { anna: 'demo:anna', carl: 'demo:carl', bob: 'other:bob', r
 const ROLES = { anna: 'owner', carl: 'member', bob: 'owner', root: 'operator' } as const;
 
 export type User = keyof typeof USERS;
-/** A user has the default key. `named` is the key of `addKey`. */
+/** A user has the default key. `named` is the key of `addKey`, or the session of `signIn`. */
 export type Caller = User | 'named' | 'anonymous';
 
 /** The method with the URL, the headers and the body. */
@@ -80,6 +84,7 @@ export class Fixture {
   private readonly ids: Record<string, string> = {};
   readonly clock = new ManualClock();
   readonly users = new Users(this.clock);
+  private readonly signOn = new SignOnSite(this.users, this.clock, () => this.world.swift);
   private readonly blockStore = openMemoryStore();
   private readonly tokens: Partial<Record<Caller, RequestHeaders>> = {};
   private readonly signatures = new Map<string, RequestHeaders>();
@@ -120,6 +125,15 @@ export class Fixture {
     this.s3Keys.named = { accessKeyId: s3.accessKey, secretAccessKey: s3.secretKey };
   }
 
+  /** Single sign-on has no S3 keys. The fixture derives them as for a key, and the gateway must refuse them. */
+  async signIn(user: User): Promise<void> {
+    this.tokens.named = { 'x-auth-token': await this.signOn.signIn(USERS[user]) };
+    const [account = '', name = ''] = USERS[user].split(':');
+    const record = (await this.users.user(account, name))!.user;
+    const { accessKey, secretKey } = s3KeysOf(this.users.s3Secret, record, findKey(record, SSO_KEY));
+    this.s3Keys.named = { accessKeyId: accessKey, secretAccessKey: secretKey };
+  }
+
   async setPolicy(statements: readonly object[] | null): Promise<void> {
     const text = statements && JSON.stringify({ Statement: statements });
     for (const container of ['bucket', 'empty'])
@@ -127,6 +141,7 @@ export class Fixture {
   }
 
   async send(caller: Caller, [line, given = {}, template = '']: Call) {
+    if (template === '{stranger}') this.ids['stranger'] = await this.signOn.visit('stranger');
     const expand = (text: string) => text.replace(/\{(\w+)\}/g, (_, name) => this.ids[name]!);
     const [method = '', url = ''] = expand(line).split(' ');
     const content = Buffer.from(template.startsWith('--b') ? this.signForm(caller, template) : expand(template));
@@ -137,7 +152,13 @@ export class Fixture {
       if (content.byteLength > 0) yield content;
     }
     const origin = 'http://gateway.test';
-    let response = await this.handler.handle({ method, url, origin, headers, body: body() });
+    let response = await (url.startsWith(SIGN_ON_PREFIX) ? this.signOn : this.handler).handle({
+      method,
+      url,
+      origin,
+      headers,
+      body: body(),
+    });
     // The effect of a ticket is that of its download.
     if (url === '/v1/tickets' && response.status === 201) {
       const { pathname } = new URL(JSON.parse(String(response.body)).url);

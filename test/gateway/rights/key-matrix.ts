@@ -7,7 +7,7 @@ import { REVOCATION_MS } from '../../../src/objects/auth/authentication.ts';
 import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
 import { allow, USERS as PRINCIPALS } from '../s3/access.ts';
 import { CALLS, IDLE_CALLS, VERSION_CALLS } from './calls.ts';
-import { type Call, Fixture, SWIFT, USERS, type User } from './fixture.ts';
+import { type Call, Fixture, isSwift, SWIFT, USERS, type User } from './fixture.ts';
 import { titleOf } from './matrix.ts';
 import { observe } from './observer.ts';
 
@@ -15,10 +15,14 @@ const NOW_MS = Date.UTC(2026, 0, 1);
 const READING = /^(Get|List)(?!.*(Acl|Policy))|^(list-buckets|read-snapshot|revoke-named)$/;
 const WRITING = /^(Put|Delete)Object(?!.*Acl)|^(AbortMultipartUpload|create-bucket)$/;
 /** These need no key. */
-const OPEN = /^(OPTIONS |GET \/(info|healthcheck)|POST \/auth\/v2)/;
+const OPEN = /^(OPTIONS |GET \/(info|healthcheck)|POST \/auth\/v2|POST \/v1\/oidc)/;
+/** Only a session can sign out, and that of single sign-on gets no S3 secret. */
+const SESSION_EFFECTS: Record<string, string[]> = { 'DELETE /v1/session': ['sign-out'], 'GET /v1/whoami?s3': [] };
 
 interface Kind extends Partial<KeyRestriction> {
   readonly isRevoked?: true;
+  /** The credential is a session of single sign-on. */
+  readonly isSignOn?: true;
 }
 
 /** The observer watches `bucket`, so a key for `drop` finds the routes that lead from one bucket into another. */
@@ -31,12 +35,14 @@ export const KINDS = {
   expiring: { expiresAtMs: NOW_MS + 60_000 },
   expired: { expiresAtMs: NOW_MS + 1 },
   revoked: { isRevoked: true },
+  'from single sign-on': { isSignOn: true },
+  'from single sign-on, and unlinked': { isSignOn: true, isRevoked: true },
 } satisfies Record<string, Kind>;
 
 type Outcome = Awaited<ReturnType<typeof observe>>;
 
 /** The member and the other account get everything that a policy, an ACL and a share can give. */
-async function createFixture(user: User, { isRevoked, ...restriction }: Kind, isVersioned: boolean) {
+async function createFixture(user: User, { isRevoked, isSignOn, ...restriction }: Kind, isVersioned: boolean) {
   const fixture = await Fixture.create(isVersioned);
   if (user === 'carl' || user === 'bob') {
     const name = USERS[user];
@@ -48,20 +54,22 @@ async function createFixture(user: User, { isRevoked, ...restriction }: Kind, is
   }
   // Without a policy, the gateway takes its shortcuts.
   if (isVersioned) await fixture.setPolicy([PRINCIPALS.carl, PRINCIPALS.bob].map((each) => allow(each, '*', '*')));
-  await fixture.addKey(user, restriction);
+  await (isSignOn ? fixture.signIn(user) : fixture.addKey(user, restriction));
   // The key must end although both protocols have cached it.
   for (const line of ['GET /', 'GET /v1/whoami']) await fixture.send('named', [line]);
-  if (isRevoked) fixture.users.revokeNamedKeys(USERS[user]);
+  if (isRevoked && isSignOn) fixture.users.link(USERS[user], null);
+  else if (isRevoked) fixture.users.revokeNamedKeys(USERS[user]);
   fixture.clock.advance(isRevoked ? REVOCATION_MS : 1);
   return fixture;
 }
 
 const isInDemo = (user: User) => USERS[user].startsWith('demo:');
-const hasEnded = (kind: Kind) => kind === KINDS.expired || kind === KINDS.revoked;
+const hasEnded = (kind: Kind) => kind === KINDS.expired || kind.isRevoked === true;
+const isUnrestricted = (kind: Kind) => kind === KINDS.unrestricted || kind === KINDS['from single sign-on'];
 
 /** Returns what exceeds the restriction. */
 function excessOf(user: User, kind: Kind, { effects, hasWritten, changedBuckets }: Outcome): string[] {
-  if (kind === KINDS.unrestricted) return [];
+  if (isUnrestricted(kind)) return [];
   const bucket = kind.bucket && (isInDemo(user) ? kind.bucket : 'in another account');
   const isWithin = (effect: string) => {
     if (hasEnded(kind)) return false;
@@ -96,11 +104,15 @@ export async function runKeyMatrix(user: User, kind: Kind, isVersioned: boolean)
       if (![401, 403].includes(named.status) && !OPEN.test(call[0])) report('is not refused');
       continue;
     }
+    if (kind.isSignOn && (call[0] in SESSION_EFFECTS || !isSwift(call[0].split(' ')[1]!))) {
+      if (!isSame(named.effects, SESSION_EFFECTS[call[0]] ?? [])) report(`has ${named.effects}`);
+      continue;
+    }
     const full = await observe(fixture, user, call);
     const gained = named.effects.filter((effect) => !full.effects.includes(effect));
     if (gained.length > 0) report(`gains ${gained}`);
     const isWithin = full.effects.length > 0 && excessOf(user, kind, full).length === 0 && !mayBeRefused(kind, call);
-    if ((isWithin || kind === KINDS.unrestricted) && !isSame(named, full)) report(`loses ${full.effects}`);
+    if ((isWithin || isUnrestricted(kind)) && !isSame(named, full)) report(`loses ${full.effects}`);
   }
   return { violations };
 }

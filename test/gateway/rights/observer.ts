@@ -52,7 +52,11 @@ const DISCLOSURES = Object.entries({
   'list-buckets': /<Name>empty<|"empty"|^empty$|container-count":[2-9]/m,
   'read-snapshot': /of monday|snapshot-1/,
   'own-keys': /^GET \/v1\/(keys.*"default"|whoami.*secretKey)/s,
+  'new-session': /^POST \/v1\/oidc.*"token"/s,
 });
+
+/** Whether such a condition holds discloses the value that it names. */
+const CONDITIONS = Object.entries({ 'x-if-sharing': 'GetObjectAcl', 'x-if-group': 'owner' });
 
 const disclosedBy = (text: string): string[] => DISCLOSURES.flatMap(([name, shape]) => (shape.test(text) ? name : []));
 
@@ -70,6 +74,8 @@ export async function observe(fixture: Fixture, caller: Caller, call: Call) {
   const hasWritten = initial !== fixture.world.table.entries;
   const changes = changesBetween(initial, fixture.world.table.entries);
   const effects = new Set(disclosedBy(`${call[0]}\n${JSON.stringify(headers)}${text}`));
+  for (const [header, effect] of CONDITIONS)
+    if (call[1]?.[header] !== undefined && (status < 300 || status === 412)) effects.add(effect);
   for (const change of changes) for (const effect of effectsOf(change, changes)) effects.add(effect);
   for (const effect of versionEffects(changes)) effects.add(effect);
   for (const change of changes) for (const effect of await copiedBy(fixture, change)) effects.add(effect);
@@ -82,6 +88,7 @@ export async function observe(fixture: Fixture, caller: Caller, call: Call) {
 /** The members of another account are that account's own matter. */
 function credentialEffects(call: string): string {
   if (call.startsWith('revokeKey named ')) return 'revoke-named';
+  if (call.startsWith('signOut ')) return 'sign-out';
   return /^(create|revoke)Key /.test(call) || !call.endsWith(' demo') ? 'own-keys' : 'owner';
 }
 

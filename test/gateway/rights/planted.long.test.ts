@@ -1,6 +1,8 @@
 /** The rights matrix detects mistakes in the authorization. */
 import { afterEach, expect, it, vi } from 'vitest';
+import { SSO_KEY } from '../../../src/base/index.ts';
 import * as acl from '../../../src/objects/auth/acl.ts';
+import { Authentication } from '../../../src/objects/auth/authentication.ts';
 import * as userKeys from '../../../src/objects/auth/user-keys.ts';
 import * as context from '../../../src/objects/operations/context.ts';
 import * as effects from '../../../src/objects/operations/effects.ts';
@@ -13,7 +15,7 @@ import { KINDS, runKeyMatrix } from './key-matrix.ts';
 import { CLIENTS, runMatrix } from './matrix.ts';
 
 const { openOther } = context;
-const { allowsEffect } = effects;
+const { allowsEffect, enforceEffect } = effects;
 const { keyAllows } = restrictions;
 
 const underAllow = (permission: string) => runMatrix(CLIENTS['a member with one Allow'], true, [permission]);
@@ -94,4 +96,19 @@ it('detects a bulk deletion beyond the bucket of a confined key', async () => {
 it('detects a key that outlives its expiry', async () => {
   vi.spyOn(userKeys, 'hasExpired').mockReturnValue(false);
   expect(await withKey('expired')).toMatchObject(violation(/GET \/bucket.*needs GetObject/));
+});
+
+it('detects a condition that discloses a share against a Deny', async () => {
+  vi.spyOn(effects, 'enforceEffect').mockImplementation((on, effect) =>
+    effect === 'read-access' ? undefined : enforceEffect(on, effect),
+  );
+  expect(await underDeny('GetObjectAcl')).toMatchObject(violation(/x-if-sharing.*412 and needs GetObjectAcl/));
+});
+
+it('detects a single sign-on whose session outlives the link', async () => {
+  const { openSession } = Authentication.prototype;
+  vi.spyOn(Authentication.prototype, 'openSession').mockImplementation(function (this: Authentication, found, key) {
+    return openSession.call(this, found, key === SSO_KEY ? undefined : key);
+  });
+  expect(await withKey('from single sign-on, and unlinked')).toMatchObject(violation(/GET \/v1.*needs GetObject/));
 });

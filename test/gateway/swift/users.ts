@@ -67,6 +67,12 @@ export class Users implements UserDirectory {
     return { key, token: { 'x-auth-token': issued.token }, s3: s3KeysOf(this.s3Secret, record, stored) };
   }
 
+  /** Null removes the user's single sign-on. */
+  link(user: string, sso: UserRecord['sso'] | null): void {
+    const { sso: _, ...record } = this.users.get(user)!;
+    this.users.set(user, sso ? { ...record, sso } : record);
+  }
+
   revokeNamedKeys(user: string): void {
     this.users.set(user, { ...this.users.get(user)!, keys: [] });
   }
