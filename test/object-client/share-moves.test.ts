@@ -289,7 +289,7 @@ it.each([{ shares: { 'box/pics': 'read=other' } }, { shares: {}, links: { 'box/p
     await must('POST', 'box?trash=set&retention=3600');
     await must('DELETE', 'box/notes/private/pay');
     await mv(...RENAME);
-    expect(notices.join()).not.toContain('trash');
+    expect(notices.join()).not.toContain('The trash has');
     await mv('box/pics', 'box/notes/private');
     expect(notices.at(-1)).toContain('The trash has objects of the new path');
     expect(await restore()).toMatchObject({ restored: 0, skipped: [{ reason: 'would-expose' }] });

@@ -100,6 +100,7 @@ export async function copyObjects(
     });
   }).catch((error) => Promise.reject(shares?.hasBegun ? unfinishedError(error) : error));
   if (shares?.hasBegun) await shares.finish();
+  await shares?.reportLostTrash();
   return count;
 }
 

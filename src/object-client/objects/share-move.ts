@@ -63,6 +63,21 @@ export class ShareMove {
     return true;
   }
 
+  /** The retention belongs to the bucket, and the move may have created the destination unasked. */
+  async reportLostTrash(): Promise<void> {
+    const [source, target] = [this.from.container, this.to.container];
+    if (source.name === target.name || source.session.info.trash === undefined) return;
+    const statusOf = ({ session, account, name: container }: Container) =>
+      new Trash(session, { account, container, name: '', isFolder: true }).status();
+    const describe = async () =>
+      (await statusOf(source)).retentionSeconds !== null && (await statusOf(target)).versioning !== 'on'
+        ? `Unlike ${source.describe()}, ${target.describe()} has no trash, so a deletion there is final.`
+        : null;
+    // Only an account admin sees the retention.
+    const notice = await describe().catch(ignoreCodes('forbidden')).catch(warningFor('the trash of the new bucket'));
+    if (notice !== null) this.options.onNotice?.(notice);
+  }
+
   private async describeTrashAtTarget(): Promise<string | null> {
     const { session, account, name: container } = this.to.container;
     const trash = new Trash(session, { account, container, name: this.to.name, isFolder: true });

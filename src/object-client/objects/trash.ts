@@ -184,6 +184,10 @@ export class Trash {
     if (isPresent && isRecursive) return;
     if (!isRecursive && (isPresent || (await this.list(true)).some((each) => each.name !== name)))
       throw this.folderError();
+    if ((await this.status().catch(ignoreCodes('forbidden')))?.versioning === 'off')
+      throw new ArchipelagoError('not-found', `${container.describe(name)} is missing, and its bucket has no trash`, {
+        hint: 'ask the operator for a backup; `archipelago objects trash` protects against later deletions',
+      });
     const problem = at === undefined ? 'is not in the trash' : `has no version from ${at}`;
     throw new ArchipelagoError('not-found', `${container.describe(name)} ${problem}`, {
       hint: '`archipelago objects ls --deleted` lists the trash, and `--versions` also moved and overwritten objects',

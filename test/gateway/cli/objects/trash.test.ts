@@ -55,6 +55,16 @@ it('lists no object that mv or sync has renamed', async () => {
   expect([await names(), await output('ls @ --deleted')]).toEqual([['b', 'e/x', 's/new/file'], 'No deleted objects.']);
 });
 
+it("warns of a move out of the trash's protection, and names a missing trash", async () => {
+  const { output } = await start({ 'a/x': '1', b: '2' });
+  expect(await output('mv @/a @2/a')).toContain('object:/demo/box2 has no trash');
+  expect(await output('mv @2/a @3/a')).not.toContain('trash');
+  await output('rm @3/a/x');
+  expect(await output('restore @3/a/x')).toMatch(/^failed.*its bucket has no trash/);
+  await output('trash @2 1d');
+  expect(await output('mv @/b @2/b')).not.toContain('trash');
+});
+
 it('restores a large object only together with its segments', async () => {
   const { output, request } = await start({ 'z/1': 'one', 'z/2': 'two' });
   await request('PUT', 'box/static?multipart-manifest=put', JSON.stringify([{ path: 'box/z/1' }, { path: 'box/z/2' }]));
