@@ -84,14 +84,14 @@ export function checkGrantees(given: readonly string[]): string[] {
 }
 
 /** The prefix of an account is optional. */
-const keyOf = (grantee: string) =>
+export const keyOfGrantee = (grantee: string): string =>
   grantee.startsWith(ACCOUNT_PREFIX) ? grantee.slice(ACCOUNT_PREFIX.length) : grantee;
 
 export function withGrantees(list: readonly string[], added: readonly string[]): string[] {
-  return [...new Map([...list, ...added].map((each) => [keyOf(each), each])).values()];
+  return [...new Map([...list, ...added].map((each) => [keyOfGrantee(each), each])).values()];
 }
 
 export function withoutGrantees(list: readonly string[], removed: readonly string[]): string[] {
-  const keys = new Set(removed.map(keyOf));
-  return list.filter((each) => !keys.has(keyOf(each)));
+  const keys = new Set(removed.map(keyOfGrantee));
+  return list.filter((each) => !keys.has(keyOfGrantee(each)));
 }

@@ -6,6 +6,8 @@ import { ACCOUNT_PREFIX, listPages, type Session, toHeader } from './protocol.ts
 import { expectStatus } from './responses.ts';
 
 const PARALLEL_LISTINGS = 16;
+/** The entry that admits no user. It keeps the shares and links of the folders above from applying. */
+export const NO_USER = '.none';
 
 export interface Share {
   /** As `sync` and `share` take it. */
@@ -37,6 +39,14 @@ interface ShareUpdate {
   readonly headers: Readonly<Record<string, string>>;
   /** The share from which the headers were derived. */
   readonly expected?: Share;
+}
+
+/** A name sorts before all others that it is a prefix of, so the first row decides. */
+export async function getShare(session: Session, path: Path): Promise<Share> {
+  const query = { shared: '', prefix: path.name, limit: '1' };
+  const page = await listPages<ShareRow>(session, formatLocation(path), [path.account, path.container], query).next();
+  const row: ShareRow | undefined = page.value?.rows[0];
+  return shareOf(path, row?.name === path.name ? row : { name: path.name });
 }
 
 /** Calls `plan` again if another client has changed the expected share. No headers mean no change. */

@@ -1,21 +1,27 @@
 /** Changes and lists the shares and public links of objects and folders. */
 import { ArchipelagoError } from '../base/portable.ts';
 import { Container } from './container.ts';
+import { warningFor } from './failures.ts';
 import { checkGrantees, type Group, listGroups, withGrantees, withoutGrantees } from './groups.ts';
+import { listInnerShares, type Revocation, remainingAccess, revokeInside } from './inner-shares.ts';
+import { listMembers } from './keys.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
-import { ACCOUNT_PREFIX, listPages, type Session } from './protocol.ts';
+import { ACCOUNT_PREFIX, type Session } from './protocol.ts';
 import { expectStatus, headerOf } from './responses.ts';
 import {
+  getShare,
   ignoreUnshared,
   listShareRows,
   listSharers,
+  NO_USER,
   type Path,
   type Share,
-  type ShareRow,
   shareOf,
   sharingHeader,
   updateShare,
 } from './share-requests.ts';
+
+const MAX_NAMED = 20;
 
 interface ReceivedShare {
   readonly path: string;
@@ -36,11 +42,15 @@ export interface ShareChange {
   readonly expiresAfter?: number | 'never' | undefined;
   /** Removes what the other fields name, or everything if they name nothing. */
   readonly revokes: boolean;
+  /** Also revokes in the shares and links below the path. */
+  readonly isRecursive?: boolean;
 }
 
 export interface ShareResult extends Share {
   /** The nearest share above the path. It decides only if the path has no grantees of its own. */
   readonly parent: Share | null;
+  /** After a revocation: the parts of the shares and links below the path that still give that access. */
+  readonly inner?: readonly Share[];
   readonly warnings: string[];
 }
 
@@ -58,13 +68,20 @@ export async function changeShare(
     });
   const spellings = [location.name, `${location.name}/`].map((name) => ({ ...location, name }));
   const path = spellings[location.isFolder ? 1 : 0]!;
-  const change = await resolveGroups(session, location.account, given);
+  // This also rejects a user who is no owner, to whom every path would seem unshared.
+  const groups = await listGroups(session, location.account);
+  const change = resolveGroups(groups, location.account, given);
   const warnings: string[] = [];
+  const revocation = revocationOf(change);
+  const findRemaining = (share: Share) => remainingAccess({ account: location.account, groups }, share, revocation);
+  let hadGrantees = false;
   if (change.revokes) {
     // `a` and `a/` are two shares on the server. Whichever the user types, access to the folder must end.
     const before = await Promise.all(spellings.map((each) => getShare(session, each)));
     for (const each of spellings) await updateShare(session, () => planRevocation(session, each, change));
-    for (const right of ['read', 'write'] as const) {
+    hadGrantees = before.some(hasGrantees);
+    if (change.isRecursive) await revokeInside(session, location, revocation);
+    for (const right of change.isRecursive ? [] : (['read', 'write'] as const)) {
       const granted = before.flatMap((share) => share[right]);
       for (const grantee of withoutGrantees(given[right], granted))
         if (!isGroupOf(location.account, grantee, granted))
@@ -72,7 +89,8 @@ export async function changeShare(
     }
   } else if (hasGrantees(change) || change.isPublic) await grant(session, path, change);
   const [own, { parent, linkedFolders }] = await Promise.all([getAccess(session, path), findAbove(session, path)]);
-  const { publicUrl, isFolderLink, publicExpiresAt } = await getShare(session, otherSpelling(path));
+  const twin = await getShare(session, otherSpelling(path));
+  const { publicUrl, isFolderLink, publicExpiresAt } = twin;
   const folderLink = own.publicUrl === null &&
     isFolderLink && { publicUrl, isFolderLink, ...(publicExpiresAt && { publicExpiresAt }) };
   const share = { ...own, ...folderLink };
@@ -82,7 +100,51 @@ export async function changeShare(
   }
   if (hasGrantees(share) && !(await exists(session, location)))
     warnings.push(`no object is at or below ${share.path} yet`);
-  return { ...share, parent, warnings };
+  if (!change.revokes) {
+    warnings.push(...(await memberNameWarnings(session, location.account, [...change.read, ...change.write])));
+    return { ...share, parent, warnings };
+  }
+  const deciding = [share, twin].find(hasGrantees) ?? parent ?? share;
+  const kept = findRemaining({ ...deciding, publicUrl: null });
+  if (hadGrantees && ![share, twin].some(hasGrantees) && admitsUsers(deciding))
+    warnings.push(`without its last grant, the path is open to the users of ${deciding.path}; --read .none hides it`);
+  else if (kept !== null) warnings.push(`the access continues through ${describeAccess(kept)}`);
+  const inner = (await listInnerShares(session, location)).flatMap(({ name: _, ...each }) => findRemaining(each) ?? []);
+  return { ...share, parent, inner, warnings: [...warnings, ...innerWarnings(inner, change)] };
+}
+
+/** A name without a colon is an account, which may belong to another tenant. */
+export async function memberNameWarnings(session: Session, account: string, entries: readonly string[]) {
+  const names = entries.filter((entry) => /^[^:.*][^:]*$/.test(entry));
+  if (names.length === 0 || account !== session.account || session.info.keys === undefined) return [];
+  return listMembers(session).then(
+    (members) =>
+      members
+        .filter(({ name }) => names.includes(name))
+        .map(({ name }) => `'${name}' is an account; for your member, revoke it and grant to ${account}:${name}`),
+    (error: unknown) => [warningFor('the names of your members')(error)],
+  );
+}
+
+const admitsUsers = ({ read, write }: Share): boolean => [...read, ...write].some((entry) => entry !== NO_USER);
+
+function revocationOf(change: ShareChange): Revocation {
+  const isComplete = !hasGrantees(change) && !change.isPublic;
+  return { read: isComplete ? 'all' : change.read, write: change.write, endsLinks: isComplete || change.isPublic };
+}
+
+function describeAccess({ path, read, write, publicUrl }: Share): string {
+  return `${path} (${[...new Set([...read, ...write]), ...(publicUrl === null ? [] : ['public URL'])].join(', ')})`;
+}
+
+function innerWarnings(inner: readonly Share[], { isRecursive }: ShareChange): string[] {
+  if (inner.length === 0) return [];
+  const named = inner.slice(0, MAX_NAMED).map((share) => `the access continues through ${describeAccess(share)}`);
+  const more = inner.length > MAX_NAMED ? [`and through ${inner.length - MAX_NAMED} more paths in the folder`] : [];
+  const remedy = isRecursive
+    ? 'these entries also admit other users, so revoke each by its own name, or change its group'
+    : 'these paths have shares or links of their own; repeat the command with --recursive to revoke there too';
+  return [...named, ...more, remedy];
 }
 
 /** Returns the shares of the user's own account, and those of any account that name the user. */
@@ -99,10 +161,8 @@ export async function listShares(session: Session): Promise<ShareListing> {
 }
 
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
-async function resolveGroups(session: Session, account: string, change: ShareChange): Promise<ShareChange> {
+function resolveGroups(groups: readonly Group[], account: string, change: ShareChange): ShareChange {
   const [read, write] = [checkGrantees(change.read), checkGrantees(change.write)];
-  // This also rejects a user who is no owner, to whom every path would seem unshared.
-  const groups = await listGroups(session, account);
   const resolve = (grantee: string) => {
     const qualified = `${ACCOUNT_PREFIX}${account}:${grantee.toLowerCase()}`;
     // The group may have been removed since it was named in the share.
@@ -165,19 +225,15 @@ async function planRevocation(session: Session, path: Path, change: ShareChange)
   const share = await getAccess(session, path);
   const removed = hasGrantees(change) || change.isPublic ? change : { ...share, isPublic: true };
   const [read, write] = [withoutGrantees(share.read, removed.read), withoutGrantees(share.write, removed.write)];
+  const hasChanged = read.length + write.length < share.read.length + share.write.length;
+  // The removal of one user must not publish the path. Only that of the whole share, or of `.none`, does so.
+  const losesLastUser = hasChanged && read.length + write.length === 0 && removed === change && admitsUsers(share);
+  const staysHidden = losesLastUser && (await findAbove(session, path)).linkedFolders.length > 0;
   const headers = {
-    ...(read.length + write.length < share.read.length + share.write.length && sharingHeader(read, write)),
+    ...(hasChanged && sharingHeader(staysHidden ? [NO_USER] : read, write)),
     ...(removed.isPublic && share.publicUrl !== null && { 'x-object-public': 'false' }),
   };
   return { path, headers, expected: share };
-}
-
-/** A name sorts before all others that it is a prefix of, so the first row decides. */
-async function getShare(session: Session, path: Path): Promise<Share> {
-  const query = { shared: '', prefix: path.name, limit: '1' };
-  const page = await listPages<ShareRow>(session, formatLocation(path), [path.account, path.container], query).next();
-  const row: ShareRow | undefined = page.value?.rows[0];
-  return shareOf(path, row?.name === path.name ? row : { name: path.name });
 }
 
 /** Like `getShare`, but also finds an object that S3's ACL has made public, which no listing shows. */

@@ -16,7 +16,7 @@ it('shares, moves, deletes and restores a folder', async () => {
   const { outputFiles } = await build({ stdin, bundle: true, write: false, platform: 'browser', globalName: 'client' });
   const { text } = outputFiles[0]!;
   expect(text).not.toMatch(/\bBuffer\b/);
-  const client = runInNewContext(`${text}; client`, { TextEncoder, TextDecoder });
+  const client = runInNewContext(`${text}; client`, { TextEncoder, TextDecoder, crypto });
   const { store, sessionOf, names } = await startGateway();
   await store({ 'a/é': '1' });
   await withSession(sessionOf(), async (session) => {

@@ -4,6 +4,7 @@ import { changeGroup } from '../../src/object-client/groups.ts';
 import { parseLocation } from '../../src/object-client/location.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { changeShare, listShares, type ShareChange } from '../../src/object-client/shares.ts';
+import type { CredentialService } from '../../src/objects/auth/credential-service.ts';
 import { newWorld } from '../gateway/swift/world.ts';
 import { SortedTable } from '../objects/sorted-table.ts';
 import { startGateway } from './support.ts';
@@ -11,8 +12,9 @@ import { startGateway } from './support.ts';
 const BOX = 'object:/demo/box';
 
 async function startSharing(table = new SortedTable()) {
-  const gateway = await startGateway({ table });
-  await gateway.store({ 'a/x': '1', ab: '2' });
+  const members: CredentialService['members'] = async () => [{ name: 'carl', keys: [] }];
+  const gateway = await startGateway({ table, credentialService: { members } as CredentialService });
+  await gateway.store({ 'a/x': '1', 'a/y': '3', 'a/z': '4', ab: '2' });
   const nothing = { read: [], write: [], isPublic: false, revokes: false };
   return {
     share: (name: string, change: Partial<ShareChange> = {}, user?: string) =>
@@ -25,6 +27,76 @@ async function startSharing(table = new SortedTable()) {
     download: (name: string) => gateway.sync(`${BOX}/${name}`, 'out/', { user: 'other:bob' }),
   };
 }
+
+describe('a revocation on a folder', () => {
+  const REFUSED = { code: 'forbidden' };
+
+  it('names the inner shares that still admit the user, and ends those of that user alone', async () => {
+    const { share, group, download } = await startSharing();
+    await group('team', ['other', 'third']);
+    await share('a/', { read: ['other:bob', 'third'] });
+    await share('a/x', { read: ['demo:carl'], write: ['AUTH_other:bob'], isPublic: true });
+    await share('a/y', { read: ['team'] });
+    await share('a/z', { read: ['other:eve', 'otherwise'] });
+    await share('ab', { read: ['other:bob'] });
+    const inGroup = { path: `${BOX}/a/y`, read: ['AUTH_demo:team'], write: [], publicUrl: null };
+    expect(await share('a', { revokes: true, read: ['other:bob'] })).toMatchObject({
+      inner: [{ path: `${BOX}/a/x`, read: [], write: ['AUTH_other:bob'], publicUrl: null }, inGroup],
+      warnings: ['a/x (AUTH_other:bob)', 'a/y (AUTH_demo:team)', '--recursive'].map((text) =>
+        expect.stringContaining(text),
+      ),
+    });
+    await download('a/x');
+    expect((await share('a', { revokes: true, read: ['other:bob'], isRecursive: true })).inner).toEqual([inGroup]);
+    await expect(download('a/x')).rejects.toMatchObject(REFUSED);
+    expect(await share('a/x')).toMatchObject({ read: ['demo:carl'], publicUrl: expect.any(String) });
+    expect((await share('a/z')).read).toEqual(['other:eve', 'otherwise']);
+    await download('ab');
+  });
+
+  it('keeps a path hidden that loses its last entry, and leaves readers when it revokes writing', async () => {
+    const { share, download } = await startSharing();
+    await share('a', { read: ['other'], write: ['third'] });
+    await share('a/x', { write: ['third:eve'] });
+    await share('a/y', { read: ['third'] });
+    expect((await share('a', { revokes: true, write: ['third'], isRecursive: true })).inner).toEqual([]);
+    expect([(await share('a/x')).read, (await share('a/y')).read]).toEqual([['.none'], ['third']]);
+    await expect(download('a/x')).rejects.toMatchObject(REFUSED);
+  });
+
+  it('names and ends all inner shares and links, if it names nothing', async () => {
+    const { share, download } = await startSharing();
+    await share('a', { read: ['other'] });
+    await share('a/x', { read: ['*'] });
+    const { publicUrl } = await share('a/y', { isPublic: true });
+    await share('a/z', { read: ['.none'] });
+    expect((await share('a', { revokes: true })).inner).toMatchObject([{ read: ['*'] }, { publicUrl }]);
+    expect(await share('a', { revokes: true, isRecursive: true })).toMatchObject({ inner: [], warnings: [] });
+    await expect(download('a/x')).rejects.toMatchObject(REFUSED);
+    expect((await fetch(publicUrl!)).status).toBe(404);
+  });
+
+  it("does not open a path to a folder's link by removing its last user", async () => {
+    const { share } = await startSharing();
+    const { publicUrl } = await share('a', { isPublic: true });
+    await share('a/x', { read: ['demo:carl'] });
+    expect((await share('a/x', { revokes: true, read: ['demo:carl'] })).read).toEqual(['.none']);
+    expect((await fetch(`${publicUrl}/x`)).status).toBe(404);
+    await share('a/x', { revokes: true, read: ['.none'] });
+    expect((await fetch(`${publicUrl}/x`)).status).toBe(200);
+  });
+
+  it('warns if the folder above, or another entry, now admits users', async () => {
+    const { share } = await startSharing();
+    const revoke = async (name: string, entry: string) =>
+      (await share(name, { revokes: true, read: [entry] })).warnings;
+    await share('a', { read: ['other', 'other:bob', 'third'] });
+    await share('a/x', { read: ['demo:carl'] });
+    expect(await revoke('a/x', 'demo:carl')).toEqual([expect.stringContaining(`open to the users of ${BOX}/a;`)]);
+    expect(await revoke('a/', 'other:bob')).toEqual([`the access continues through ${BOX}/a (other)`]);
+    expect(await revoke('a/', 'third')).toEqual([]);
+  });
+});
 
 describe('share', () => {
   it('loses no grant and no revocation among concurrent commands', async () => {
@@ -117,6 +189,12 @@ describe('share', () => {
     await group('team', [], true);
     expect(await share('a', { revokes: true, write: ['team'] })).toMatchObject({ write: [], warnings: [] });
     expect(await list()).toEqual({ shared: [], sharedWithMe: [], groups: [] });
+  });
+
+  it("warns that a member's name alone means an account", async () => {
+    const { share } = await startSharing();
+    const { warnings } = await share('a', { read: ['carl', 'other', 'demo:carl'] });
+    expect(warnings).toEqual([expect.stringMatching(/^'carl' is an account.* demo:carl$/)]);
   });
 
   it('rejects a container, and a name that would grant more than its option', async () => {

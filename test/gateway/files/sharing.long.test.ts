@@ -84,6 +84,27 @@ requireTools(['chromium'])('sharing on the files page', () => {
     expect(await status('demo:carl')).toBe(403);
   });
 
+  it('names the inner shares of a removed person, and ends them on request', async () => {
+    const site = await startSite();
+    await site.store({ 'Trip/inner/a.txt': 'a' });
+    for (const name of ['Trip/', 'Trip/inner/'])
+      await site.request('POST', `box/${name}?update`, undefined, { 'x-object-sharing': 'read=other:bob,demo:carl' });
+    const statuses = () =>
+      Promise.all(
+        ['other:bob', 'demo:carl'].map(
+          async (user) => (await site.requestAs(user)('GET', 'demo/box/Trip/inner/a.txt')).status,
+        ),
+      );
+    const page = await site.open(browser(), { route: '#/files/demo/box' });
+    await press(page, 'Actions for Trip', 'Share…', 'Remove other:bob');
+    await see(page, 'other:bob can still open inner/.');
+    await inspect(page, 'share-inner');
+    expect(await statuses()).toEqual([200, 200]);
+    await press(page, 'Remove there too');
+    await see(page, 'Removed other:bob from the items inside.');
+    expect(await statuses()).toEqual([403, 200]);
+  });
+
   it('gives the visitor of a link a page, until the link expires or is removed', async () => {
     const site = await startSite();
     await site.store({

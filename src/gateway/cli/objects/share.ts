@@ -11,6 +11,15 @@ import { parseDuration } from '../options/durations.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { CREDENTIALS, connected } from './session.ts';
 
+interface SetOptions {
+  read?: string[];
+  write?: string[];
+  public?: true;
+  expires?: string;
+  revoke?: true;
+  recursive?: true;
+}
+
 export function addShareCommands(program: Command, session: CliSession): void {
   const share = addGroup(program, 'share', 'Share objects and folders with users, groups or the public');
   share.addHelpText(
@@ -28,7 +37,7 @@ The word \`set\` is optional:
 }
 
 function addSetCommand(share: Command, session: CliSession): void {
-  addLeaf<{ read?: string[]; write?: string[]; public?: true; expires?: string; revoke?: true }>(share, session, {
+  addLeaf<SetOptions>(share, session, {
     usage: 'set <path>',
     isDefault: true,
     summary: 'Grant, revoke or show access to an object or folder',
@@ -42,13 +51,14 @@ function addSetCommand(share: Command, session: CliSession): void {
       new Option('--public', 'create a URL at which the object or folder can be read without credentials'),
       new Option('--expires <duration>', "end the public URL after this time, such as 7d; 'never' removes an expiry"),
       new Option('--revoke', 'remove what the other options name; by itself, remove all grants and the public URL'),
+      new Option('-r, --recursive', 'with --revoke: also in the shares and public URLs inside the folder'),
     ],
     local: true,
     examples: [
       'share set object:/demo/photos/2026 --read other --write demo:carl',
       'share set object:/demo/images/debian.raw --public',
       'share set object:/demo/photos/2026 --public --expires 7d',
-      'share set object:/demo/photos/2026 --revoke --read other',
+      'share set object:/demo/photos/2026 --revoke --read other -r',
     ],
     async run({ args, options, clock, asJson }) {
       const [{ parseLocation }, { changeShare }] = await Promise.all([
@@ -57,7 +67,12 @@ function addSetCommand(share: Command, session: CliSession): void {
       ]);
       const location = parseLocation(args[0]!);
       const { read = [], write = [] } = options;
-      const change = { read, write, isPublic: options.public === true, revokes: options.revoke === true };
+      const [isPublic, revokes, isRecursive] = [!!options.public, !!options.revoke, !!options.recursive];
+      if (isRecursive && !revokes)
+        throw new ArchipelagoError('invalid-argument', '--recursive applies only to --revoke', {
+          hint: 'the share of a folder covers all paths in it that have no share of their own',
+        });
+      const change = { read, write, isPublic, revokes, isRecursive };
       const expiresAfter = options.expires === undefined ? undefined : parseExpiry(options.expires, change);
       const result = await connected(clock, (client) => changeShare(client, location, { ...change, expiresAfter }));
       if (!asJson) warn(result.warnings);
@@ -108,9 +123,16 @@ function addGroupCommand(share: Command, session: CliSession): void {
     options: [new Option('--revoke', 'remove the given entries; without any, remove the group')],
     local: true,
     examples: ['share group team demo:carl other:bob', 'share group team other:bob --revoke'],
-    async run({ args, rest, options, clock }) {
-      const { changeGroup } = await import('../../../object-client/groups.ts');
-      const group = await connected(clock, (client) => changeGroup(client, args[0]!, rest, options.revoke === true));
+    async run({ args, rest, options, clock, asJson }) {
+      const [{ changeGroup, checkGrantees }, { memberNameWarnings }] = await Promise.all([
+        import('../../../object-client/groups.ts'),
+        import('../../../object-client/shares.ts'),
+      ]);
+      const group = await connected(clock, async (client) => {
+        const changed = await changeGroup(client, args[0]!, rest, options.revoke === true);
+        if (!asJson && !options.revoke) warn(await memberNameWarnings(client, client.account, checkGrantees(rest)));
+        return changed;
+      });
       return { json: group, text: group.members.length > 0 ? groupTable([group]) : `Removed group '${group.name}'.` };
     },
   });

@@ -4,15 +4,17 @@
  */
 import { ArchipelagoError } from '../../../../base/portable.ts';
 import { Container } from '../../../../object-client/container.ts';
+import { type Revocation, revokeInside } from '../../../../object-client/inner-shares.ts';
 import { listPages, type Session } from '../../../../object-client/protocol.ts';
 import {
+  NO_USER,
   type Share,
   type ShareRow,
   shareOf,
   sharingHeader,
   updateShare,
 } from '../../../../object-client/share-requests.ts';
-import { describeRecipient, NO_USER } from './recipients.ts';
+import { describeRecipient } from './recipients.ts';
 
 export type Right = 'read' | 'write';
 
@@ -127,6 +129,11 @@ export class ShareEditor {
       if (!this.deleteEntry(rights, entry)) await this.requireItem();
       if (rights.size === 0 && isOpenAbove) rights.set(NO_USER, 'read');
     });
+  }
+
+  async revokeInside(revocation: Revocation): Promise<void> {
+    await this.requireItem();
+    return revokeInside(this.session, pathOf(this.item, this.item.name.slice(0, -1)), revocation);
   }
 
   async hide(): Promise<void> {

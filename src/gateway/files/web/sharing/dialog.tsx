@@ -1,5 +1,6 @@
 /** The share dialog: who reaches a file or a folder, and the controls that change it. */
 import { useSignal } from '@preact/signals';
+import { isRevocable, type Revocation, remainingAccess } from '../../../../object-client/inner-shares.ts';
 import { formatList, plainText } from '../../../web/format.ts';
 import { Button, Checkbox, Dialog, Field, Loaded, Menu, Notice, StrongName, showDialog } from '../../../web/ui.ts';
 import { client } from '../api.ts';
@@ -132,12 +133,20 @@ function AddPeople({ access, directory, editor, apply }: PartProps) {
   );
 }
 
-function People({ access, directory, editor, apply }: PartProps) {
+function People(parts: PartProps) {
+  const { access, directory, editor, apply } = parts;
+  const changed = useSignal<readonly string[]>([]);
+  const change = async (entry: string, right: Right | null, result: string) => {
+    if (await apply(result, () => (right === null ? editor.remove(entry) : editor.setRight(entry, right))))
+      changed.value = [...new Set([...changed.value, entry])];
+  };
+  const kept = new Map(peopleOf(access.own));
+  const lacking = changed.value.filter((entry) => kept.get(entry) !== 'write');
   const row = ([entry, right]: [string, Right]) => {
     const { name } = describeRecipient(directory.account, entry);
     const choices = (['read', 'write'] as const).map((each) => ({
       text: RIGHTS[each],
-      onClick: () => apply(`Changed the access of ${name}.`, () => editor.setRight(entry, each)),
+      onClick: () => change(entry, each, `Changed the access of ${name}.`),
     }));
     return (
       <PersonRow key={entry} directory={directory} entry={entry}>
@@ -149,7 +158,7 @@ function People({ access, directory, editor, apply }: PartProps) {
           kind="quiet"
           icon="close"
           label={`Remove ${name}`}
-          onClick={() => apply(`Removed ${name}.`, () => editor.remove(entry))}
+          onClick={() => change(entry, null, `Removed ${name}.`)}
         />
       </PersonRow>
     );
@@ -161,7 +170,46 @@ function People({ access, directory, editor, apply }: PartProps) {
         <AccessRow icon="account" title="You" note="And any other admin of your account" />
         {peopleOf(access.own).map(row)}
       </ul>
+      {lacking.map((entry) => (
+        <InnerAccess key={entry} {...parts} entry={entry} lost={kept.has(entry) ? 'write' : 'read'} />
+      ))}
     </section>
+  );
+}
+
+/** Names the items inside a folder that still give an entry the right that it has lost on the folder. */
+function InnerAccess({
+  place,
+  access,
+  directory,
+  editor,
+  apply,
+  entry,
+  lost,
+}: PartProps & { entry: string; lost: Right }) {
+  const revocation: Revocation = { read: [], write: [], endsLinks: false, [lost]: [entry] };
+  const shares = access.inner.flatMap((share) => remainingAccess(directory, share, revocation) ?? []);
+  if (shares.length === 0) return null;
+  const { name } = describeRecipient(directory.account, entry);
+  const names = shares.map((share) => share.name.slice(place.name.length));
+  const canRemove = shares.some((share) => isRevocable(share, revocation));
+  const remove = () => apply(`Removed ${name} from the items inside.`, () => editor.revokeInside(revocation));
+  return (
+    <Notice
+      tone="warning"
+      action={
+        canRemove && (
+          <Button small onClick={remove}>
+            Remove there too
+          </Button>
+        )
+      }
+    >
+      <span role="status">
+        {name} can still {lost === 'read' ? 'open' : 'edit'} {plainText(formatList(names))}
+        {canRemove ? '.' : ', through a group or an account. Change that in the sharing of each item.'}
+      </span>
+    </Notice>
   );
 }
 

@@ -4,8 +4,6 @@ import { type Group, listGroups } from '../../../../object-client/groups.ts';
 import { listMembers } from '../../../../object-client/keys.ts';
 import { ACCOUNT_PREFIX, type Session } from '../../../../object-client/protocol.ts';
 
-/** The entry that admits no user. It keeps the shares and links of the folders above from applying. */
-export const NO_USER = '.none';
 const NAME = /^[A-Za-z0-9][\w.-]{0,68}(:[A-Za-z0-9][\w.-]{0,63})?$/;
 
 /** The groups and members of the sharing account. Other accounts cannot be looked up. */

@@ -1,7 +1,7 @@
 /** Restores and permanent deletions, with their confirmations and results. */
 import { signal } from '@preact/signals';
 import type { Skipped } from '../../../../object-client/objects/trash.ts';
-import { sharingHeader, updateShare } from '../../../../object-client/share-requests.ts';
+import { NO_USER, sharingHeader, updateShare } from '../../../../object-client/share-requests.ts';
 import { formatBytes, formatCount, plural } from '../../../web/format.ts';
 import {
   Button,
@@ -20,7 +20,6 @@ import {
 import { client } from '../api.ts';
 import { notifyChange } from '../resource.ts';
 import { managesAccount } from '../rights.ts';
-import { NO_USER } from '../sharing/recipients.ts';
 import { type DeletedItem, describeSkip, selectionsOf, trashOf } from './contents.ts';
 
 /** Describes the restore or deletion in flight. */
