@@ -35,6 +35,7 @@ export const HEALTH_CODES = {
   'gateway-failing': code('Object gateway failing', 'warning', 'critical'),
   'gateway-not-ready': code('Object gateway not ready', 'warning', 'critical'),
   'gateway-errors': code('Object requests fail', 'warning', 'critical'),
+  'files-page-failing': code('Files page failing', 'warning'),
   'certificate-expired': code('Certificate expired', 'critical'),
   'certificate-unusable': code('Certificate unusable', 'warning', 'critical'),
   'certificate-expiring': code('Certificate expiring', 'warning'),

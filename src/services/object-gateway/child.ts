@@ -90,7 +90,10 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
 
   /** Does not wait for `start`: the gateway holds back requests until it has opened the store. */
   protected async initialize(channel: Channel<GatewayControlMethods, GatewayMethods>): Promise<void> {
-    this.starting = channel.request('start', this.options.config).then(
+    const { config } = this.options;
+    const error = this.group?.socket.pageError;
+    if (error) this.log.error({ error }, 'the object gateway starts without the files page');
+    this.starting = channel.request('start', error ? { ...config, files: null } : config).then(
       () => {
         this.listening = channel;
         this.resetBackoff();

@@ -56,6 +56,7 @@ export class ObjectGateway {
       children: this.children,
       isNeeded: () => this.starting !== null && !this.isStopped,
       listenError: () => this.socket?.error ?? null,
+      pageError: () => this.socket?.pageError ?? null,
       readiness: this.readiness,
       clock,
     });

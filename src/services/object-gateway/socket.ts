@@ -11,23 +11,24 @@ import { listenError } from '../../sockets/listeners.ts';
 export class GatewaySocket {
   /** Why the last attempt to bind has failed. */
   error: string | null = null;
-  private readonly addresses: readonly (readonly [key: string, address: HostPort | null])[];
+  /** Why the gateway runs without the files page. */
+  pageError: string | null = null;
+  private readonly objects: HostPort;
+  private readonly files: HostPort | null;
   private binding: Promise<void> | null = null;
   private readonly bound: BoundSocket[] = [];
   private users = 0;
 
   constructor(objects: HostPort, files: HostPort | null = null) {
-    this.addresses = [
-      ['objects.listen', objects],
-      ['files.listen', files],
-    ];
+    this.objects = objects;
+    this.files = files;
   }
 
   get isOpen(): boolean {
     return this.bound.length > 0;
   }
 
-  /** Returns the descriptors. After a success, the caller must call `release` once. */
+  /** Returns the gateway's descriptor, and any of the page. After a success, the caller must call `release` once. */
   async acquire(): Promise<number[]> {
     this.users++;
     this.binding ??= this.bind();
@@ -41,17 +42,22 @@ export class GatewaySocket {
   }
 
   private async bind(): Promise<void> {
-    for (const [key, address] of this.addresses) {
-      if (address === null) continue;
-      try {
-        this.bound.push(await bindPort(address));
-      } catch (error) {
-        const failure = listenError(error, address, key);
-        this.error = failure.message;
-        throw failure;
-      }
+    this.pageError = null;
+    try {
+      this.bound.push(await bindPort(this.objects));
+      this.error = null;
+    } catch (error) {
+      const failure = listenError(error, this.objects, 'objects.listen');
+      this.error = failure.message;
+      throw failure;
     }
-    this.error = null;
+    if (this.files === null) return;
+    try {
+      this.bound.push(await bindPort(this.files));
+    } catch (error) {
+      // S3 and Swift must not depend on the page.
+      this.pageError = listenError(error, this.files, 'files.listen').message;
+    }
   }
 
   release(): void {

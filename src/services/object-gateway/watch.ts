@@ -19,6 +19,7 @@ export interface GatewayWatchOptions {
   /** False until the first user exists, and while the node stops. */
   readonly isNeeded: () => boolean;
   readonly listenError: () => string | null;
+  readonly pageError: () => string | null;
   readonly readiness: Pick<NodeReadiness, 'sample' | 'problem'>;
   readonly clock: Clock;
 }
@@ -58,9 +59,10 @@ export class GatewayWatch {
     const probes = isNeeded() ? this.watches.map(({ probe }) => probe) : [];
     const [worst] = WORST_FIRST.flatMap((each) => probes.filter(({ state }) => state === each));
     const servingProcesses = probes.filter(({ state }) => state === 'serving').length;
-    const error = listenError();
+    const [error, pageError] = [listenError(), this.options.pageError()];
     return {
       ...(error === null ? (worst ?? { state: 'off' }) : { state: 'cannot-listen', error }),
+      ...(pageError !== null && { pageError }),
       url,
       processes: this.watches.length,
       servingProcesses,

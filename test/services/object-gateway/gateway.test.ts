@@ -32,6 +32,17 @@ it('refuses a port that is in use, binds it once it is free, and closes it after
   expect([socket.isOpen, existsSync(`/proc/self/fd/${fd}`)]).toEqual([false, false]);
 });
 
+it('serves objects while the port of the files page is in use', async () => {
+  const { server, address } = await occupyPort();
+  const socket = new GatewaySocket({ ...address, port: 0 }, address);
+  expect(await socket.acquire()).toHaveLength(1);
+  expect(socket).toMatchObject({ error: null, pageError: expect.stringContaining('is in use') });
+  socket.release();
+  await once(server.close(), 'close');
+  expect([(await socket.acquire()).length, socket.pageError]).toEqual([2, null]);
+  socket.release();
+});
+
 it('refuses an NBD port that is in use, instead of passing on an unbound socket', async () => {
   const { address } = await occupyPort();
   const directory = mkdtempSync(join(tmpdir(), 'nbd-sockets-'));

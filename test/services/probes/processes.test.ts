@@ -34,6 +34,7 @@ function setUp() {
     readiness,
     isNeeded: () => true,
     listenError: () => null,
+    pageError: () => null,
     clock,
   });
   const io = {

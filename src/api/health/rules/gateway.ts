@@ -11,6 +11,7 @@ const CRITICAL_FRACTION = 0.5;
 export function checkGateways({ cluster }: HealthFacts): RuleResults {
   const gateways = probesOf(cluster, 'gateway');
   const unready = gateways.flatMap(({ name, notReady }) => (notReady === undefined ? [] : { name, error: notReady }));
+  const pages = gateways.flatMap(({ name, pageError }) => (pageError === undefined ? [] : { name, error: pageError }));
   const counts = gateways.flatMap(({ name, notReady, lastMinute }) =>
     lastMinute && notReady === undefined ? { name, ...lastMinute } : [],
   );
@@ -33,6 +34,10 @@ export function checkGateways({ cluster }: HealthFacts): RuleResults {
       severity: total('failures') >= CRITICAL_FRACTION * total('requests') ? 'critical' : 'warning',
       message: `Object requests of the last minute have had server errors on ${namesOf('node', failing, withRate)}.`,
       hint: "Find the cause in the node's log. `archipelago top` shows the affected accounts.",
+    })),
+    problemOf('files-page-failing', 'node', pages, () => ({
+      message: `The files page cannot listen on ${namesOf('node', pages)}.${causeOf(pages)}`,
+      hint: 'Free its port, or change `files.listen` in node.toml. Then restart the node.',
     })),
   ];
 }

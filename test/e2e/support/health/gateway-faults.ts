@@ -1,9 +1,12 @@
 /** Faults with which the processes of an object gateway keep running. */
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { expect } from 'vitest';
 import { type FileService, gatewayOrigins, requestObject } from '../../../../chaos/process/file-service.ts';
+import { loadConfig } from '../../../../src/daemon/config.ts';
 import type { Cluster } from '../cluster.ts';
-import { run } from '../processes.ts';
-import { type Fault, PATIENCE, restart, storeOf } from './fault.ts';
+import { atTestEnd, run } from '../processes.ts';
+import { configOf, type Fault, PATIENCE, restart, storeOf } from './fault.ts';
 
 function expectReadiness(cluster: Cluster, statuses: readonly (number | null)[]): Promise<void> {
   const check = (origin: string) =>
@@ -28,6 +31,19 @@ export const gatewayFaults = (service: () => FileService): readonly Fault[] => [
       cluster.surroundings.clear();
       await expectReadiness(cluster, [200, 200, 503]);
       return () => restart(cluster, 'n3');
+    },
+  },
+  {
+    name: 'another program on the port of the files page',
+    findings: { 'files-page-failing': 'warning' },
+    affects: 'n3',
+    async cause(cluster) {
+      const { host, port } = loadConfig(configOf(cluster, 'n3')).files!;
+      const occupant = createServer();
+      atTestEnd(() => occupant.close());
+      await restart(cluster, 'n3', () => once(occupant.listen(port, host), 'listening'));
+      await expectReadiness(cluster, [200, 200, 200]);
+      return () => restart(cluster, 'n3', () => occupant.close());
     },
   },
   {
