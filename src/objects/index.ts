@@ -41,7 +41,7 @@ export type {
 } from './calls.ts';
 export { type CallOrigin, LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from './calls.ts';
 export type { AttributeChange, ObjectAttributes, Retention, Tag } from './core/attributes.ts';
-export { type Conditions, evaluateConditions } from './core/conditions.ts';
+export { type Conditions, evaluateConditions, exactTime } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
 export { MerkleHash } from './core/hashes.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';

@@ -3,12 +3,13 @@
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { withBlanks } from '../object-http/blanks.ts';
-import { conditionsOf, firstHeader, type HttpResponse, json as jsonResponse, text } from '../object-http/exchange.ts';
+import { firstHeader, type HttpResponse, json as jsonResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse } from './downloads.ts';
 import { hasMoreValues, parseFields } from './json-values.ts';
 import { FORMS, formOf } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
 import { pithosHeaders } from './pithos-headers.ts';
+import { uploadConditions } from './upload-conditions.ts';
 
 export const BLOCK_HASH = 'sha256';
 /** `MAX_HASHES` hashes with some white space. */
@@ -106,7 +107,7 @@ export async function putHashmap(
   try {
     return await core.putHashmap(context, {
       ...metadata,
-      conditions: conditionsOf(headers),
+      conditions: uploadConditions(headers),
       etag: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
       verifies: query.has('verify'),
       readHashmap: async () => parseHashmap(await readBody(request, admitLong), context),

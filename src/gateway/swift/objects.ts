@@ -18,6 +18,7 @@ import {
   type SwiftRequest,
 } from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
+import { uploadConditions } from './upload-conditions.ts';
 import { deleteConditions, deletionResponse, versionHeaders, versionIn } from './versions.ts';
 
 export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY', 'MOVE'];
@@ -76,7 +77,7 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
       : created(result, { 'x-object-hash': result.merkle });
   }
   const declared = encoding === undefined ? Number(length) : null;
-  const fields = { ...change, contentType, conditions: conditionsOf(headers), length: declared };
+  const fields = { ...change, contentType, conditions: uploadConditions(headers), length: declared };
   const etag = firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase();
   if (query.get('multipart-manifest') === 'put') {
     const respond = (committed: core.Committed) => created(committed, { etag: `"${committed.etag}"` });

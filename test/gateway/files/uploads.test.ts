@@ -1,6 +1,6 @@
 /** The upload queue of the files page against the real gateway, without a browser. */
 import { appendFileSync, openAsBlob, statSync, utimesSync } from 'node:fs';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { digestFile } from '../../../src/gateway/files/web/uploads/digests.ts';
 import { describeProblem } from '../../../src/gateway/files/web/uploads/problems.ts';
@@ -125,6 +125,18 @@ describe.each(SIZES)('the upload of a %s file', (_, content) => {
     expect([await decide('replace'), await text('b')]).toEqual([['conflict'], 'latest']);
   });
 
+  it('does not repeat a replacement after another user has restored the old content, even within a second', async () => {
+    const { store, upload, decide, text, network } = await setUp();
+    const secondMs = Math.ceil(Date.now() / 1000) * 1000;
+    const wallMs = vi.spyOn(systemClock, 'wallMs').mockReturnValue(secondMs);
+    onTestFinished(() => wallMs.mockRestore());
+    await store({ a: 'old' });
+    await upload({ a: content('mine') });
+    wallMs.mockReturnValue(secondMs + 1);
+    network.fault = loseCommit(() => store({ a: 'old' }));
+    expect([await decide('replace'), await text('a')]).toEqual([['conflict'], 'old']);
+  });
+
   it('stores the same metadata as sync', async () => {
     const { request, write, path, sync, upload, decide, open } = await setUp();
     const old = { 'x-object-meta-os': 'debian', 'x-object-meta-sha256': 'stale', 'content-encoding': 'gzip' };
@@ -211,17 +223,6 @@ describe('the upload queue', () => {
     expect(await upload({ c: 'c' })).toEqual([expect.stringContaining('may have stored')]);
   });
 
-  it('does not repeat a replacement after another user has restored the old content', async () => {
-    const { store, upload, decide, text, network } = await setUp();
-    await store({ a: 'old' });
-    await upload({ a: 'mine' });
-    network.fault = loseCommit(() => {
-      const later = vi.spyOn(systemClock, 'wallMs').mockReturnValue(Date.now() + 2000);
-      return store({ a: 'old' }).finally(() => later.mockRestore());
-    });
-    expect([await decide('replace'), await text('a')]).toEqual([['conflict'], 'old']);
-  });
-
   it('does not try each waiting file while the server is unreachable', async () => {
     const { upload, retry, network } = await setUp();
     const tried = new Set();
@@ -230,6 +231,13 @@ describe('the upload queue', () => {
     expect(tried.size).toBe(4);
     network.fault = (_, deliver) => deliver();
     expect(await retry()).toEqual(Array(8).fill('stored'));
+  });
+
+  it('relies on a condition that refuses a malformed time', async () => {
+    const { store, request } = await setUp();
+    await store({ a: 'old' });
+    for (const time of ['', 'undefined', 'Infinity'])
+      expect((await request('PUT', 'box/a', 'new', { 'x-if-timestamp': time })).status).toBe(400);
   });
 
   it('refuses too many files', async () => {

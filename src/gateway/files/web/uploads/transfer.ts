@@ -291,7 +291,7 @@ function isSameVersion(a: RemoteObject, b: RemoteObject | null): boolean {
 /** The ETag alone would also match after another user has restored the old content, or has changed its metadata. */
 function conditionsFor(replaced: RemoteObject | null): Headers {
   if (replaced === null) return { 'if-none-match': '*' };
-  return { 'if-match': `"${replaced.etag}"`, 'if-unmodified-since': String(replaced.headers?.['last-modified']) };
+  return { 'if-match': `"${replaced.etag}"`, 'x-if-timestamp': String(replaced.headers?.['x-timestamp']) };
 }
 
 /** Turns `a/disk.raw.gz` into `a/disk (2).raw.gz`. */
