@@ -16,8 +16,11 @@ interface Selection {
   readonly names: readonly string[] | null;
 }
 
-/** An estimate for one entry of the central directory, with its name in the check for collisions. */
-const memoryFor = (name: string) => 1000 + 3 * Buffer.byteLength(name);
+/**
+ * The resident memory for one entry of the central directory, with its name in the check for collisions. Most of it is
+ * the overhead of the library's small buffers, and garbage that the growing heap collects later.
+ */
+const memoryFor = (name: string) => 2650 + 3 * Buffer.byteLength(name);
 
 /** Returns the memory that the download needs, or null if that exceeds the limit. */
 export async function measureArchive(context: core.ContainerContext, selection: Selection): Promise<number | null> {

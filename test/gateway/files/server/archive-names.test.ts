@@ -1,6 +1,7 @@
 import { win32 } from 'node:path';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { measureArchive } from '../../../../src/gateway/swift/tickets/archive.ts';
 import { ArchiveNames } from '../../../../src/gateway/swift/tickets/archive-names.ts';
 
 function pathsOf(names: readonly string[]): string[] {
@@ -42,4 +43,10 @@ it('gives distinct paths within the folder to any names', () => {
     }
   });
   fc.assert(property, { seed: 1, numRuns: 200 });
+});
+
+it('limits an archive to the names that fit its memory at 2.8 KB each', async () => {
+  // Selected files need no listing.
+  const measure = (count: number) => measureArchive(null!, { folder: '', names: Array(count).fill('x'.repeat(50)) });
+  expect([await measure(70_000), await measure(71_000)]).toEqual([expect.any(Number), null]);
 });
