@@ -1,24 +1,26 @@
-/** Values that outlive a page load and are shared by the tabs of one origin. */
+/** Values that outlive a page load. The tabs of one origin share those in `localStorage`. */
 import { type Signal, signal } from '@preact/signals';
 
-/** Returns a signal that mirrors an item of `localStorage`; null stands for no item. */
-export function storedSignal(key: string): Signal<string | null> {
+type Area = 'localStorage' | 'sessionStorage';
+
+/** Returns a signal that mirrors a stored item; null stands for no item. */
+export function storedSignal(key: string, area: Area = 'localStorage'): Signal<string | null> {
   const value = signal<string | null>(null);
   const read = () =>
-    withStorage((storage) => {
+    withStorage(area, (storage) => {
       value.value = storage.getItem(key);
     });
   read();
   value.subscribe((text) =>
-    withStorage((storage) => (text === null ? storage.removeItem(key) : storage.setItem(key, text))),
+    withStorage(area, (storage) => (text === null ? storage.removeItem(key) : storage.setItem(key, text))),
   );
   addEventListener('storage', read);
   return value;
 }
 
-function withStorage(use: (storage: Storage) => void): void {
+function withStorage(area: Area, use: (storage: Storage) => void): void {
   try {
-    use(localStorage);
+    use(window[area]);
   } catch {
     // The browser denies storage. The value then lasts as long as the page.
   }

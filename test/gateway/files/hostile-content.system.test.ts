@@ -6,7 +6,7 @@ import { downloadRow, drop, finishUploads, uploadPanel, writeLocalFiles } from '
 import { requireTools } from '../../support/tools.ts';
 import { startSite } from './site.ts';
 
-const SCRIPT = 'console.log("ran in", origin, JSON.stringify(globalThis.localStorage))';
+const SCRIPT = 'console.log("ran in", origin, JSON.stringify(globalThis.sessionStorage))';
 const FILES = {
   'page.html': `<script>${SCRIPT}</script>`,
   'drawing.svg': `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"><script>${SCRIPT}</script></svg>`,
@@ -54,7 +54,7 @@ requireTools(['chromium'])('hostile uploads', () => {
     const register = `navigator.serviceWorker.register('${worker}').then(() => 'installed', String)`;
     const load = `import('${worker}').then(() => 'loaded', String)`;
     await tab.goto(site.origin);
-    expect(await tab.evaluate('JSON.stringify(localStorage)')).toContain(token);
+    await expect.poll(() => tab.evaluate('JSON.stringify(sessionStorage)'), { timeout: 60_000 }).toContain(token);
     for (const script of [register, load]) expect(await tab.evaluate(script)).toContain('Error');
     expect((await fetch(site.origin + worker, { headers: { 'service-worker': 'script' } })).status).toBe(401);
     expect(runs).toEqual([]);

@@ -41,10 +41,31 @@ requireTools(['chromium'])('the file list', () => {
     const tab = await page.context().newPage();
     await tab.goto(page.url());
     await expectRows(tab, 'a');
-    const token = await page.evaluate<string>("localStorage['archipelago.files.session']");
+    const token = await page.evaluate<string>("sessionStorage['archipelago.files.session']");
     await press(page, 'Sign out');
     await see(tab, 'Sign in to your files');
     expect((await fetch(`${site.origin}/v1/whoami`, { headers: { 'x-auth-token': token } })).status).toBe(401);
+  });
+
+  it('passes a sign-in to the open tabs, and forgets it with the last one', async () => {
+    const site = await startSite();
+    await site.store({ a: '1' });
+    const page = await site.open(browser(), { user: null, route: BOX });
+    const openTab = async () => {
+      const tab = await page.context().newPage();
+      await tab.goto(`${site.origin}/${BOX}`);
+      return tab;
+    };
+    const tab = await openTab();
+    await see(tab, 'Sign in to your files');
+    await signIn(page, 'demo:anna', site.keys['demo:anna']!);
+    await expectRows(tab, 'a');
+    await page.close();
+    await tab.reload();
+    await expectRows(tab, 'a');
+    await tab.close();
+    await see(await openTab(), 'Sign in to your files');
+    expect(await page.context().storageState()).toEqual({ cookies: [], origins: [] });
   });
 
   it('waits for a failed node, and shows errors', async () => {

@@ -1,4 +1,4 @@
-/** The user's session. Its token is in `localStorage`, so it survives a reload, and all tabs share it. */
+/** The user's session. It survives a reload, and all open tabs share it. */
 import { signal } from '@preact/signals';
 import type { CallerDescription } from '../../../base/portable.ts';
 import { type GatewayInfo, utf8 } from '../../../object-client/protocol.ts';
@@ -6,6 +6,7 @@ import { expectStatus, jsonOf } from '../../../object-client/responses.ts';
 import { replaceFragment } from '../../web/router.ts';
 import { storedSignal } from '../../web/storage.ts';
 import { send } from './http.ts';
+import { shareToken } from './tab-token.ts';
 
 interface PageSession extends CallerDescription {
   readonly token: string;
@@ -16,7 +17,7 @@ const SUBJECT = 'cannot sign in';
 /** The user waits for these requests. */
 const LIMITS = { retries: 4, idleTimeoutMs: 10_000 };
 
-export const storedToken = storedSignal('archipelago.files.session');
+export const storedToken = shareToken();
 /** Set after a sign-out, so that the provider's own session does not admit the next person at this browser. */
 export const mustReauthenticate = storedSignal('archipelago.files.reauthenticate');
 /** Null until the gateway has accepted the token. */
