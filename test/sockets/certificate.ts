@@ -62,6 +62,10 @@ export function createCertificate(commonNames: readonly string[], options: Certi
   return { cert: new X509Certificate(signed(content, issuer?.key ?? key)).toString(), key };
 }
 
+/** The arguments of `openssl`. Browsers accept no Ed25519 certificate. */
+export const NEW_BROWSER_CERTIFICATE =
+  'req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=test -addext subjectAltName=IP:127.0.0.1';
+
 export const selfSignedCertificate = () => createCertificate(['test']);
 
 export function revocationList(issuer: Pair, serial: number, validTo = FUTURE): string {

@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import { parse, stringify } from 'smol-toml';
 import { onTestFailed } from 'vitest';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
+import { NEW_BROWSER_CERTIFICATE } from '../../sockets/certificate.ts';
 import { startCluster } from './cluster.ts';
 import { configOf } from './health/fault.ts';
 import { atTestEnd, run, runBeside } from './processes.ts';
@@ -17,12 +18,9 @@ export const HAPROXY_TOOLS = ['root', 'haproxy', 'ip', 'iptables', 'nsenter', 'o
 const NAMESPACE = `archipelago-haproxy-${process.pid}`;
 const ENTER = `--net=/run/netns/${NAMESPACE}`;
 const ENDPOINT = 'https://127.0.0.1';
-/** Browsers accept no Ed25519 certificate, as the other tests have. */
-const NEW_CERTIFICATE =
-  'req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=test -addext subjectAltName=IP:127.0.0.1';
 
 function guideBlock(language: string, servesFiles: boolean): string {
-  const files = servesFiles ? blocksOf('docs/reference/browser-uploads.md', language, 'Load balancer') : [];
+  const files = servesFiles ? blocksOf('docs/reference/files.md', language, 'Load balancer') : [];
   return [blocksOf('docs/guides/objects.md', language, 'Balance the load')[0], ...files].join('\n');
 }
 
@@ -88,7 +86,7 @@ async function startHaproxy(directory: string, servesFiles: boolean) {
     join(directory, 'haproxy.cfg'),
     join(directory, 'stats'),
   ];
-  await run('openssl', [...NEW_CERTIFICATE.split(' '), '-keyout', certificate, '-out', certificate]);
+  await run('openssl', [...NEW_BROWSER_CERTIFICATE.split(' '), '-keyout', certificate, '-out', certificate]);
   const configuration = guideBlock('haproxy', servesFiles)
     .replace('user haproxy', `user nobody\nstats socket ${socket}`)
     .replace('group haproxy', 'group nogroup')
