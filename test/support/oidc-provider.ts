@@ -2,6 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import Provider from 'oidc-provider';
 import { onTestFinished } from 'vitest';
@@ -16,12 +17,15 @@ const newKey = () => ({
   kid: 'key',
 });
 
-/** The client `public` has no secret. A subject that starts with `guest` is not in the group `staff`. */
-export async function startProvider() {
-  const server = createServer().listen(0, '127.0.0.1');
+/**
+ * The client `public` has no secret. A subject that starts with `guest` is not in the group `staff`. `pem` has the
+ * certificate and the key for HTTPS.
+ */
+export async function startProvider(pem?: Buffer) {
+  const server = (pem ? createTlsServer({ cert: pem, key: pem }) : createServer()).listen(0, '127.0.0.1');
   await once(server, 'listening');
   onTestFinished(() => server.close().closeAllConnections());
-  const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const issuer = `${pem ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const faults = { isDown: false, publishesOtherKey: false };
 
   /** Separate, because the page's URL may be known only after its node has got the issuer. */

@@ -90,7 +90,7 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     const host = await packagedHost(await Hosts.create());
     await host.run(`cd /etc; openssl req -x509 -newkey ed25519 -nodes -subj /CN=host1 -addext subjectAltName=IP:10.0.0.1 -keyout key.pem -out cert.pem
       chown archipelago key.pem
-      archipelago cluster init --listen 10.0.0.1 --store-directory /home --objects 10.0.0.1:443 --objects-cert cert.pem --objects-key key.pem`);
+      archipelago cluster init --listen 10.0.0.1 --store-directory /home --objects 10.0.0.1:443 --objects-cert cert.pem --objects-key key.pem --files 10.0.0.1:444`);
     const { level, latestLevel } = await status(host);
     expect(level).toBe(latestLevel);
     for (const unit of ['archipelago@n1', 'archipelago-front@n1'])
@@ -102,6 +102,8 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
       token=$(fetch --output /dev/null --write-out '%header{x-auth-token}' -H 'X-Auth-User: demo:admin' -H 'X-Auth-Key: ${key}' https://10.0.0.1/auth/v1.0)
       fetch -X PUT -H "X-Auth-Token: $token" https://10.0.0.1/v1/AUTH_demo/images
       fetch -T disk.qcow2 -H "X-Auth-Token: $token" https://10.0.0.1/v1/AUTH_demo/images/
+      fetch --output page.html https://10.0.0.1:444/; grep -q main.js page.html
+      fetch -H "X-Auth-Token: $token" https://10.0.0.1:444/v1/AUTH_demo/images/disk.qcow2 | cmp - disk.qcow2
       archipelago volume clone object:/demo/images/disk.qcow2 cloned
       archipelago volume import disk.qcow2 imported`);
     for (const volume of ['cloned', 'imported']) await qemuIo(host, volume, 'read -P 7 0 1M');
