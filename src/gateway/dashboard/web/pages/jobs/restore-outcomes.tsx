@@ -36,6 +36,12 @@ export function describeSiteRestore(result: SiteRestore): Outcome {
   const restored = summarize(dryRun ? 'planned' : 'restored', objects?.restored, objects?.addedSettings);
   const problemsIn = (...states: string[]) =>
     items.flatMap(({ kind, name, state, problem }) => (states.includes(state) ? `${kind} ${name}: ${problem}` : []));
+  const unconfirmed = [
+    ...(result.keys ?? []).flatMap(({ user, unconfirmed }) => unconfirmed.map((key) => `${user}: key ${key}`)),
+    ...[objects?.unconfirmedLinks, objects?.unconfirmedGrants].flatMap((list) =>
+      (list?.first ?? []).map(({ path, problem }) => `${path}: ${problem}`),
+    ),
+  ];
   const warnings = [
     ...result.warnings,
     ...problemsIn('skipped'),
@@ -47,6 +53,7 @@ export function describeSiteRestore(result: SiteRestore): Outcome {
       run !== null && ['Backed up', <Time exact value={run.startedAt} />],
       [dryRun ? 'Would restore' : 'Restored', restored || 'Nothing'],
       present !== '' && ['Already present', present],
+      unconfirmed.length > 0 && ['May have been revoked', plainText(formatList(unconfirmed, MAX_NAMED))],
       ...result.omitted.map((text): Fact => ['Left out', plainText(text)]),
       ...warnings.slice(0, MAX_NAMED).map(warningFact),
       warnings.length > MAX_NAMED && warningFact(`The download lists ${warnings.length - MAX_NAMED} more.`),
