@@ -12,6 +12,7 @@ import { MODEL } from './model/scenario.ts';
 import { MODEL_STALLS } from './model/stalls.ts';
 import { MULTIPART } from './multipart/scenario.ts';
 import { OWNERSHIP_AGED } from './ownership/aged.ts';
+import { OWNERSHIP_CACHED } from './ownership/cached.ts';
 import { LOST_MAJORITY } from './ownership/lost-majority.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
 import { PIECES } from './pieces/scenario.ts';
@@ -43,6 +44,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL_AGED,
   MODEL_KEYS,
   MODEL_LIMITS,
+  OWNERSHIP_CACHED,
 ];
 
 export function scenarioOf(name: string): Scenario {

@@ -3,19 +3,16 @@
 import { FIRST_LEVEL } from '../../../src/registry/levels.ts';
 import type { Scenario } from '../scenario.ts';
 import { AGED_BUGS } from './randomized/bugs/aged.ts';
-import { FAULT_PATTERNS } from './randomized/fault-patterns.ts';
+import { HALF_RANDOM_PATTERNS } from './randomized/fault-patterns.ts';
 import { OwnershipSimulation } from './randomized/simulation.ts';
 import { runRandomized } from './scenario.ts';
-
-/** Even seeds have random faults, which include reverts and store errors. */
-const PATTERNS = FAULT_PATTERNS.flatMap((pattern) => [null, pattern]);
 
 export const OWNERSHIP_AGED: Scenario = {
   name: 'ownership-aged',
   bugs: AGED_BUGS,
   async run(seed, bug, level = FIRST_LEVEL) {
     const hooks = AGED_BUGS.find(({ name }) => name === bug) ?? null;
-    const simulation = new OwnershipSimulation(seed, hooks, { patterns: PATTERNS, level, isAged: true });
+    const simulation = new OwnershipSimulation(seed, hooks, { patterns: HALF_RANDOM_PATTERNS, level, isAged: true });
     const { totals, counts } = await runRandomized(simulation);
     return { totals, counts: { ...counts, ...simulation.agingWatch.counts, ...simulation.disk.counts } };
   },

@@ -4,6 +4,7 @@ import { ArchipelagoError, type LivenessEpoch, type Log, pause, silentLog, Turns
 import { CONTROL_PROCESS, type ControlMethods, type DataMethods } from '../../../../src/cluster/protocol.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
+import { Healings } from '../../../../src/node/data/healings.ts';
 import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import { Disconnects } from '../../../../src/services/nbd-clients/disconnects.ts';
@@ -17,6 +18,7 @@ import { smallReadAheadBudget, TINY_LEAVES } from '../../aging.ts';
 import type { Host } from '../../host.ts';
 import { watchServed } from '../bugs/bug.ts';
 import type { DataBugTarget } from './bugs/bug.ts';
+import { CachedStore } from './cached-store.ts';
 import type { DataLink } from './data-links.ts';
 import type { TimedStore } from './store.ts';
 
@@ -33,6 +35,7 @@ type Methods = Pick<
   | 'activate'
   | 'table'
   | 'registry'
+  | 'cacheStamp'
   | 'lease'
   | 'liveness'
   | 'ping'
@@ -70,11 +73,14 @@ export class DataProcess {
   private readonly channel: Channel<Methods, ControlMethods>;
   private readonly peers = new Map<string, NodeRecord>();
   private readonly notices: ControlNotices;
+  private readonly healings: Healings | null;
 
   constructor(options: DataProcessOptions) {
     const { name, host, store, links, merges, isAged } = options;
     const { clock } = host;
     this.store = store;
+    // The runs with a disk cache have no read-ahead.
+    this.healings = store instanceof CachedStore ? new Healings(store, { dropAll: () => undefined }, 'cluster') : null;
     this.lease = new NodeLease(clock, IO_TIMEOUT_MS);
     const takeovers = new Turns((run) => void host.in(TURN_MS, run));
     const registry: RegistryPort = {
@@ -129,15 +135,23 @@ export class DataProcess {
   }
 
   private methods(): Handlers<Methods> {
-    const { volumes, notices } = this;
+    const { volumes, notices, healings } = this;
     return {
       activate: ({ livenessEpoch, ...table }) => {
+        healings?.setStamp(table.cacheStamp ?? null);
         notices.liveness({ livenessEpoch });
         notices.table(table);
         this.serving = true;
       },
-      table: (table) => notices.table(table),
-      registry: (notice) => notices.registry(notice),
+      table: (table) => {
+        healings?.skipTo(table.cacheStamp ?? null);
+        notices.table(table);
+      },
+      registry: (notice) => {
+        if ('level' in notice) healings?.evict();
+        notices.registry(notice);
+      },
+      cacheStamp: ({ stamp }) => healings?.setStamp(stamp),
       lease: (notice) => notices.lease(notice),
       liveness: (notice) => notices.liveness(notice),
       ping: () => undefined,

@@ -292,3 +292,6 @@ export const FAULT_PATTERNS: readonly (FaultPattern | null)[] = [
   { play: laggingLockHolder, lastsMs: 4_000, apart: true },
   null,
 ];
+
+/** Even seeds have random faults, which include reverts and store errors. */
+export const HALF_RANDOM_PATTERNS = FAULT_PATTERNS.flatMap((pattern) => [null, pattern]);

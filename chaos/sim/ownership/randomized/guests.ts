@@ -3,6 +3,7 @@
  * unacknowledged writes may or may not have taken effect, and it reattaches on the same or another node.
  */
 import type { ArchipelagoError, Prng } from '../../../../src/base/index.ts';
+import { CHUNK_BYTES } from '../../../../src/blocker/chunk-table.ts';
 import {
   type Device,
   IO_FLUSH,
@@ -12,16 +13,21 @@ import {
   type IoKind,
   VolumeIo,
 } from '../../../../src/volume/device.ts';
+import { Violation } from '../../../checkers/checker.ts';
 import { fillSector, SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { writeIn } from '../ledger.ts';
 import type { Change, GuestRead } from './account.ts';
+import { SLOW_DISK_MS } from './cached-store.ts';
 import type { DataProcess } from './data-process.ts';
 import type { SimNode } from './node.ts';
 import type { OwnershipSimulation } from './simulation.ts';
 
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
+const CHUNK_SECTORS = CHUNK_BYTES / SECTOR_BYTES;
 const MAX_REQUEST_SECTORS = 3;
+/** The content of a buffer that no read has filled. */
+const UNFILLED = 0xee;
 const RETRY_MS = 100;
 /** The latency of the guest's socket. */
 const SOCKET_MS = 0.05;
@@ -191,12 +197,22 @@ export class Guest {
   private read(): void {
     const { account } = this.sim;
     const [first, count] = this.sim.setting.isAged ? this.advanceStream() : this.range();
-    const bytes = new Uint8Array(count * SECTOR_BYTES).fill(0xee);
+    const bytes = new Uint8Array(count * SECTOR_BYTES).fill(UNFILLED);
     const guestRead = account.beginRead(first, count);
     this.reads.add(guestRead);
     this.submit(IO_READ, first, bytes, false, () => {
       this.reads.delete(guestRead);
       account.endRead(guestRead, bytes);
+      if (this.sim.setting.cacheBytes) this.reuse(bytes);
+    });
+  }
+
+  /** The NBD server reuses the buffer of a completed read, so a late read of the cache disk must not reach it. */
+  private reuse(bytes: Uint8Array): void {
+    bytes.fill(UNFILLED);
+    this.sim.scheduler.in(SLOW_DISK_MS, () => {
+      if (bytes.some((byte) => byte !== UNFILLED))
+        this.sim.fail(new Violation('buffers-are-released', `a read of ${this.name} changed its buffer after its end`));
     });
   }
 
@@ -212,6 +228,11 @@ export class Guest {
   private range(): [number, number] {
     const { blocks, sectors } = this.sim.setting.guests;
     const block = this.random.below(blocks);
+    if (this.sim.setting.cacheBytes && this.random.chance(0.75)) {
+      const chunks = sectors / CHUNK_SECTORS;
+      const chunk = this.random.below(chunks);
+      return [block * BLOCK_SECTORS + chunk * CHUNK_SECTORS, (1 + this.random.below(chunks - chunk)) * CHUNK_SECTORS];
+    }
     const first = this.random.below(sectors);
     return [block * BLOCK_SECTORS + first, 1 + this.random.below(Math.min(sectors - first, MAX_REQUEST_SECTORS))];
   }

@@ -5,6 +5,7 @@ import { AssertionFailure, type Prng } from '../../../../src/base/index.ts';
 import { configurationOf } from '../../../../src/raft/index.ts';
 import { Host } from '../../host.ts';
 import { Disk, type DiskCounts, SimulatedDiskError } from '../../raft/disk.ts';
+import { CachedStore, TimedCacheDisk } from './cached-store.ts';
 import { ControlProcess } from './control-process.ts';
 import type { DataLink } from './data-links.ts';
 import { DataProcess } from './data-process.ts';
@@ -21,6 +22,7 @@ export class SimNode {
   readonly dataHost: Host;
   readonly disk: Disk;
   readonly storeConditions: StoreConditions;
+  readonly cacheDisk: TimedCacheDisk | null;
   control: ControlProcess | null = null;
   data: DataProcess | null = null;
   private pipe: Pipe | null = null;
@@ -49,6 +51,7 @@ export class SimNode {
       slowKind: null,
       takeoverMs: setting.takeoverMs,
     };
+    this.cacheDisk = setting.cacheBytes ? new TimedCacheDisk(setting.cacheBytes, this.dataHost, random.fork()) : null;
   }
 
   get isUp(): boolean {
@@ -108,7 +111,8 @@ export class SimNode {
     this.pipe = pipe;
     const links = new Map<string, DataLink>();
     for (const other of this.dataPeers) links.set(other, sim.pair(name, other).begin(name, dataHost));
-    const store = new TimedStore(sim.disk, this.random.next32(), dataHost, this.storeConditions);
+    const parameters = [sim.disk, this.random.next32(), dataHost, this.storeConditions] as const;
+    const store = this.cacheDisk ? new CachedStore(...parameters, this.cacheDisk) : new TimedStore(...parameters);
     store.atOnce = this.random.below(3) * 0.2;
     this.data = new DataProcess({
       name,

@@ -39,6 +39,8 @@ export interface Setting {
   readonly guests: GuestSetting;
   /** Enables frequent snapshots, sequential readers, read-ahead and tiny leaves. */
   readonly isAged?: true;
+  /** The size of each node's disk cache. With one, most requests cover whole chunks. */
+  readonly cacheBytes?: number;
   /** Enables merges of partial blocks. */
   readonly merges: boolean;
   /** Injects store errors in addition to delays. */
@@ -79,6 +81,21 @@ export function forAging(setting: Setting): Setting {
     faultsMs: Math.min(faultsMs, 8_000),
     storeMs: Math.min(storeMs, 2),
     guests: { ...guests, thinkMs: 15, blocks: 1, sectors: 48, writes: 0.12, empties: 0.003 },
+  };
+}
+
+/** Returns settings with a few chunks of the disk cache in each block, and the fence of the RADOS driver. */
+export function forCaching(setting: Setting, random: Prng): Setting {
+  const { guests, storeMs, faultsMs } = setting;
+  return {
+    ...setting,
+    // The first evicts constantly, and the last has several chunks in each file.
+    cacheBytes: [48 << 10, 256 << 10, 1 << 20][random.below(3)] as number,
+    fence: 'guard',
+    faultsMs: Math.min(faultsMs, 6_000),
+    storeMs: Math.min(storeMs, 2),
+    storeErrors: setting.storeErrors || random.chance(0.3),
+    guests: { ...guests, thinkMs: 15, blocks: 2, sectors: 16, writes: random.chance(0.5) ? 0.1 : 0.3, empties: 0.03 },
   };
 }
 

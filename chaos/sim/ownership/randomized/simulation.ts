@@ -15,6 +15,9 @@ import { writeIn } from '../ledger.ts';
 import { Account } from './account.ts';
 import { startAging } from './aging.ts';
 import type { BugHooks, DataBugTarget } from './bugs/bug.ts';
+import { startCacheMoves } from './cache-moves.ts';
+import { CacheWatch } from './cache-watch.ts';
+import { CachedStore } from './cached-store.ts';
 import type { ControlProcess } from './control-process.ts';
 import { converge, settle } from './convergence.ts';
 import type { DataProcess } from './data-process.ts';
@@ -23,7 +26,7 @@ import { Guest } from './guests.ts';
 import { Nemesis, type NemesisCounts } from './nemesis.ts';
 import type { SimNode } from './node.ts';
 import { Reverts } from './reverts.ts';
-import { drawSetting, forAging, forPattern } from './setting.ts';
+import { drawSetting, forAging, forCaching, forPattern } from './setting.ts';
 import { SimCluster } from './sim-cluster.ts';
 import { Snapshots } from './snapshots.ts';
 
@@ -58,6 +61,7 @@ export class OwnershipSimulation extends SimCluster {
     () => supports(this.level, 'extents'),
     (violation) => this.fail(violation),
   );
+  readonly cacheWatch = new CacheWatch();
   guestsStopped = false;
   /** True while the volume is read back after a power failure or revert. No guest is attached. */
   isSettling = false;
@@ -82,13 +86,18 @@ export class OwnershipSimulation extends SimCluster {
   constructor(
     seed: number,
     bug: BugHooks | null,
-    { patterns = FAULT_PATTERNS, level = drawLevel(new Prng(seed).fork().fork()), isAged = false } = {},
+    {
+      patterns = FAULT_PATTERNS,
+      level = drawLevel(new Prng(seed).fork().fork()),
+      isAged = false,
+      isCached = false,
+    } = {},
   ) {
     const random = new Prng(seed);
     const pattern = patterns[seed % patterns.length] ?? null;
     const drawn = drawSetting(random.fork());
     const setting = pattern === null ? drawn : forPattern(drawn, pattern.guests);
-    super(isAged ? forAging(setting) : setting, random);
+    super(isAged ? forAging(setting) : isCached ? forCaching(setting, random.fork()) : setting, random);
     this.bug = bug;
     this.initialLevel = level;
     this.pattern = pattern;
@@ -109,6 +118,7 @@ export class OwnershipSimulation extends SimCluster {
     for (const guest of this.guests) guest.start();
     nemesis.start();
     if (this.setting.isAged) startAging(nemesis);
+    if (this.setting.cacheBytes) startCacheMoves(nemesis);
     await this.pass(this.setting.faultsMs);
     nemesis.stop();
     await converge(this);
@@ -150,6 +160,7 @@ export class OwnershipSimulation extends SimCluster {
   plantData(bugTarget: DataBugTarget): void {
     const { ledger } = this.account;
     ledger.watch(bugTarget);
+    if (bugTarget.store instanceof CachedStore) this.cacheWatch.watch(bugTarget.store.diskCache);
     watchServed(bugTarget, (served) => {
       const { epoch, map } = served;
       this.leases.serves(epoch);

@@ -15,6 +15,7 @@ import type { OwnershipSimulation } from './simulation.ts';
 
 const MAX = 6;
 const MAX_AGED = 40;
+const MAX_CACHED = 20;
 
 interface Taken {
   readonly name: string;
@@ -38,7 +39,8 @@ export class Snapshots {
   }
 
   async take(control: ControlProcess): Promise<void> {
-    if (this.asked >= (this.sim.setting.isAged ? MAX_AGED : MAX) || this.sim.isSettling) return;
+    const { isAged, cacheBytes } = this.sim.setting;
+    if (this.asked >= (isAged ? MAX_AGED : cacheBytes ? MAX_CACHED : MAX) || this.sim.isSettling) return;
     const { account, disk, reverts } = this.sim;
     const { boot } = disk;
     const { asked } = reverts;
