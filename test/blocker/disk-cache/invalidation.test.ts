@@ -74,10 +74,12 @@ describe('changes', () => {
     await expectCode(readOf(object, 0, CHUNK), 'not-found');
   });
 
-  it('forgets an object that another process has removed, when it is created again', async () => {
+  it.each(['create', 'createRanges'])('forgets an object that another process has removed, at %s', async (method) => {
     const { fixture, object } = await withObject();
     await fixture.raw.remove('object', [object]);
-    await done((waiter) => object.create(0, NEW, waiter));
+    await done((waiter) =>
+      method === 'create' ? object.create(0, NEW, waiter) : object.createRanges([{ offset: 0, bytes: NEW }], waiter),
+    );
     expectBytes(await readOf(object, CHUNK, CHUNK), zeros(CHUNK));
   });
 

@@ -58,10 +58,15 @@ export class CacheFixture {
   }
 
   /** Replaces the process without a clean stop. The timers of the previous one never fire. */
-  async restart(stamp: string | null = 'stamp', sizeBytes = 4 * MIB): Promise<void> {
+  replaceProcess(sizeBytes = 4 * MIB): void {
     this.clock = new ManualClock();
     this.cache = new DiskCache({ disk: this.disk, sizeBytes, clock: this.clock, log: silentLog });
     this.store = withDiskCache(this.raw, this.cache);
+  }
+
+  /** Also opens the cache. */
+  async restart(stamp: string | null = 'stamp', sizeBytes?: number): Promise<void> {
+    this.replaceProcess(sizeBytes);
     this.cache.setStamp(stamp);
     await idle();
   }
