@@ -2,13 +2,17 @@
  * The lifecycle soak. In each round the operators work first without faults and then under faults, and everything is
  * read through every node. At the end all nodes are killed, everything is read again, and the space must return.
  */
+import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.ts';
-import { type Cluster, startCluster } from '../cluster.ts';
+import { type Cluster, prepareCluster } from '../cluster.ts';
 import { crashesOf, saveLogs } from '../node-logs.ts';
 import { countFor, type SoakOptions, type SoakResult } from '../soak.ts';
 import { sleep } from '../wait.ts';
+import type { Activities } from './activities/activity.ts';
+import { diskCacheActivities } from './activities/disk-caches.ts';
 import { ACTIVITIES } from './activities/index.ts';
 import { audit, verify } from './checks.ts';
+import { command } from './commands.ts';
 import { type Subject, VolumeViolation } from './model.ts';
 import { Nemesis } from './nemesis.ts';
 import { Operator, type Site } from './operator.ts';
@@ -31,17 +35,18 @@ const STUCK_MS = 180_000;
 /** Per checker. Further violations print one line. */
 const MAX_PRINTED_HISTORIES = 5;
 const TRASH_RETENTION_MS = 7 * 86_400_000;
+/** Small, so that the caches evict. */
+const DISK_CACHE_SIZE = '16M';
 
-const WEIGHTED_ACTIVITIES = Object.entries(ACTIVITIES).flatMap(([name, { weight }]) =>
-  Array<string>(weight).fill(name),
-);
-
-export async function runLifecycle(options: SoakOptions): Promise<SoakResult> {
-  const cluster = await startCluster(options.atEnd, ...(options.upArguments ?? []));
+export async function runLifecycle(options: SoakOptions, { hasDiskCaches = false } = {}): Promise<SoakResult> {
+  const cluster = await prepareCluster(options.atEnd);
+  const caches = hasDiskCaches ? join(cluster.directory, '..', 'caches') : null;
+  const cacheArguments = caches === null ? [] : ['--disk-cache', caches, '--disk-cache-size', DISK_CACHE_SIZE];
+  await cluster.up(...(options.upArguments ?? []), ...cacheArguments);
   await cluster.admin('n1').request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_MS } });
   let result: SoakResult | undefined;
   try {
-    const counts = await new LifecycleRun(cluster, options).run();
+    const counts = await new LifecycleRun(cluster, options, caches).run();
     const crashes = crashesOf(cluster);
     for (const crash of crashes) options.note(`VIOLATION (crash): ${crash}`);
     result = { ...counts, violations: counts.violations + crashes.length };
@@ -58,9 +63,18 @@ class LifecycleRun implements Site {
   private readonly options: SoakOptions;
   private readonly prng: Prng;
   private readonly counts: Record<string, number> & { violations: number } = { violations: 0 };
+  private readonly hasDiskCaches: boolean;
+  private readonly activities: Activities;
+  private readonly weightedActivities: readonly string[];
   private operators: Operator[];
 
-  constructor(cluster: Cluster, options: SoakOptions) {
+  /** @param caches the directory of the nodes' disk caches, if they have any. */
+  constructor(cluster: Cluster, options: SoakOptions, caches: string | null) {
+    this.hasDiskCaches = caches !== null;
+    this.activities = { ...ACTIVITIES, ...(caches !== null && diskCacheActivities(caches)) };
+    this.weightedActivities = Object.entries(this.activities).flatMap(([name, { weight }]) =>
+      Array<string>(weight).fill(name),
+    );
     this.cluster = cluster;
     this.options = options;
     this.prng = new Prng(options.seed);
@@ -95,6 +109,8 @@ class LifecycleRun implements Site {
       noteProgress(`read everything after ${counts['faults']} faults`);
     }
     if (signal.aborted) return counts;
+    if (this.hasDiskCaches && !counts['diskCache.hits'])
+      this.report(new VolumeViolation('cache', this.operators[0]!, 'no node has had a hit in its disk cache'));
     this.nemesis.history.add('*** SIGKILL all nodes');
     await cluster.killAll();
     await cluster.up();
@@ -112,6 +128,7 @@ class LifecycleRun implements Site {
     this.operators = this.operators.map((operator) => (isRetired(operator) ? this.newOperator() : operator));
     this.isCalm = true;
     await this.workWhile((activities) => activities < CALM_ACTIVITIES);
+    await this.sampleCacheHits();
     this.isCalm = false;
     let isOver = false;
     const working = this.workWhile(() => !isOver);
@@ -125,6 +142,18 @@ class LifecycleRun implements Site {
     }
     await working;
     await this.auditAll();
+    await this.sampleCacheHits();
+  }
+
+  /** Keeps the highest sum, because the counter of a node restarts with its data process. */
+  private async sampleCacheHits(): Promise<void> {
+    const operator = this.operators.find((each) => !isRetired(each));
+    if (!this.hasDiskCaches || operator === undefined) return;
+    await this.guard(operator, operator, async () => {
+      const { nodes } = await command(operator, operator, 'clusterStatus', {});
+      const hits = nodes.reduce((sum, { probes }) => sum + (probes?.diskCache?.hits ?? 0), 0);
+      this.counts['diskCache.hits'] = Math.max(this.counts['diskCache.hits'] ?? 0, hits);
+    });
   }
 
   private async workWhile(condition: (activities: number) => boolean): Promise<void> {
@@ -140,14 +169,14 @@ class LifecycleRun implements Site {
 
   private runActivity(operator: Operator): Promise<void> {
     const { prng } = operator;
-    const [name, volume] = [pick(prng, WEIGHTED_ACTIVITIES), pick(prng, operator.all('volume'))];
+    const [name, volume] = [pick(prng, this.weightedActivities), pick(prng, operator.all('volume'))];
     const before = new Set(operator.volumes);
     operator.aim = prng.chance(0.9) ? this.nemesis.announced : null;
     operator.hasRacingAttempts = false;
     volume.history.add(`--- ${name}`);
     return this.guard(operator, volume, async () => {
       if (operator.aim !== null) await migrate(operator, volume, operator.aim.victim);
-      await ACTIVITIES[name]!.run(operator, volume);
+      await this.activities[name]!.run(operator, volume);
       // A read would give the volume an owner, which shields it from the victim's late requests.
       await operator.aim?.ended;
       for (const each of operator.volumes) if (each === volume || !before.has(each)) await verify(operator, each);
