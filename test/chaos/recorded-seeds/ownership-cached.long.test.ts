@@ -2,7 +2,7 @@
 import { OWNERSHIP_CACHED } from '../../../chaos/sim/ownership/cached.ts';
 import { itCatchesBugsAtRecordedSeeds, itReaches } from '../seeds.ts';
 
-itReaches(OWNERSHIP_CACHED, 12, [
+itReaches(OWNERSHIP_CACHED, 30, [
   'privateHits',
   'sharedHits',
   'hitsAfterSnapshot',
