@@ -1,12 +1,10 @@
 /** Faults with which the processes of an object gateway keep running. */
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { expect } from 'vitest';
 import { type FileService, gatewayOrigins, requestObject } from '../../../../chaos/process/file-service.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
 import type { Cluster } from '../cluster.ts';
-import { atTestEnd, run } from '../processes.ts';
-import { configOf, type Fault, PATIENCE, restart, storeOf } from './fault.ts';
+import { run } from '../processes.ts';
+import { configOf, type Fault, PATIENCE, reconfigure, restart, storeOf } from './fault.ts';
 
 function expectReadiness(cluster: Cluster, statuses: readonly (number | null)[]): Promise<void> {
   const check = (origin: string) =>
@@ -34,16 +32,16 @@ export const gatewayFaults = (service: () => FileService): readonly Fault[] => [
     },
   },
   {
-    name: 'another program on the port of the files page',
+    name: 'an address that the files page cannot bind',
     findings: { 'files-page-failing': 'warning' },
     affects: 'n3',
     async cause(cluster) {
-      const { host, port } = loadConfig(configOf(cluster, 'n3')).files!;
-      const occupant = createServer();
-      atTestEnd(() => occupant.close());
-      await restart(cluster, 'n3', () => once(occupant.listen(port, host), 'listening'));
+      const { host, port } = loadConfig(configOf(cluster, 'n3')).objects!;
+      // The launcher would refuse a port that is in use, but does not check port 0.
+      const settings = { objects: { listen: `${host}:${port}`, insecure: true }, files: { listen: '192.0.2.1:0' } };
+      const repair = await reconfigure(cluster, 'n3', settings);
       await expectReadiness(cluster, [200, 200, 200]);
-      return () => restart(cluster, 'n3', () => occupant.close());
+      return repair;
     },
   },
   {
