@@ -39,5 +39,5 @@ export type {
   VolumeStore,
   WritableBlockObject,
 } from './store.ts';
-export { STATUS_RECORD_BYTES } from './store.ts';
+export { SCAN_BYTES, STATUS_RECORD_BYTES } from './store.ts';
 export { storeCall } from './store-call.ts';

@@ -9,15 +9,20 @@ import { type ArchipelagoError, assert, type Generation, type VolumeId } from '.
 import { CHUNK_BYTES, ChunkTable, SEVERAL_READERS } from './chunk-table.ts';
 import { mayBeBadSector } from './errors.ts';
 import { forEachRange, measureRanges } from './ranges.ts';
-import type { BlockObject, BlockStore, ObjectName, ObjectRange, StoreWaiter } from './store.ts';
+import {
+  type BlockObject,
+  type BlockStore,
+  type ObjectName,
+  type ObjectRange,
+  SCAN_BYTES,
+  type StoreWaiter,
+} from './store.ts';
 
 /** Sequential reads below this size get readahead. */
 const SMALL_READ_BYTES = 64 * 1024;
 /** Readahead is this share of the sequential run so far, which bounds the read amplification of any access pattern. */
 const READAHEAD_SHARE = 1 / 4;
 const MAX_READAHEAD_BYTES = 128 * 1024;
-/** A fetch of this size counts as part of a scan, and is not worth a copy unless its data has other readers. */
-const SCAN_BYTES = 256 * 1024;
 const MAX_READER = 2 ** 31 - 1;
 
 export class ObjectCache {
@@ -140,16 +145,16 @@ class CachedObject implements BlockObject {
       if (fetch !== null) fetches.push(fetch);
       return false;
     });
-    if (fetches.length > 0) this.fetchTogether(fetches);
+    if (fetches.length > 0) this.fetchTogether(fetches, waiter.isScan);
     return isDone;
   }
 
-  private fetchTogether(fetches: readonly Fetch[]): void {
+  private fetchTogether(fetches: readonly Fetch[], isScan: boolean | undefined): void {
     const totalBytes = measureRanges(fetches);
     const storeDone = (error: ArchipelagoError | null) => {
       for (const fetch of fetches) fetch.storeDone(error, totalBytes);
     };
-    if (this.stored.readRanges(fetches, { storeDone })) process.nextTick(storeDone, null);
+    if (this.stored.readRanges(fetches, { isScan, storeDone })) process.nextTick(storeDone, null);
   }
 
   /**
@@ -208,6 +213,10 @@ class Fetch implements ObjectRange, StoreWaiter {
     return this.first * CHUNK_BYTES;
   }
 
+  get isScan(): boolean | undefined {
+    return this.reads[0]?.waiter.isScan;
+  }
+
   covers(chunk: number): boolean {
     return chunk >= this.first && (chunk - this.first) * CHUNK_BYTES < this.bytes.byteLength;
   }
@@ -227,6 +236,7 @@ class Fetch implements ObjectRange, StoreWaiter {
     const place = fetches.indexOf(this);
     if (place >= 0) fetches.splice(place, 1);
     if (error === null) {
+      // A large fetch is not worth a copy unless its data has other readers.
       const isScan = operationBytes >= SCAN_BYTES && !cache.isShared(object.generation);
       if (place >= 0) cache.table.add(object, first, bytes, reader, isScan);
       for (const read of reads) read.copyFrom(this.offset, bytes);
@@ -241,7 +251,7 @@ class PendingRead {
   readonly into: Uint8Array;
   fetches = 0;
   private readonly stored: BlockObject;
-  private readonly waiter: StoreWaiter;
+  readonly waiter: StoreWaiter;
   /** The part of `into` that the store fills directly. */
   private direct: Uint8Array | null = null;
   private error: ArchipelagoError | null = null;

@@ -2,8 +2,8 @@
 import type { StoreWaiter } from './store.ts';
 
 /** Starts an operation with its own waiter. `start` must return the result of the store call. */
-export function storeCall(start: (waiter: StoreWaiter) => boolean): Promise<void> {
+export function storeCall(start: (waiter: StoreWaiter) => boolean, isScan = false): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (start({ storeDone: (error) => (error ? reject(error) : resolve()) })) resolve();
+    if (start({ isScan, storeDone: (error) => (error ? reject(error) : resolve()) })) resolve();
   });
 }

@@ -30,8 +30,13 @@ import type { UploadGate } from './upload-gate.ts';
  * the call that started the operation.
  */
 export interface StoreWaiter {
+  /** A hint for caches: the operation is part of a large request, a sequential stream or background work. */
+  readonly isScan?: boolean | undefined;
   storeDone(error: ArchipelagoError | null): void;
 }
+
+/** A request of this size counts as a scan, whose data caches do not keep at first. */
+export const SCAN_BYTES = 256 << 10;
 
 /**
  * The progress of a listing, in terms that only the driver knows; 0 is the start. A listing begins at `position` and

@@ -3,7 +3,7 @@
  * gets the new incarnation number first. From then on no other node can start, and this node cannot start until its own
  * log has the single-member configuration.
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import type { Epoch } from '../base/index.ts';
 import { FEATURES } from '../base/index.ts';
 import type { BlockStore, NodeStore } from '../blocker/index.ts';
@@ -23,6 +23,7 @@ import {
   labelsFit,
   levelOf,
   logOf,
+  MAX_DROP_ID,
   type NodeRecord,
   propose,
   type Registry,
@@ -87,6 +88,8 @@ export async function startIncarnation({
   for (const mark of marks) await apply(mark);
   // The lost history may have used or revoked an invitation, and no registry backup records that.
   for (const { id } of registry.openInvitations(0)) await apply({ type: 'revokeInvitation', invitationId: id });
+  // A store that was rolled back repeats incarnation numbers, so they alone do not invalidate the disk caches.
+  if (registry.cacheStamp !== null) await apply({ type: 'dropCaches', dropId: randomInt(MAX_DROP_ID) });
   await apply(recover);
 
   const own = statusRecords.get(name) ?? null;

@@ -21,6 +21,7 @@ export {
   healingsOf,
   isDamageTracked,
   MAX_DAMAGE_ENTRIES,
+  MAX_DROP_ID,
 } from './health/damage.ts';
 export type { HealthMute } from './health/mutes.ts';
 export type { ScrubDamage, ScrubProgress, ScrubRecord } from './health/scrub.ts';

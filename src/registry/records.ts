@@ -425,7 +425,7 @@ export const counters = z.strictObject({
    * error.
    */
   level: z.int().min(2).optional(),
-  /** Counts the healings and the drops of all caches, so that a node detects those that it has missed while down. */
+  /** Each healing increments it, and a drop of all caches replaces it, so that a node detects what it has missed. */
   evictions: counter.optional(),
 });
 

@@ -268,9 +268,10 @@ export class State {
     return `${incarnationOf(this.counters.nextGeneration)}/${this.counters.evictions ?? 0}`;
   }
 
-  countEviction(isTotal: boolean): void {
-    this.setCounters({ ...this.counters, evictions: (this.counters.evictions ?? 0) + 1 });
-    this.pendingEvents.push({ kind: 'eviction', stamp: this.cacheStamp, isTotal });
+  /** Without `dropId`, only the healed blocks are evicted. */
+  countEviction(dropId?: number): void {
+    this.setCounters({ ...this.counters, evictions: dropId ?? (this.counters.evictions ?? 0) + 1 });
+    this.pendingEvents.push({ kind: 'eviction', stamp: this.cacheStamp, isTotal: dropId !== undefined });
   }
 
   gc(): GcRecord {

@@ -2,7 +2,9 @@
  * The interface of a volume to a front end (currently NBD): a device that accepts I/O objects. The front end owns and
  * pools these objects, so that a small request costs no promise, closure or allocation.
  */
+
 import { ArchipelagoError, EMPTY, type Epoch, type PageRef, type VolumeId } from '../base/index.ts';
+import { SCAN_BYTES } from '../blocker/index.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import type { IoMeter } from './meter.ts';
 
@@ -62,6 +64,11 @@ export abstract class VolumeIo {
   meterSlot = 0;
   /** For the meter: the counters of the volume that this I/O was last submitted to. */
   counters: VolumeCounters | null = null;
+
+  /** See `StoreWaiter.isScan`. */
+  get isScan(): boolean {
+    return this.length >= SCAN_BYTES;
+  }
 
   /**
    * Called exactly once for each submission, possibly before `submit` returns, and in any order relative to other I/O.

@@ -25,7 +25,7 @@ const HEALING: Command = {
   type: 'recordHealing',
   blocks: [{ ...HEALED, sha256: hashOf('right'), failedDigest: null }],
 };
-const DROP: Command = { type: 'dropCaches' };
+const DROP: Command = { type: 'dropCaches', dropId: 77 };
 
 /** The path from the registry through the notices of the control process to the cache of the data process. */
 class CachingNode {

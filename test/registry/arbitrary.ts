@@ -769,7 +769,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'recordHealing':
       return { type, blocks: [{ generation: generation(1), index: Number(flag), sha256: 'ab', failedDigest: null }] };
     case 'dropCaches':
-      return { type };
+      return { type, dropId: Number(flag) };
     case 'muteFinding':
       return { type, mute: { code: `code-${flag}`, mutedUntil: NOON, severity: 'warning', count: 1, checksums: [7] } };
     case 'unmuteFinding':

@@ -49,8 +49,8 @@ export interface OwnerCache {
   object(stored: WritableBlockObject): WritableBlockObject;
   /** See `VolumeStore.shareBelow`. */
   shareBelow(generation: number): void;
-  /** Ends all use of the chunks that were not shared. */
-  close(): void;
+  /** See `Scope.close`. */
+  close(): Promise<void>;
 }
 
 /** The cache's state from one opening of its directory to the next. */
@@ -103,9 +103,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
       object: (stored) =>
         stored.index > MAX_OBJECT_INDEX ? stored : new DiskCachedWritableObject(this.hold(stored), scope, stored, true),
       shareBelow: (generation) => this.share(scope, generation),
-      close: () => {
-        scope.isClosed = true;
-      },
+      close: () => scope.close(),
     };
   }
 
@@ -141,7 +139,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     await Promise.race([files.maintain(true), late]);
     const isOpen = this.content !== null;
     this.content = null;
-    if (isOpen) await Promise.race([files.close(), late]);
+    if (isOpen) await Promise.race([files.close(false), late]);
     deadline.cancel();
   }
 
@@ -225,7 +223,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     if (!this.damagedReads.tryTake(1, this.options.clock.nowMs())) this.reopenAfter(SUSPENSION_MS);
   }
 
-  /** Empties the cache at once. Its files are removed when it opens again, which waits for a stalled disk. */
+  /** Empties the cache at once. It opens again only once a stalled disk has responded. */
   private reopenAfter(delayMs: number): void {
     if (this.content === null) return;
     const { ring, files } = this.content;
@@ -233,7 +231,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     this.mayLoad &&= ring.nextNumber === null && ring.usedSlots === 0;
     this.content = null;
     this.timer?.cancel();
-    void files.close().then(() => {
+    void files.close(!this.mayLoad).then(() => {
       if (this.state === 'closed') return;
       this.state = 'suspended';
       this.timer = this.options.clock.setTimer(delayMs, () => this.open());

@@ -8,13 +8,18 @@
 import type { ArchipelagoError, Generation } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
 import { measureRanges } from '../ranges.ts';
-import type { BlockObject, ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
+import {
+  type BlockObject,
+  type ObjectName,
+  type ObjectRange,
+  SCAN_BYTES,
+  type StoreWaiter,
+  type WritableBlockObject,
+} from '../store.ts';
 import { type Policy, readPolicy } from './admission.ts';
 import type { HitRequest } from './hits.ts';
 import type { Scope } from './scope.ts';
 
-/** An operation is part of a scan from this size on, together with the operations that it continues. */
-const SCAN_BYTES = 256 << 10;
 export const ALL_CHUNKS = Number.POSITIVE_INFINITY;
 
 /** The part of the cache that handles use. */
@@ -117,14 +122,15 @@ class Read extends Operation implements HitRequest {
     const outcome = this.name.cache.read(this);
     if (outcome === 'miss') return this.readStore();
     if (outcome === 'hit') this.finishHit();
+    else this.scope.pendingHits++;
     return outcome === 'hit';
   }
 
   cacheDone(outcome: 'hit' | 'late' | 'damaged'): void {
     if (outcome === 'damaged') this.name.cache.drop(this.name, this.first, this.end);
     if (outcome === 'hit') this.finishHit();
-    else if (!this.readStore()) return;
-    this.waiter.storeDone(null);
+    if (outcome === 'hit' || this.readStore()) this.waiter.storeDone(null);
+    this.scope.hitEnded();
   }
 
   private finishHit(): void {
@@ -193,14 +199,15 @@ export class DiskCachedObject<Stored extends BlockObject = BlockObject> implemen
   }
 
   readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
-    return new Read(this, ranges, readPolicy(this.isGuest, this.isScan(ranges)), waiter).start();
+    return new Read(this, ranges, readPolicy(this.isGuest, this.isScan(ranges, waiter)), waiter).start();
   }
 
-  protected isScan(ranges: readonly ObjectRange[]): boolean {
+  /** Without a hint, an operation counts together with those that it continues. */
+  protected isScan(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
     const { start, end } = extentOf(ranges);
     this.runBytes = (start === this.runEnd ? this.runBytes : 0) + measureRanges(ranges);
     this.runEnd = end;
-    return this.runBytes >= SCAN_BYTES;
+    return waiter.isScan === true || this.runBytes >= SCAN_BYTES;
   }
 }
 
@@ -238,7 +245,7 @@ export class DiskCachedWritableObject extends DiskCachedObject<WritableBlockObje
   }
 
   private begin(extent: Extent, ranges: readonly ObjectRange[], waiter: StoreWaiter): Operation {
-    const policy = ranges.length === 0 || this.isScan(ranges) ? 'never' : 'always';
+    const policy = ranges.length === 0 || this.isScan(ranges, waiter) ? 'never' : 'always';
     const change = new Operation(this, ranges, extent, policy, waiter);
     this.object.begin(change);
     return change;

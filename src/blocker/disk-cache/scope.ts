@@ -6,6 +6,9 @@ export class Scope {
   /** The chunks of lower generations are immutable, so all handles may read them, also after a restart. */
   sharedBelow: number;
   isClosed = false;
+  /** The reads that wait for the cache disk. */
+  pendingHits = 0;
+  private idle: PromiseWithResolvers<void> | null = null;
 
   constructor(sharedBelow = 0) {
     this.sharedBelow = sharedBelow;
@@ -13,6 +16,18 @@ export class Scope {
 
   isShared(generation: number): boolean {
     return generation < this.sharedBelow;
+  }
+
+  hitEnded(): void {
+    if (--this.pendingHits === 0) this.idle?.resolve();
+  }
+
+  /** Ends all use of the chunks that were not shared, and waits for the pending hits, which have a deadline. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    if (this.pendingHits === 0) return;
+    this.idle ??= Promise.withResolvers();
+    await this.idle.promise;
   }
 }
 

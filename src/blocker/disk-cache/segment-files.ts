@@ -54,13 +54,15 @@ export class SegmentFiles {
     });
   }
 
-  /** Writes the open batch and outdated indexes, and detects deleted files. `isFinal` lifts the rate limit. */
+  /** Writes the open batch and outdated indexes, and checks the directory. `isFinal` lifts the rate limit. */
   async maintain(isFinal = false): Promise<void> {
     const { ring, disk, monitor, clock } = this.options;
     ring.endBatch();
     await this.inTurn(async () => {
       const segment = ring.segments().findLast(({ file }) => file !== null);
-      if (segment !== undefined) await monitor.watch(disk.expect(segment.number));
+      if (segment === undefined) return;
+      await monitor.watch(disk.expect(segment.number));
+      await monitor.watch(this.makeSpace(0));
     });
     for (const segment of ring.segments().reverse()) {
       if (!segment.needsIndex) continue;
@@ -70,14 +72,16 @@ export class SegmentFiles {
   }
 
   /** Waits for the operations in flight, however long the disk stalls. It never rejects. */
-  async close(): Promise<void> {
-    const { ring, monitor } = this.options;
+  async close(removesFiles: boolean): Promise<void> {
+    const { ring, disk, monitor } = this.options;
     this.isClosed = true;
     ring.nextNumber = null;
     await this.lastTask;
-    const files = [...ring.evicted, ...ring.segments()].flatMap(({ file }) => file ?? []);
-    // The chunks have checksums, so an error of a close is harmless.
-    for (const file of files) await Promise.allSettled([monitor.watch(file.close())]);
+    // Errors are harmless: the chunks have checksums, and the next opening removes the files that remain.
+    for (const { file, number } of [...ring.evicted, ...ring.segments()]) {
+      if (file !== null) await Promise.allSettled([monitor.watch(file.close())]);
+      if (removesFiles) await Promise.allSettled([monitor.watch(disk.remove(number))]);
+    }
   }
 
   private async load(number: number, loadedStamp: () => string | null): Promise<boolean> {
@@ -116,16 +120,22 @@ export class SegmentFiles {
     ring.batchWritten();
   }
 
-  /** Evicts further segments if other files have taken the cache's space. */
   private async create(segment: Segment): Promise<SegmentFile> {
+    const { ring, disk } = this.options;
+    await this.makeSpace(ring.geometry.segmentSlots * CHUNK_BYTES);
+    return disk.create(segment.number);
+  }
+
+  /** Evicts further segments if other files have taken the cache's space. Throws if only the newest one is left. */
+  private async makeSpace(neededBytes: number): Promise<void> {
     const { ring, disk, monitor } = this.options;
     for (;;) {
       await this.removeEvicted();
       const { totalBytes, freeBytes } = await disk.space();
-      const keptFreeBytes = Math.min(totalBytes * FREE_SHARE, MAX_KEPT_FREE_BYTES);
-      if (freeBytes >= keptFreeBytes + ring.geometry.segmentSlots * CHUNK_BYTES) return disk.create(segment.number);
-      const [oldest] = ring.segments();
-      if (oldest === undefined || oldest === segment) throw new Error('its file system is full');
+      if (freeBytes >= Math.min(totalBytes * FREE_SHARE, MAX_KEPT_FREE_BYTES) + neededBytes) return;
+      const [oldest, next] = ring.segments();
+      if (oldest === undefined || next === undefined || oldest.batches.length > 0)
+        throw new Error('its file system is full');
       monitor.report('its file system has too little free space for the configured size');
       ring.evict(oldest);
     }

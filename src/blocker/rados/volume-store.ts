@@ -234,7 +234,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   private async closeOnce(): Promise<void> {
     this.failure ??= storeClosed(`the store of ${volumeText(this.volume)}`);
-    this.cache?.close();
+    if (this.cache !== null) await this.cache.close();
     if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
     this.ended(this);
   }

@@ -144,8 +144,8 @@ export const FATES = {
   removedNode: ['keep', 'ignore', 'omit', same('name', 'peerId', 'controlAddresses')],
   counters: ['reset', 'ignore', 'omit', {
     ...same('nextVolumeId', 'nextGeneration'),
-    // The stamp of the disk caches also has the incarnation, so they start empty whatever the count.
-    evictions: ['keep', 'ignore', 'omit'],
+    // The disk caches must start empty.
+    evictions: ['reset', 'ignore', 'omit'],
     // A recovery raises it only to the level that its own commands and marks need.
     level: ['keep', 'ignore', 'omit'],
   }],

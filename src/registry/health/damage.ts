@@ -11,6 +11,7 @@ import type { ScrubRecord } from './scrub.ts';
 
 /** At this limit, a new entry replaces one of a healed block. If there is none, the block is not recorded. */
 export const MAX_DAMAGE_ENTRIES = 10_000;
+export const MAX_DROP_ID = 2 ** 47;
 /** An entry keeps its latest samples, which are those of at least two healings. */
 const MAX_SAMPLES = 4096;
 
@@ -117,18 +118,21 @@ export const damageCommands = {
         if (!fits) state.dropDamage(entry);
         return before?.isHealed ? [] : [entry];
       });
-      if (supports(state.level, 'cacheStamps')) state.countEviction(false);
+      if (supports(state.level, 'cacheStamps')) state.countEviction();
       return healed;
     },
     FEATURES.damageRecord,
   ),
 
-  /** The operator has changed the store directly. Every node empties its caches, also one that is down now. */
+  /**
+   * Every node empties its caches, also one that is down now. The id must be random: after a rollback of the store and
+   * the registry, a counter would repeat the stamps of the abandoned history, whose object names are used again.
+   */
   dropCaches: command(
-    {},
+    { dropId: z.int().min(0).max(MAX_DROP_ID) },
     z.null(),
-    (state) => {
-      state.countEviction(true);
+    (state, { dropId }) => {
+      state.countEviction(dropId);
       return null;
     },
     FEATURES.cacheStamps,

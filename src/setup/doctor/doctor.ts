@@ -86,7 +86,9 @@ async function checkNodes(
   const nodes = await Promise.all(found.map((node) => contactNode(node, clock)));
   const remedies = remediesFor(installation().kind, nodes[0]?.configFile ?? null, serviceNodes(around.host ?? null));
   const configs = nodes.flatMap((node) => configOf(node) ?? []);
-  const stores = Map.groupBy(configs, ({ clusterId, store }) => JSON.stringify([clusterId, store]));
+  const stores = Map.groupBy(configs, ({ clusterId, store }) =>
+    JSON.stringify([clusterId, { ...store, diskCache: null, diskCacheBytes: null }]),
+  );
   const ports = configs.map((config) => ({ name: config.name, findings: checkNbdPort(config, clock.wallMs()) }));
   const isFault = ({ severity }: Finding) => severity === 'error' || severity === 'warning';
   const storeOutages: string[] = [];

@@ -42,6 +42,10 @@ export class Prefetch extends VolumeIo {
     this.ended = ended;
   }
 
+  override get isScan(): boolean {
+    return true;
+  }
+
   overlapBytes({ offset, length }: VolumeIo): number {
     return Math.max(0, Math.min(this.end, offset + length) - Math.max(this.offset, offset));
   }

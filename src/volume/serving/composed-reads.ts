@@ -34,6 +34,7 @@ export async function readComposed(
   start: number,
   into: Uint8Array,
   unitBytes: number,
+  isScan = false,
 ): Promise<void> {
   if (into.byteLength === 0) return;
   const pieces = piecesOf(block.entry, start, start + into.byteLength, unitBytes);
@@ -58,12 +59,12 @@ export async function readComposed(
     return overlay;
   });
   try {
-    await readSources(block, ranges);
+    await readSources(block, ranges, isScan);
     for (const { offset, bytes } of overlays) into.set(bytes, offset - start);
   } catch (error) {
     if (overlayBytes === 0 || !mayBeBadSector(error)) throw error;
     // The error may lie in a gap, which the volume has overwritten.
-    await readSources(block, pieces.map(inPlace));
+    await readSources(block, pieces.map(inPlace), isScan);
   } finally {
     copyBuffers.release(buffer);
   }
@@ -86,7 +87,7 @@ function findDominantSpan(pieces: readonly Piece[], totalBytes: number): Piece |
   return source < 0 ? null : { source, start: own[0]!.start, end: own.at(-1)!.end };
 }
 
-/** Returns the content of ascending extents of the block's entry. */
+/** Returns the content of ascending extents of the block's entry, for a copy that no guest has requested. */
 export async function readExtents(
   block: ComposedBlock,
   extents: readonly Extent[],
@@ -99,19 +100,20 @@ export async function readExtents(
     usedBytes += bytes.byteLength;
     return { source, offset: first * unitBytes, bytes };
   });
-  await readSources(block, ranges);
+  await readSources(block, ranges, true);
   return ranges;
 }
 
 /** The ranges of each source must ascend. */
-function readSources({ sources }: ComposedBlock, all: readonly SourceRange[]): Promise<void> {
+function readSources({ sources }: ComposedBlock, all: readonly SourceRange[], isScan: boolean): Promise<void> {
   const reads: Promise<void>[] = [];
   for (const [source, ranges] of Map.groupBy(all, (range) => range.source)) {
     const object = sources[source]!;
     const { offset, bytes } = ranges[0]!;
     reads.push(
-      storeCall((waiter) =>
-        ranges.length > 1 ? object.readRanges(ranges, waiter) : object.read(offset, bytes, waiter),
+      storeCall(
+        (waiter) => (ranges.length > 1 ? object.readRanges(ranges, waiter) : object.read(offset, bytes, waiter)),
+        isScan,
       ),
     );
   }

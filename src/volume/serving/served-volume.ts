@@ -309,7 +309,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   }
 
   private readPartial(block: Block, io: VolumeIo, start: number, task: StoreTask): void {
-    readComposed(block, start, io.data, this.rules.unitBytes).then(
+    readComposed(block, start, io.data, this.rules.unitBytes, io.isScan).then(
       () => this.endTask(task, null),
       (error: unknown) => this.endTask(task, ArchipelagoError.from(error, `block ${block.index}`)),
     );

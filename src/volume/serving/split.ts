@@ -20,6 +20,10 @@ class Part extends VolumeIo {
     this.split.partDone(error);
   }
 
+  override get isScan(): boolean {
+    return this.split?.isScan ?? false;
+  }
+
   override isAbandoned(): boolean {
     return this.split?.isAbandoned ?? false;
   }
@@ -63,6 +67,10 @@ export class Split {
       at += length;
     }
     this.partDone(null);
+  }
+
+  get isScan(): boolean {
+    return this.io?.isScan ?? false;
   }
 
   get isAbandoned(): boolean {

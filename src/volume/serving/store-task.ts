@@ -22,6 +22,10 @@ export class StoreTask implements StoreWaiter, BlockTask {
     this.volume = volume;
   }
 
+  get isScan(): boolean {
+    return this.io?.isScan ?? false;
+  }
+
   storeDone(error: ArchipelagoError | null): void {
     this.volume.endTask(this, error);
   }

@@ -89,6 +89,33 @@ it('shrinks to leave a twentieth of its file system free', async () => {
   expect(problem()).toBe('its file system is full');
 });
 
+it('gives space back to other files while every read is a hit', async () => {
+  const { fixture, problem } = await warm(2 * MIB);
+  Object.assign(fixture.disk, { totalBytes: 20 * MIB, foreignBytes: 18 * MIB });
+  await fixture.pass();
+  expect(fixture.disk.usedBytes / MIB).toBeCloseTo(0.95, 1);
+  expect(problem()).toMatch('too little free space');
+  fixture.disk.foreignBytes = 20 * MIB;
+  await fixture.pass();
+  expect(fixture.disk.usedBytes).toBe(0);
+});
+
+it("lets an owner's close wait for its hits", async () => {
+  const fixture = await CacheFixture.start();
+  const owner = await fixture.own();
+  const object = owner.object(generationOf(5), 0);
+  await done((waiter) => object.create(0, pattern(1, CHUNK), waiter));
+  await fixture.pass();
+  fixture.diskGate.hold();
+  const ended: string[] = [];
+  object.read(0, new Uint8Array(CHUNK), { storeDone: () => void ended.push('read') });
+  const closed = owner.close().then(() => ended.push('close'));
+  await idle();
+  fixture.diskGate.release();
+  await closed;
+  expect(ended).toEqual(['read', 'close']);
+});
+
 it("reads the store if the disk stalls, and never lets the late read reach the caller's buffer", async () => {
   const { fixture, object, bytes, problem } = await warm();
   const held = fixture.diskGate.hold();

@@ -36,19 +36,19 @@ it('changes the stamp of the disk caches after the notices of a healing, and sto
   harness.startNode('n1');
   harness.do({ type: 'raiseLevel', level: 5 });
   harness.do({ type: 'recordHealing', blocks: [block(1)] });
-  harness.refuse({ type: 'dropCaches' }, 'conflict');
+  harness.refuse({ type: 'dropCaches', dropId: 77 }, 'conflict');
   expect(harness.registry.cacheStamp).toBeNull();
   harness.do({ type: 'raiseLevel', level: 6 });
   expect(harness.registry.cacheStamp).toBe('0/0');
   const changes: unknown[] = [];
   harness.registry.onChange((change) => changes.push(change.kind === 'eviction' ? change : change.kind));
   harness.do({ type: 'recordHealing', blocks: [block(1), block(2)] });
-  harness.do({ type: 'dropCaches' });
+  harness.do({ type: 'dropCaches', dropId: 77 });
   expect(changes).toEqual([
     'damage',
     'damage',
     { kind: 'eviction', stamp: '0/1', isTotal: false },
-    { kind: 'eviction', stamp: '0/2', isTotal: true },
+    { kind: 'eviction', stamp: '0/77', isTotal: true },
   ]);
-  expect(harness.reload().cacheStamp).toBe('0/2');
+  expect(harness.reload().cacheStamp).toBe('0/77');
 });

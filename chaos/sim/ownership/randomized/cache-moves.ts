@@ -107,9 +107,11 @@ export function startCacheMoves(nemesis: Nemesis): void {
     nemesis.target().killData();
   });
   repeat([400, 2_000], () => nemesis.oneOf(DISK_FAULTS)(nemesis, nemesis.target().cacheDisk!));
+  let drops = 0;
   repeat([4_000, 20_000], () =>
     nemesis.ask(nemesis.pick(), async (control) => {
-      if (supports(control.registry.level, 'cacheStamps')) await control.propose<'dropCaches'>({ type: 'dropCaches' });
+      if (supports(control.registry.level, 'cacheStamps'))
+        await control.propose<'dropCaches'>({ type: 'dropCaches', dropId: ++drops });
     }),
   );
 }
