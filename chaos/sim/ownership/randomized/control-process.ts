@@ -199,6 +199,13 @@ export class ControlProcess implements ControlBugTarget {
       DATA_PROCESS,
       this.host.clock,
     );
+    if (!this.options.setting.cacheBytes) {
+      // Only a disk cache uses the stamp, and each message draws a delay, which would shift the recorded seeds.
+      const notify = channel.notify.bind(channel);
+      channel.notify = (method, ...rest) => {
+        if (method !== 'cacheStamp') notify(method, ...rest);
+      };
+    }
     this.channel = null;
     this.life.end();
     await channel.request('ping', {});
