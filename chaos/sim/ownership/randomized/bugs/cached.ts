@@ -82,7 +82,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     seed: 9,
     caughtBy: 'fixed-snapshots',
     data: inCache((cache) => {
-      const owner = { ...cache.forOwner(), close: () => undefined };
+      const owner = { ...cache.forOwner(), close: async () => undefined };
       cache.forOwner = () => owner;
     }),
   },
