@@ -241,6 +241,14 @@ export const LOADS: readonly Load[] = [
     fio: [...io('randwrite', '4k', 1), EACH_FLUSHED],
     target: 1,
   },
+  {
+    ...FILE_CLONE,
+    name: 'file/clone-burst',
+    title: 'The first 200 of those',
+    fio: [...io('randwrite', '4k', 1), EACH_FLUSHED, '--number_ios=200'],
+    length: 'whole',
+    target: 0.7,
+  },
   { ...FORWARDED, name: 'forwarded/read', title: '4 KiB random read', fio: io('randread', '4k', 16), target: 0.25 },
   {
     ...FORWARDED,

@@ -71,7 +71,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 20,
+    seed: 38,
     level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
@@ -103,14 +103,14 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'names-of-objects-not-synced',
     mistake: 'a flush does not sync the directories of new objects',
-    seed: 20,
+    seed: 23,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 41,
+    seed: 5,
     level: 4,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
@@ -120,7 +120,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 71,
+    seed: 197,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
@@ -141,7 +141,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 195,
+    seed: 131,
     level: 4,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
@@ -210,7 +210,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'damaged-copy-used',
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
-    seed: 84,
+    seed: 147,
     level: 4,
     caughtBy: 'corrupt',
     calls(calls) {

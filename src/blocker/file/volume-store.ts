@@ -366,6 +366,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.observer.objectRemoved(file);
   }
 
+  creatingDirectory(): void {
+    this.batches.creatingDirectory();
+  }
+
   created(file: ObjectFile): void {
     this.batches.created(file);
   }

@@ -1,5 +1,5 @@
 /** The file driver syncs a file or an entry before the change that makes a power failure depend on it. */
-import { existsSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { backupPartsIn } from '../../../src/blocker/file/backup-parts.ts';
@@ -78,6 +78,22 @@ it('keeps the unsynced marker until the journal is durable too', async () => {
   syncs.failing = /^data .*volumes/;
   await Promise.allSettled([volume.syncObjects?.()]);
   expect(existsSync(`${directory}/volumes/0000000000000001/0000000000000002/unsynced`)).toBe(true);
+});
+
+it("syncs the entry of a generation's directory once for each ownership, and again if it is created anew", async () => {
+  const { directory, trace, volume } = await takeOver();
+  await volume.sync();
+  const createAndSync = async (index: number) => {
+    trace.length = 0;
+    await done((waiter) => volume.object(GENERATION, index).create(0, pattern(1, 512), waiter));
+    await volume.sync();
+    return trace.filter((step) => step.startsWith('sync directory')).sort();
+  };
+  const [parent, own] = ['sync directory blocks', 'sync directory blocks/7'];
+  expect(await createAndSync(2)).toEqual([parent, own]);
+  expect(await createAndSync(3)).toEqual([own]);
+  rmSync(`${directory}/blocks/0000000000000007`, { recursive: true });
+  expect(await createAndSync(4)).toEqual([parent, own]);
 });
 
 const BYTES = pattern(1, STATUS_RECORD_BYTES);

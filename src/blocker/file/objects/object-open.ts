@@ -17,6 +17,7 @@ export function createFile({ owner, path }: ObjectFile): number {
     return dataFiles.openSync(path, NEW_FILE, 0o600);
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw error;
+    owner.creatingDirectory?.();
     dataFiles.mkdirSync(dirname(path), NEW_DIRECTORY);
     return dataFiles.openSync(path, NEW_FILE, 0o600);
   }

@@ -22,6 +22,8 @@ export interface ObjectOwner {
   superseded(): Promise<ArchipelagoError | null>;
   /** The same for a directory that is not shared. It only lists a small directory that the takeover has read. */
   supersededNow(): ArchipelagoError | null;
+  /** Called before the directory of a local store's generation is created. */
+  creatingDirectory?(): void;
   created(file: ObjectFile): void;
   /** Resolves once the owner's log would survive a power failure. */
   logSettled(): Promise<void>;

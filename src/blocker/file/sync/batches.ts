@@ -13,6 +13,8 @@ export class SyncBatches {
   private syncing: PendingSync | null = null;
   /** The objects that became unsynced since the watch last took them. */
   private watched: Set<ObjectName> | null = null;
+  /** The generation whose directory's own entry is in the pending batch or an earlier one. */
+  private coveredGeneration: Generation | null = null;
 
   constructor(parts: FileStoreParts) {
     this.parts = parts;
@@ -87,12 +89,20 @@ export class SyncBatches {
     return this.pending.adopted.has(file) || this.syncing?.adopted.has(file) === true;
   }
 
-  created(file: ChangedFile): void {
-    this.addEntry(this.pending, file.generation);
+  created({ generation }: ChangedFile): void {
+    const isCovered = generation === this.coveredGeneration;
+    if (!isCovered || !this.pending.generations.has(generation)) this.addEntry(this.pending, generation, !isCovered);
+    // A shared directory is created asynchronously, and its sync costs nothing on NFS.
+    if (!this.parts.isShared) this.coveredGeneration = generation;
+  }
+
+  /** A generation's directory is removed whenever GC finds it empty, so it may be created more than once. */
+  creatingDirectory(): void {
+    this.coveredGeneration = null;
   }
 
   replaced(file: ChangedFile): void {
-    this.created(file);
+    this.addEntry(this.pending, file.generation);
     // A running sync may sync the new file instead of the old one, so it must cover the directory entry too.
     if (this.syncing !== null) this.addEntry(this.syncing, file.generation);
   }
@@ -129,8 +139,8 @@ export class SyncBatches {
       for (const file of batch?.objects ?? []) this.parts.unsynced.delete(file);
   }
 
-  private addEntry(batch: PendingSync, generation: Generation): void {
-    batch.addGeneration(`${this.parts.directory}/${BLOCKS}`, generation);
+  private addEntry(batch: PendingSync, generation: Generation, mayBeNew = true): void {
+    batch.addGeneration(`${this.parts.directory}/${BLOCKS}`, generation, mayBeNew);
     batch.generations.add(generation);
   }
 }

@@ -1,5 +1,5 @@
 /** The work of one sync of a volume. */
-import { forEachBounded, type Generation, hex16, takeAll } from '../../../base/index.ts';
+import { forEachBounded, type Generation, hex16, settleAll, takeAll } from '../../../base/index.ts';
 import { ObjectNames } from '../../object-names.ts';
 import type { ObjectName } from '../../store.ts';
 import { objectPath } from '../layout.ts';
@@ -33,16 +33,11 @@ export class PendingSync {
   readonly generations = new Set<Generation>();
   /** True if an object was closed while it was unsynced, so that the kernel may have dropped its write-back error. */
   hasClosedObjects = false;
-  private lastGeneration = -1;
-  private lastParent = '';
 
-  /** Records that a generation's directory has a new entry, and may itself be new. */
-  addGeneration(parent: string, generation: number): void {
-    // Build the paths only once for a run of new objects.
-    if (generation === this.lastGeneration && parent === this.lastParent) return;
-    this.lastGeneration = generation;
-    this.lastParent = parent;
-    this.directories.add(parent).add(`${parent}/${hex16(generation)}`);
+  /** Records that a generation's directory has a new entry. */
+  addGeneration(parent: string, generation: number, mayBeNew = true): void {
+    if (mayBeNew) this.directories.add(parent);
+    this.directories.add(`${parent}/${hex16(generation)}`);
   }
 }
 
@@ -64,15 +59,20 @@ export async function syncPending(parts: FileStoreParts, batch: PendingSync, kno
  * is being synced. An adopted object may have been removed together with its whole generation.
  */
 async function syncEach(parts: FileStoreParts, batch: PendingSync): Promise<void> {
-  // A client that flushes after each write pays for this path with every write, so one object needs no workers.
   const [first] = batch.objects;
-  if (first !== undefined && batch.objects.size === 1 && batch.adopted.isEmpty && batch.pages.length === 0)
-    await parts.syncSlots.run(() => first.makeDurable());
-  else await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => parts.syncSlots.run(sync));
-  if (batch.directories.size === 0) return;
-  await forEachBounded(batch.directories, parts.syncParallelism, (path) =>
-    unlessGone(syncDirectory(parts.files, path)),
-  );
+  if (first !== undefined && batch.objects.size === 1 && batch.adopted.isEmpty && batch.pages.length === 0) {
+    // A client that flushes after each write pays for this path with every write. One object needs no workers, and its
+    // directory need not wait: a fence of the object adds the directory again.
+    const data = parts.syncSlots.run(() => first.makeDurable());
+    await (batch.directories.size === 0 ? data : settleAll([data, syncDirectories(parts, batch)]));
+  } else await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => parts.syncSlots.run(sync));
+  if (batch.directories.size > 0) await syncDirectories(parts, batch);
+}
+
+function syncDirectories({ files, syncParallelism }: FileStoreParts, { directories }: PendingSync): Promise<void> {
+  const paths = [...directories];
+  directories.clear();
+  return forEachBounded(paths, syncParallelism, (path) => unlessGone(syncDirectory(files, path)));
 }
 
 /** Closes the descriptors of a batch that has been synced or abandoned. */
