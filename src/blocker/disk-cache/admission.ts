@@ -58,6 +58,11 @@ export class CacheAdmission {
     return this.fillRate.tryTake(CHUNK_BYTES, this.clock.nowMs());
   }
 
+  forgetMisses(): void {
+    this.rotate();
+    this.rotate();
+  }
+
   private rotate(): void {
     this.older = this.newer;
     this.newer = new Uint32Array(this.older.length);

@@ -116,6 +116,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   evictAll(): void {
     for (const object of this.objects.values()) object.cancelFills();
     this.mayLoad = false;
+    this.admission.forgetMisses();
     // The operator may have repaired the disk, so this also ends a suspension.
     if (this.state === 'suspended') this.open();
     else this.reopenAfter(0);

@@ -12,8 +12,7 @@ import { NO_SLOT, type SlotTable } from './slot-table.ts';
 
 const BATCH_SLOTS = 256;
 /** Further chunks are not cached, so that no read or write waits for the disk. */
-const MAX_BATCHES = 24;
-const MAX_FREE_BUFFER_BYTES = 8 << 20;
+const MAX_BATCHES = 16;
 /** A hit in this oldest part of the ring is appended again, so that it survives the eviction. */
 const OLD_SHARE = 1 / 4;
 
@@ -30,7 +29,7 @@ export class SegmentRing {
   /** Called when a batch accepts no more chunks. */
   onBatch: () => void = () => undefined;
   private readonly frames: (Segment | null)[];
-  private readonly buffers = new BufferPool(MAX_FREE_BUFFER_BYTES, pageAlignedBytes);
+  private readonly buffers = new BufferPool(MAX_BATCHES * BATCH_SLOTS * CHUNK_BYTES, pageAlignedBytes);
   private newestFrame = -1;
   private filling: Segment | null = null;
   private openBatch: Batch | null = null;

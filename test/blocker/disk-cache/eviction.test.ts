@@ -53,6 +53,9 @@ it("caches a guest's large read and a snapshot's small one when they are repeate
     expect(await fixture.isHit(snapshot, 0, small)).toBe(isHit);
     await fixture.pass();
   }
+  fixture.cache.evictAll();
+  await fixture.pass(2000);
+  for (const isHit of [false, false, true]) expect(await fixture.isHit(object, 0, bytes)).toBe(isHit);
 });
 
 it('serves several ranges, partly from the disk and partly from memory', async () => {

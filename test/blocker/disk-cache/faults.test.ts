@@ -143,7 +143,7 @@ it('lets writes and a stop complete while the disk stalls, with bounded memory',
   const data = pattern(1, 32 * CHUNK);
   for (let index = 0; index < 400; index++)
     await done((waiter) => owner.object(generationOf(5), index).create(0, data, waiter));
-  expect(fixture.cache.status().usedBytes / MIB).toBeCloseTo(24, 0);
+  expect(fixture.cache.status().usedBytes / MIB).toBeCloseTo(16, 0);
   await fixture.pass(6000);
   expect(fixture.cache.status().problem).toBe('its disk does not respond');
   const closed = fixture.cache.close();
