@@ -188,6 +188,7 @@ describe('completion', () => {
         'trash',
         'gc',
         'scrub',
+        'cache',
         'account',
         'token',
         'whoami',
