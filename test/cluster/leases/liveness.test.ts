@@ -74,5 +74,5 @@ it('passes the feature level to the data process at activation and when it is ra
   story.registry.onChange((change) => life.registryChanged(change));
   await life.begin(channel as DataChannel, { ...START, version: '0.4.0' });
   story.do({ type: 'raiseLevel', level: 4 });
-  expect(sent).toMatchObject([{ level: 1 }, { level: 4 }]);
+  expect(sent).toMatchObject([{ level: 1, cacheStamp: null }, { level: 4 }, { stamp: null }]);
 });
