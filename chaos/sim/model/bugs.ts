@@ -65,7 +65,7 @@ const GC_BUGS: readonly ModelBug[] = [
   {
     name: 'owner-trusts-missing-log',
     mistake: 'an owner serves a volume whose log is missing as a new one',
-    seed: 23,
+    seed: 25,
     level: 3,
     caughtBy: 'correct-or-error',
     plant: () => replace(OpenMap, OpenMap.open, (original, options) => original({ ...options, expected: null })),
