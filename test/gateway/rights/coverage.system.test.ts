@@ -38,7 +38,14 @@ const NEUTRAL = [
     'x-object-meta-mtime',
   ],
   ...['x-auth-key', 'x-auth-token', 'x-auth-user', 'x-storage-pass', 'x-storage-token', 'x-storage-user'],
-  ...['x-detect-content-type', 'x-if-delete-at', 'x-object-shared-by', 'x-static-large-object', 'x-storage-policy'],
+  ...[
+    'x-detect-content-type',
+    'x-if-delete-at',
+    'x-if-timestamp',
+    'x-object-shared-by',
+    'x-static-large-object',
+    'x-storage-policy',
+  ],
 ];
 
 it('has every route of S3, also for a version', () => {
