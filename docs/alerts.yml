@@ -125,7 +125,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: High latency from {{ $labels.instance }} to node {{ $labels.peer }}
+          summary: The latency from {{ $labels.instance }} to node {{ $labels.peer }} exceeds 150 ms
           description: The p90 round-trip time is {{ $value | humanizeDuration }}. From 500 ms, it disrupts leases and
             elections.
           runbook: docs/guides/troubleshooting.md#slow-disks-and-links
@@ -136,14 +136,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The Raft log disk of {{ $labels.instance }} is slow
-          description: The p99 sync latency of the Raft log is {{ $value | humanizeDuration }}.
+          description: The p99 sync latency of the Raft log is {{ $value | humanizeDuration }}, above 500 ms.
           runbook: docs/guides/troubleshooting.md#slow-disks-and-links
 
       - alert: ArchipelagoLeaderChanges
         expr: max by (job) (increase(archipelago_raft_leader_changes_total[15m])) >= 4
         labels: { severity: warning }
         annotations:
-          summary: Frequent leader changes in the cluster {{ $labels.job }}
+          summary: Four or more leader changes in the cluster {{ $labels.job }}
           description: The leader changed {{ $value | humanize }} times in 15 minutes. Each election pauses registry
             changes for about a second.
           runbook: docs/guides/troubleshooting.md#slow-disks-and-links
@@ -170,7 +170,7 @@ groups:
         expr: max by (job, node) (increase(archipelago_node_lives_total[10m])) > 3
         labels: { severity: warning }
         annotations:
-          summary: Repeated takeovers of the volumes of node {{ $labels.node }}
+          summary: More than three takeovers of the volumes of node {{ $labels.node }}
           description: The node restarted or lost its lease {{ $value | humanize }} times in ten minutes, and lost its
             volumes each time.
           runbook: docs/guides/troubleshooting.md#node-without-a-lease
@@ -193,14 +193,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Clients of {{ $labels.instance }} get I/O errors: {{ $labels.op }}, {{ $labels.code }}"
-          description: A guest may have remounted its file systems read-only, or its hypervisor may have paused it.
+          description: Requests failed in the last five minutes. A guest may have remounted its file systems read-only,
+            or its hypervisor may have paused it.
           runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
       - alert: ArchipelagoWaiting
         expr: archipelago_io_oldest_seconds > 10
         labels: { severity: warning }
         annotations:
-          summary: Client I/O on {{ $labels.instance }} is stalled
+          summary: Client I/O on {{ $labels.instance }} has been stalled for over ten seconds
           description: The oldest request has waited for {{ $value | humanizeDuration }}.
           runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
@@ -212,7 +213,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The store of {{ $labels.job }} is nearly full
+          summary: The store of {{ $labels.job }} has less than 15% free
           description: "{{ $value | humanizePercentage }} of the store is free."
           runbook: docs/guides/operating.md#full-store
 
@@ -224,7 +225,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The store of {{ $labels.job }} is about to run out of space
+          summary: The store of {{ $labels.job }} is about to run out of space, with less than 5% free
           description: "{{ $value | humanizePercentage }} of the store is free. When it is full, writes of new data
             fail."
           runbook: docs/guides/operating.md#full-store

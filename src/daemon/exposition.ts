@@ -22,6 +22,11 @@ export const counter = (name: string, help: string, values: Values): MetricFamil
   family('counter', name, help, values);
 export const gauge = (name: string, help: string, values: Values): MetricFamily => family('gauge', name, help, values);
 
+/** Ends the help of a metric that all nodes report alike, so that a query must not sum it over the nodes. */
+export const CLUSTER_WIDE = ' Cluster-wide.';
+export const clusterCounter: typeof counter = (name, help, values) => counter(name, help + CLUSTER_WIDE, values);
+export const clusterGauge: typeof gauge = (name, help, values) => gauge(name, help + CLUSTER_WIDE, values);
+
 function family(type: MetricFamily['type'], name: string, help: string, values: Values): MetricFamily {
   return { name: `archipelago_${name}`, type, help, values: typeof values === 'number' ? [{ value: values }] : values };
 }

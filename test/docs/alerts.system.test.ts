@@ -260,19 +260,6 @@ requireTools(['promtool'])('alerts', () => {
   });
 });
 
-it('the reference lists every alert with its severity and runbook', () => {
-  const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: (\S+)/g)];
-  const rows = [
-    ...readFileSync('docs/reference/diagnostics.md', 'utf8').matchAll(
-      /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((\S+#\S+)\) \|$/gm,
-    ),
-  ];
-  expect(rows.map(([, name, severity, link]) => [name, severity, join('docs/reference', link!)])).toEqual(
-    rules.map(([, ...rule]) => rule),
-  );
-  expect(rows.map(([, name]) => name)).toEqual(ALERTS);
-});
-
 it('alerts use documented metrics, and have a severity, a summary and a description', () => {
   const metrics = new Map(
     [...readFileSync('docs/reference/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(

@@ -7,7 +7,11 @@ const NO_CACHE = { sizeBytes: 0, usedBytes: 0, hits: 0, misses: 0, writtenBytes:
 export function diskCacheMetrics(status: Pick<DiskCacheStatus, keyof typeof NO_CACHE> = NO_CACHE): MetricFamily[] {
   return [
     gauge('disk_cache_size_bytes', 'The size that the disk cache may reach.', status.sizeBytes),
-    gauge('disk_cache_used_bytes', 'The data in the files of the disk cache.', status.usedBytes),
+    gauge(
+      'disk_cache_used_bytes',
+      'The data in the disk cache, including what was overwritten since.',
+      status.usedBytes,
+    ),
     counter('disk_cache_hits_total', 'Reads of block objects that the disk cache served.', status.hits),
     counter('disk_cache_misses_total', 'Reads of block objects that went to Ceph.', status.misses),
     counter('disk_cache_written_bytes_total', 'Bytes written to the cache disk.', status.writtenBytes),

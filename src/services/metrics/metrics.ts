@@ -1,6 +1,6 @@
 /**
  * Collects `/metrics` at each scrape from the registry, Raft, the links, this process's counters and the data process.
- * docs/reference/metrics.md describes each metric.
+ * docs/reference/metrics.md is generated from the help strings.
  */
 
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
@@ -11,7 +11,16 @@ import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { NodeLiveness } from '../../cluster/leases/liveness.ts';
 import type { GatewayStatistics } from '../../cluster/objects-methods.ts';
 import type { DataStatistics, NodeStatus } from '../../cluster/protocol.ts';
-import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from '../../daemon/exposition.ts';
+import {
+  clusterCounter,
+  clusterGauge,
+  counter,
+  gauge,
+  histogram,
+  type MetricFamily,
+  type Sample,
+  toPromMetric,
+} from '../../daemon/exposition.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { type NodeRecord, type Registry, SMALL_CLUSTER_NODES } from '../../registry/index.ts';
 import { FAILURES, IO_NAMES, type SeriesReport } from '../../volume/index.ts';
@@ -110,9 +119,9 @@ export class NodeMetrics {
         : [...ofIo(data), ...readAheadMetrics(data.readAhead), ...diskCacheMetrics(data.diskCache)]),
       ...(data === null ? [] : volumeMetrics(data.series, this.sources.registry)),
       ...ofStore(remote),
-      gauge(
+      clusterGauge(
         'lost_writes_timestamp_seconds',
-        'When a write-back error of the store was last detected for a volume.',
+        'By volume: when a write-back error of the store has last lost writes.',
         this.lostWrites(),
       ),
       ...gateway,
@@ -157,12 +166,12 @@ export class NodeMetrics {
       ]),
       gauge(
         'data_process_up',
-        '1 if the data process responded to this scrape. Otherwise its metrics are missing.',
+        '1 if the data process responded within a second. Otherwise its metrics, such as those of I/O, are missing.',
         data === null ? 0 : 1,
       ),
       gauge('lease_valid', '1 while this node holds a valid lease and can open volumes.', isReady() ? 1 : 0),
       gauge('node_drained', '1 while this node is drained or in maintenance.', this.sources.drainMark.mode ? 1 : 0),
-      gauge(
+      clusterGauge(
         'nodes_in_maintenance',
         'The members that are in maintenance, whether up or down.',
         this.sources.registry.nodes().filter(({ drained }) => drained === 'maintenance').length,
@@ -173,7 +182,7 @@ export class NodeMetrics {
         'Volumes that this node took over from an owner that had not released them.',
         counts.takeovers,
       ),
-      gauge('unclean_volumes', 'Volumes whose last owner failed, and that no node has taken over.', unclean),
+      clusterGauge('unclean_volumes', 'Volumes whose last owner failed, and that no node has taken over.', unclean),
       ...(data === null
         ? []
         : [
@@ -217,20 +226,30 @@ export class NodeMetrics {
       gauge('raft_applied_index', 'The index of the last Raft log entry that this node has applied.', appliedIndex),
       counter(
         'raft_proposals_total',
-        'Registry commands that this node has proposed.',
+        'Registry commands that this node has proposed, by result: applied (even if the registry refused the ' +
+          'change), unavailable (not applied) or timeout (outcome unknown).',
         Object.entries(counts.proposals).map(([result, value]) => ({ value, labels: { result } })),
       ),
       histogram('raft_log_sync_seconds', 'The fsync latency of the Raft log.', [
         { labels: {}, statistics: counts.syncs.statistics()[0]! },
       ]),
-      gauge('cluster_voters', 'Voting members of the cluster.', voters.length),
+      clusterGauge('cluster_voters', 'Voting members of the cluster.', voters.length),
       gauge(
         'cluster_voters_up',
         'Voting members that are connected to this node, including itself.',
         voters.filter(isUp).length,
       ),
-      gauge('cluster_majority_in_one_zone', '1 while one zone holds the majority of the votes.', crowded ? 1 : 0),
-      counter('node_lives_total', 'The liveness epoch of a node: its number of starts and lease expiries.', epochs),
+      clusterGauge(
+        'cluster_majority_in_one_zone',
+        '1 while one zone holds the majority of the votes.',
+        crowded ? 1 : 0,
+      ),
+      clusterCounter(
+        'node_lives_total',
+        'By node: liveness epochs. One starts when the node or its data process restarts, or its lease has ' +
+          'expired. Above 64 members, a learner reports only itself.',
+        epochs,
+      ),
     ];
   }
 
@@ -244,8 +263,17 @@ export class NodeMetrics {
     const up = ups.map(({ isUp, ...labels }) => ({ value: isUp ? 1 : 0, labels }));
     const roundTrip = roundTrips.map(([peer, elapsedMs]) => ({ value: elapsedMs / 1000, labels: { peer } }));
     return [
-      gauge('link_up', '1 while the link to a peer is connected.', up),
-      gauge('link_rtt_seconds', 'The round-trip time to a peer during this scrape.', roundTrip),
+      gauge(
+        'link_up',
+        'By peer and process (control or data): 1 while the link is connected. Voters report the control link' +
+          ' to every member. Idle links have no series.',
+        up,
+      ),
+      gauge(
+        'link_rtt_seconds',
+        'By peer, if it is a voter: the round-trip time to its control process in this scrape, capped at about 1.',
+        roundTrip,
+      ),
     ];
   }
 
@@ -263,23 +291,39 @@ export class NodeMetrics {
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
     const hasFailed = last?.error != null && last.error.code !== 'cancelled';
     return [
-      counter('collection_cycles_total', 'Completed GC cycles, cluster-wide.', totals.cycles),
-      counter(
+      clusterCounter(
+        'collection_cycles_total',
+        'Finished full scans and scoped cycles of GC, including failed ones.',
+        totals.cycles,
+      ),
+      clusterCounter(
         'collection_freed_objects_total',
-        'Objects and pages removed by completed GC cycles, cluster-wide.',
+        'Block objects and pages that finished GC cycles have deleted.',
         totals.freedObjects,
       ),
-      counter('collection_freed_bytes_total', 'Bytes freed by completed GC cycles, cluster-wide.', totals.freedBytes),
-      counter('collection_seen_objects_total', 'Objects and pages examined by the GC cycles of this node.', seenByGc()),
-      counter('collection_skipped_scans_total', 'Periodic GC scans skipped by this node.', skippedByGc()),
-      gauge('collection_running', '1 while a full GC scan is running on any node.', running === null ? 0 : 1),
-      gauge(
+      clusterCounter('collection_freed_bytes_total', 'Bytes that finished GC cycles have freed.', totals.freedBytes),
+      counter('collection_seen_objects_total', 'Block objects and pages that GC has scanned on this node.', seenByGc()),
+      counter(
+        'collection_skipped_scans_total',
+        'Periodic GC scans that this node has skipped as the leader. They do not count as cycles.',
+        skippedByGc(),
+      ),
+      clusterGauge('collection_running', '1 while a full GC scan is running on any node.', running === null ? 0 : 1),
+      clusterGauge(
         'collection_backlog',
-        '1 if data was removed or GC was requested since the last cycle started.',
+        '1 while a permanent removal, a revert or a gc run waits for its GC cycle.',
         wanted > cycle || registry.removals.size > 0 ? 1 : 0,
       ),
-      gauge('collection_last_seconds', 'The duration of the last GC cycle, or 0 before the first.', lastMs / 1000),
-      gauge('collection_last_failed', '1 if the last GC cycle failed.', hasFailed ? 1 : 0),
+      clusterGauge(
+        'collection_last_seconds',
+        'The duration of the last GC cycle, or 0 before the first.',
+        lastMs / 1000,
+      ),
+      clusterGauge(
+        'collection_last_failed',
+        '1 if the last GC cycle failed. A cancelled one does not count.',
+        hasFailed ? 1 : 0,
+      ),
     ];
   }
 }
@@ -291,9 +335,14 @@ function ofIo({ io, bytes, failures, waiting, oldestMs }: DataStatistics): Metri
     FAILURES.map((code, at) => ({ value: failures[kind]![at]!, labels: { op, code } })),
   );
   return [
-    histogram('io_seconds', "The I/O latency of this node's clients.", byOperation),
-    counter('io_bytes_total', "Bytes read, written and zeroed by this node's clients.", moved),
-    counter('io_errors_total', "Failed I/O requests of this node's clients.", errors),
+    histogram('io_seconds', "By op: the I/O latency of this node's clients.", byOperation),
+    counter('io_bytes_total', "By op: bytes read, written and zeroed by this node's clients.", moved),
+    counter(
+      'io_errors_total',
+      "By op and code: failed I/O requests of this node's clients, without their own errors, such as a " +
+        'write to a snapshot.',
+      errors,
+    ),
     gauge('io_waiting', "I/O requests of this node's clients that are in flight.", waiting),
     gauge('io_oldest_seconds', 'The age of the oldest I/O request in flight.', oldestMs / 1000),
   ];
@@ -312,9 +361,13 @@ function ofAccounts(accounts: readonly AccountView[]): MetricFamily[] {
       : [...all, { value: others.reduce((sum, { value }) => sum + value, 0), labels: { account: OTHER_ACCOUNTS } }];
   };
   return [
-    gauge('account_objects', 'Objects of an account.', samples('objects')),
-    gauge('account_used_bytes', 'The sum of the object sizes of an account.', samples('bytes')),
-    gauge(
+    clusterGauge('account_objects', 'Objects of an account.', samples('objects')),
+    clusterGauge(
+      'account_used_bytes',
+      'The sum of the object sizes of an account. Copies count in full, and deleted objects not at all.',
+      samples('bytes'),
+    ),
+    clusterGauge(
       'account_unpacked_bytes',
       'The space used by the images of an account that were unpacked for clones.',
       samples('unpackedBytes'),
@@ -328,13 +381,27 @@ function ofStore({ store, data }: RemoteValues): MetricFamily[] {
   return [
     ...(data === null
       ? []
-      : [histogram('store_seconds', 'The latency of store operations, excluding queueing.', byOperation)]),
+      : [
+          histogram(
+            'store_seconds',
+            "By op: store latency of a block object's read or in-place write, or of a flush's syncs, without queueing.",
+            byOperation,
+          ),
+        ]),
     gauge('store_silent', '1 while the store is unresponsive to this node.', unresponsive ? 1 : 0),
-    gauge('store_used_bytes', 'Used space in the store.', store.location === '' ? [] : usedBytes),
-    gauge('store_available_bytes', 'Free space in the store.', availableBytes ?? []),
+    clusterGauge(
+      'store_used_bytes',
+      'Used space in the store, including that of other programs.',
+      store.location === '' ? [] : usedBytes,
+    ),
+    clusterGauge(
+      'store_available_bytes',
+      'Free space for guests, without the reserve. Missing where the store has no limit.',
+      availableBytes ?? [],
+    ),
     gauge(
       'store_copy_behind_seconds',
-      'How long the registry backup in the store has lagged behind the registry.',
+      'The lag of the registry backup in the store. Only the leader reports it.',
       copyBehindMs === undefined ? [] : copyBehindMs / 1000,
     ),
   ];

@@ -21,26 +21,34 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
   return [
     gauge(
       'object_gateway_up',
-      '1 if a process of the object gateway responded to this scrape.',
+      '1 if a process of the object gateway responded to this scrape within a second.',
       request === null ? [] : Number(statistics !== undefined),
     ),
-    gauge('object_gateway_processes', 'Gateway processes that responded to this scrape.', statistics?.processes ?? []),
+    gauge(
+      'object_gateway_processes',
+      'Gateway processes that responded to this scrape, normally objects.processes.',
+      statistics?.processes ?? [],
+    ),
     gauge('object_connections', 'Open client connections of the object gateway.', statistics?.connections ?? []),
-    counter('object_requests_total', 'Object requests that have ended.', requests),
-    histogram('object_request_seconds', 'Duration of object requests, including their bodies.', latencies),
+    counter(
+      'object_requests_total',
+      'By op and status: object requests that have ended. The status is aborted if the connection ended first.',
+      requests,
+    ),
+    histogram('object_request_seconds', 'By op: the duration of object requests, including both bodies.', latencies),
     gauge(
       'object_requests_in_flight',
-      'Object requests in flight.',
+      'By op: object requests in flight.',
       byOperation((each) => each.inFlight),
     ),
     counter(
       'object_received_bytes_total',
-      'Bytes of request bodies.',
+      'By op: bytes of request bodies, also of requests in flight.',
       byOperation((each) => each.receivedBytes),
     ),
     counter(
       'object_sent_bytes_total',
-      'Bytes of response bodies.',
+      'By op: bytes of response bodies, also of requests in flight.',
       byOperation((each) => each.sentBytes),
     ),
     counter(
@@ -48,10 +56,14 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
       'Reads of object data that failed their checksum.',
       statistics?.checksumMismatches ?? [],
     ),
-    counter('object_rate_limited_total', 'Requests that the rate limit refused.', statistics?.rateLimited ?? []),
+    counter(
+      'object_rate_limited_total',
+      'Requests that the rate limit refused. Missing if it is off.',
+      statistics?.rateLimited ?? [],
+    ),
     counter(
       'object_access_log_dropped_total',
-      'Access log lines that were dropped.',
+      'Access log lines that were dropped. Missing if that log is off.',
       statistics?.droppedLogLines ?? [],
     ),
   ];

@@ -31,35 +31,35 @@ export function volumeMetrics({ volumes, other }: SeriesReport, registry: Pick<R
       IO_NAMES.map((op, kind) => ({ value: totals[offset + kind]! / divisor, labels: { ...labels, op } })),
     );
   return [
-    counter('volume_requests_total', "Successful I/O requests of this node's clients.", byOperation(REQUESTS)),
+    counter('volume_requests_total', "By op: successful I/O requests of this node's clients.", byOperation(REQUESTS)),
     counter(
       'volume_request_seconds_total',
-      'The sum of the latencies of those requests.',
+      'By op: the sum of the latencies of successful requests.',
       byOperation(ELAPSED_MS, 1000),
     ),
     counter(
       'volume_bytes_total',
-      "Bytes read, written and zeroed by this node's clients.",
+      "By op: bytes read, written and zeroed by this node's clients.",
       byOperation(BYTES).filter(({ labels }) => labels.op !== 'flush'),
     ),
     counter(
       'volume_errors_total',
-      "Failed I/O requests of this node's clients.",
+      'Failed requests, as in archipelago_io_errors_total.',
       rows.map(({ labels, totals }) => ({ value: totals[FAILED]!, labels })),
     ),
     counter(
       'volume_throttled_requests_total',
-      "Requests of this node's clients that an I/O limit has delayed.",
+      'Requests that an I/O limit has delayed. Only for volumes that have limits, or were delayed.',
       limited.map(({ labels, totals }) => ({ value: totals[THROTTLED_REQUESTS]!, labels })),
     ),
     counter(
       'volume_throttled_seconds_total',
-      'The time during which an I/O limit has delayed requests.',
+      'The time during which an I/O limit has delayed requests. A rate near 1 means always at the limit.',
       limited.map(({ labels, totals }) => ({ value: totals[THROTTLED_MS]! / 1000, labels })),
     ),
     gauge(
       'volume_clients',
-      'NBD clients that are attached to this node.',
+      'NBD clients that are attached to this node. It has no /other series.',
       named.map(({ labels, clients }) => ({ value: clients, labels })),
     ),
   ];

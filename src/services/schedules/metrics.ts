@@ -1,6 +1,6 @@
 /** The metrics of schedules. They come from the registry, so all nodes report the same values. */
 
-import { gauge, type MetricFamily } from '../../daemon/exposition.ts';
+import { clusterGauge, type MetricFamily } from '../../daemon/exposition.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { overdueMs } from './cron.ts';
 
@@ -11,24 +11,25 @@ export function scheduleMetrics(schedules: readonly Schedule[]): MetricFamily[] 
   // A count of 0 raises an alert, but a site may have only objects.
   const withVolumes = withRuns.filter(({ all, last }) => !all || last!.succeeded + last!.failures.length > 0);
   return [
-    gauge(
+    clusterGauge(
       'schedule_last_success_timestamp_seconds',
-      'When the last run without an error ended, or 0 before the first.',
+      'By schedule: when the last run without an error ended, or 0 before the first.',
       samples(({ lastSuccessAt }) => (lastSuccessAt === null ? 0 : Date.parse(lastSuccessAt) / 1000)),
     ),
-    gauge(
+    clusterGauge(
       'schedule_overdue_timestamp_seconds',
-      'When the second run after the last success, or after the creation of the schedule, is due.',
+      'By schedule: when the second run after its last success, or its creation, is due. +Inf during a pause.',
       samples((schedule) => overdueMs(schedule) / 1000),
     ),
-    gauge(
+    clusterGauge(
       'schedule_last_run_failed',
-      '1 if the last run had an error.',
+      'By schedule: 1 if the last run had an error. Absent before the first run.',
       samples(({ last }) => Number(last!.failures.length > 0), withRuns),
     ),
-    gauge(
+    clusterGauge(
       'schedule_last_run_volumes',
-      'Volumes that got their snapshot or backup in the last run.',
+      'By schedule: volumes that got their snapshot or backup in the last run. Absent before the first run,' +
+        ' and after a successful run with --all in a cluster without volumes.',
       samples(({ last }) => last!.succeeded, withVolumes),
     ),
   ];

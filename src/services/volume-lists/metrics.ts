@@ -1,6 +1,6 @@
 /** Counts the volumes without a recent backup. All nodes report the same values. */
 import { visitInSlices } from '../../cluster/slices.ts';
-import { gauge, type MetricFamily } from '../../daemon/exposition.ts';
+import { clusterGauge, type MetricFamily } from '../../daemon/exposition.ts';
 import type { Registry } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 import { Coverage } from './coverage.ts';
@@ -27,9 +27,11 @@ export async function coverageMetric(registry: Registry, wallMs: number): Promis
     },
     coverage.costOf,
   );
-  return gauge(
+  return clusterGauge(
     'volumes_without_recent_backup',
-    'Volumes that lack the backup that their schedule owes them or, without a schedule, one from the last 48 hours.',
+    'With scheduled="true": volumes that have no backup yet, or whose backup schedules are paused, are ' +
+      'overdue or have failed for them. With "false": other volumes without a backup from the last 48 ' +
+      'hours.',
     Object.entries(counts).map(([scheduled, value]) => ({ value, labels: { scheduled } })),
   );
 }

@@ -2,12 +2,15 @@
  * `/metrics` for the registry's state, and for a node whose data process or peers are unresponsive.
  * `test/e2e/monitoring/metrics.system.test.ts` scrapes real nodes.
  */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { ArchipelagoError, BACKUP_BASE_LABEL, pause } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { CLUSTER_WIDE } from '../../../src/daemon/exposition.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { ControlCounts } from '../../../src/services/metrics/counts.ts';
 import { type MetricSources, NodeMetrics } from '../../../src/services/metrics/metrics.ts';
+import { IO_NAMES } from '../../../src/volume/index.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
 
 const NO_LINKS = { isConnected: () => false, isDormant: () => false, connectedHubs: () => [] };
@@ -302,4 +305,35 @@ it('counts the volumes without a recent backup', async () => {
     [0, 2],
     [1, 2],
   ]);
+});
+
+it('has every metric with its help in docs/reference/metrics.md', async () => {
+  const idle = { counts: [], sumMs: 0 };
+  const statistics = {
+    ...{ io: IO_NAMES.map(() => idle), bytes: [], failures: IO_NAMES.map(() => []), store: [], handoverPauses: idle },
+    ...{ waiting: 0, oldestMs: 0, clients: 0, clientLimit: 0, unfencedBytes: 0, links: [] },
+    readAhead: { memoryBytes: 0, fetchedBytes: 0, hitBytes: 0, failures: 0 },
+  };
+  const families = await nodeMetrics(new RegistryHarness(), {
+    links: { memberNames: () => [], ...NO_LINKS, call: never },
+    dataStatistics: async () => statistics,
+    volumeSeries: async () => ({ volumes: [], other: [] }),
+  }).collect();
+  const rows = families.map(({ name, type, help }) => {
+    const scope = help.endsWith(CLUSTER_WIDE) ? 'cluster' : 'node';
+    return `| \`${name}\` | ${type} | ${scope} | ${help.replace(CLUSTER_WIDE, '').replace(/\.$/, '')} |`;
+  });
+  const text = `# Metrics
+
+[Diagnostics](diagnostics.md#metrics) explains the scopes and labels, and [Monitoring](../guides/monitoring.md) how to
+scrape the nodes.
+
+This page is generated from the help strings in \`src/services\`, by \`UPDATE_DOCS=1 npm test -- services/metrics\`.
+
+| Metric | Type | Scope | Meaning |
+|---|---|---|---|
+${rows.join('\n')}
+`;
+  if (process.env['UPDATE_DOCS']) writeFileSync('docs/reference/metrics.md', text);
+  expect(readFileSync('docs/reference/metrics.md', 'utf8')).toBe(text);
 });
