@@ -20,7 +20,7 @@ const ENTER = `--net=/run/netns/${NAMESPACE}`;
 const ENDPOINT = 'https://127.0.0.1';
 
 function guideBlock(language: string, servesFiles: boolean): string {
-  const files = servesFiles ? blocksOf('docs/reference/files.md', language, 'Load balancer') : [];
+  const files = servesFiles ? blocksOf('docs/guides/files-in-the-browser.md', language, 'Load balancer') : [];
   return [blocksOf('docs/guides/objects.md', language, 'Balance the load')[0], ...files].join('\n');
 }
 
