@@ -1,15 +1,24 @@
-/** Manifests: a JSON header, its checksum, and one line for each chunk. A manifest is untrusted input. */
+/**
+ * Manifests: a JSON header, its checksum, and then a chunk table (version 1) or the root of an index (version 2). A
+ * manifest is untrusted input.
+ */
+
 import { z } from 'zod';
 import type { LostRange } from '../api/backups/restore-views.ts';
 import { BACKUP_ID, type BackupView, backupId, backupView } from '../api/backups/views.ts';
 import { blockSize, volumeName, volumeSize } from '../api/fields.ts';
 import { ArchipelagoError, assert } from '../base/index.ts';
+import type { ChunkIndex } from './chunks/chunk-index.ts';
 import { looksEncrypted } from './crypto/cipher.ts';
-import { isUnreadable } from './target/errors.ts';
+import { DiskLayers, readTables } from './layers/disk-layers.ts';
+import { decodeDirectory, encodeDirectory, FANOUT, type IndexRoot, MAX_HEIGHT, regionBytes } from './layers/format.ts';
+import { IndexReader, type OnLostRegions } from './layers/index-reader.ts';
+import { type ChunkHashes, decodeTable, encodeTable, MAX_CHUNKS } from './table.ts';
+import { hasCode, isUnreadable } from './target/errors.ts';
 import { FORMAT_VERSION, listNames, MANIFESTS, parseVersioned, sha256 } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
-export const MAX_CHUNKS = 2 ** 21;
+const INDEXED_VERSION = 2;
 /** The first two lines. */
 const MAX_HEADER_BYTES = 64 * 1024;
 const USUAL_HEADER_BYTES = 4096;
@@ -42,16 +51,27 @@ const headerSchema = viewSchema.extend({
   /** The text of a catalog that has no chunks. */
   content: z.string().optional(),
 });
-const storedSchema = headerSchema.extend({ tableSha256: z.string() });
+const storedSchema = headerSchema.extend({
+  version: z.number(),
+  tableSha256: z.string(),
+  indexHeight: z.int().min(0).max(MAX_HEIGHT).optional(),
+});
 
 export type Header = z.output<typeof headerSchema>;
-export type Geometry = Pick<Header, 'size' | 'chunkSize'>;
-/** The hash of each chunk by its index. All other chunks are zeros. */
-export type ChunkHashes = Map<number, string>;
+export type StoredHeader = z.output<typeof storedSchema>;
 
+/** The content of the file. Its index may refer to further chunks. */
+export type StoredManifest = { readonly header: Header } & (
+  | { readonly table: ChunkHashes }
+  | { readonly root: IndexRoot }
+);
+
+/** A disk that can be read. Its table does not list the chunks of its index and layers: see `chunk-groups.ts`. */
 export interface Manifest {
   readonly header: Header;
   readonly table: ChunkHashes;
+  /** They replace pages of the chunks in the table. */
+  readonly layers?: DiskLayers | undefined;
   /** Only for a damaged manifest. The table lacks the lines for the gaps. */
   readonly salvaged?: { readonly gaps: readonly LostRange[]; readonly warning: string };
 }
@@ -61,24 +81,15 @@ export type ManifestSource = Target & { salvage?(id: string): Promise<Manifest |
 
 export const viewOf = (header: Header): BackupView => viewSchema.parse(header);
 
-/** The last chunk of a volume may be short. */
-export function chunkLength({ size, chunkSize }: Geometry, index: number): number {
-  return Math.min(chunkSize, size - index * chunkSize);
-}
-
-export function totalLength(geometry: Geometry, indexes: Iterable<number>): number {
-  let bytes = 0;
-  for (const index of indexes) bytes += chunkLength(geometry, index);
-  return bytes;
-}
-
-export function encodeManifest({ header, table }: Manifest): Buffer {
-  const lines = Array.from(Float64Array.from(table.keys()).sort(), (index) => `${index} ${table.get(index)}\n`).join(
-    '',
-  );
-  const json = JSON.stringify({ version: FORMAT_VERSION, ...headerSchema.parse(header), tableSha256: sha256(lines) });
+export function encodeManifest(manifest: StoredManifest): Buffer {
+  const [lines, fields] =
+    'table' in manifest
+      ? [encodeTable(manifest.table), { version: FORMAT_VERSION }]
+      : [encodeDirectory(manifest.root.entries), { version: INDEXED_VERSION, indexHeight: manifest.root.height }];
+  const json = JSON.stringify({ ...fields, ...headerSchema.parse(manifest.header), tableSha256: sha256(lines) });
   const start = `${json}\n${sha256(json)}\n`;
-  assert(Buffer.byteLength(start) <= MAX_HEADER_BYTES && table.size <= MAX_CHUNKS, 'a reader accepts the manifest');
+  const entries = 'table' in manifest ? manifest.table.size : 0;
+  assert(Buffer.byteLength(start) <= MAX_HEADER_BYTES && entries <= MAX_CHUNKS, 'a reader accepts the manifest');
   return Buffer.from(start + lines);
 }
 
@@ -88,8 +99,37 @@ export function readHeader(target: ManifestSource, id: string): Promise<Header |
 }
 
 /** Returns null if there is no such backup. */
-export function readManifest(target: ManifestSource, id: string, directory = MANIFESTS): Promise<Manifest | null> {
-  return readIntact(target, id, directory).catch((error: unknown) => salvage(target, id, error));
+export function readManifest(target: ManifestSource, id: string, chunks?: ChunkIndex): Promise<Manifest | null> {
+  const reader = new IndexReader({ target, ...(chunks && { chunks }) });
+  return withStoredManifest(target, id, (stored) => openManifest(stored, reader)).catch((error: unknown) =>
+    salvage(target, id, error),
+  );
+}
+
+/** Without `onLoss`, throws `corrupt` if a directory node or a table is unreadable. */
+export async function openManifest(stored: StoredManifest, reader: IndexReader, onLoss?: OnLostRegions) {
+  if ('table' in stored) return stored satisfies Manifest;
+  const { header, root } = stored;
+  const { regions } = await reader.directory(root, header, onLoss);
+  const table = await readTables(regions, header, reader, onLoss);
+  return { header, table, layers: new DiskLayers(header, regions, reader) } satisfies Manifest;
+}
+
+/** Returns null if there is no such backup, also if a prune has taken its index while `use` was reading that. */
+export async function withStoredManifest<Result>(
+  target: Target,
+  id: string,
+  use: (manifest: StoredManifest) => Promise<Result>,
+  directory = MANIFESTS,
+): Promise<Result | null> {
+  const manifest = await readStoredManifest(target, id, directory);
+  try {
+    return manifest && (await use(manifest));
+  } catch (error) {
+    if (!hasCode(error, 'corrupt')) throw error;
+    if ((await target.stat(`${directory}/${id}`)) === null) return null;
+    throw ArchipelagoError.fromBody({ ...error.toBody(), message: `backup ${id}: ${error.message}` });
+  }
 }
 
 async function salvage(target: ManifestSource, id: string, error: unknown): Promise<Manifest> {
@@ -106,14 +146,27 @@ async function readIntactHeader(target: Target, id: string): Promise<Header | nu
   return content && decodeHeader(content, id, `${target.name}/${key}`).header;
 }
 
-async function readIntact(target: Target, id: string, directory: string): Promise<Manifest | null> {
+/** Reads only the file. Returns null if there is no such backup. */
+export async function readStoredManifest(target: Target, id: string, directory = MANIFESTS) {
   const key = `${directory}/${id}`;
   const content = BACKUP_ID.test(id) ? await target.read(key, MAX_MANIFEST_BYTES) : null;
   if (content === null) return null;
   const what = `${target.name}/${key}`;
   const { header, rest } = decodeHeader(content, id, what);
-  if (sha256(rest) !== header.tableSha256) throw damaged(what, 'its chunk table fails its checksum');
-  return { header, table: decodeTable(rest, header, what) };
+  return decodeBody(header, rest, what);
+}
+
+export function decodeBody(header: StoredHeader, body: Buffer, what: string): StoredManifest {
+  if (sha256(body) !== header.tableSha256) throw damaged(what, 'its chunk table fails its checksum');
+  const { indexHeight: height, size } = header;
+  if (height === undefined) {
+    const table = decodeTable(body, header);
+    if (typeof table === 'string') throw damaged(what, table);
+    return { header, table };
+  }
+  const entries = decodeDirectory(body, height, 0, Math.ceil(size / regionBytes(header) / FANOUT ** height));
+  if (entries === null) throw damaged(what, 'the root of its index is invalid');
+  return { header, root: { height, entries } };
 }
 
 /** Throws if a manifest that could not be opened is still listed. A dangling link may become readable again. */
@@ -131,27 +184,14 @@ export function decodeHeader(content: Buffer, id: string, what: string) {
       hint: 'the file that identifies the target may have been replaced; repeat the command with --key-file',
     });
   const [json = '', checksum] = content.toString('utf8', 0, MAX_HEADER_BYTES).split('\n', 2);
-  const value = parseVersioned(json, what);
+  const value = parseVersioned(json, what, INDEXED_VERSION);
   if (checksum !== sha256(json)) throw damaged(what, 'its header fails its checksum');
   const { data: header, error } = storedSchema.safeParse(value);
   if (header === undefined) throw damaged(what, `its ${String(error.issues[0]!.path[0] ?? 'header')} is invalid`);
+  if ((header.version === INDEXED_VERSION) !== (header.indexHeight !== undefined))
+    throw damaged(what, 'its indexHeight is invalid');
   if (header.id !== id) throw damaged(what, `it belongs to backup ${header.id}`);
   return { header, rest: content.subarray(Buffer.byteLength(`${json}\n${checksum}\n`)) };
-}
-
-function decodeTable(content: Buffer, geometry: Geometry, what: string): ChunkHashes {
-  const table: ChunkHashes = new Map();
-  const text = content.toString('latin1');
-  const line = /(\d{1,11}) [0-9a-f]{64}\n/y;
-  for (let previous = -1; line.lastIndex < text.length; ) {
-    const index = Number(line.exec(text)?.[1] ?? -1);
-    if (index <= previous || chunkLength(geometry, index) <= 0 || table.size === MAX_CHUNKS)
-      throw damaged(what, `entry ${table.size + 1} of its chunk table is invalid`);
-    // A substring would keep the whole text in memory.
-    table.set(index, content.toString('latin1', line.lastIndex - 65, line.lastIndex - 1));
-    previous = index;
-  }
-  return table;
 }
 
 function damaged(what: string, problem: string): ArchipelagoError {

@@ -28,6 +28,11 @@ export function outdatedBlocks(base: DamageFields, damage: SnapshotDamage): numb
   return base.healings === damage.healings ? cleared : [...cleared, ...damage.healedBlocks];
 }
 
+/** Returns false if damage or a healing may have changed a snapshot since its backup. Null is an unknown state. */
+export function equalsBackup({ sourceDamage, healings }: DamageFields, damage: SnapshotDamage | null): boolean {
+  return sourceDamage === undefined && damage?.problem === null && damage.healings === (healings ?? null);
+}
+
 export function damageWarnings({ id, volume, sourceDamage }: Pick<Header, 'id' | 'volume' | 'sourceDamage'>): string[] {
   return sourceDamage === undefined ? [] : [`backup ${id} of '${volume}' was taken of damaged data: ${sourceDamage}`];
 }

@@ -174,6 +174,8 @@ export const FEATURES = {
   sessions: 6,
   /** The disk cache keeps immutable data across restarts, and `cache drop` empties the caches of all nodes. */
   cacheStamps: 6,
+  /** Backups store changed pages in layers, and frequent scheduled runs defer the sweeps of their target. */
+  backupLayers: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

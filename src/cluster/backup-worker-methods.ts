@@ -40,15 +40,21 @@ export interface Maintenance {
   readonly errors: readonly ErrorBody[];
 }
 
+/** A run with a deferred sweep removes only manifests. One with a due sweep prunes even if nothing has expired. */
+export type Sweep = 'deferred' | 'due';
+
 /** Every task is safe to repeat, also while another worker still performs it. */
 export interface BackupTasks {
   survey: { input: None; output: Survey };
   beginCatalog: { input: { targetKey: string }; output: readonly TaskFailure[] };
   /** Several volumes form a group. The output has the error of each volume, or null. */
-  backUp: { input: { ids: readonly VolumeId[]; targetKey: string }; output: readonly (ErrorBody | null)[] };
+  backUp: {
+    input: { ids: readonly VolumeId[]; targetKey: string; trustsBase?: boolean };
+    output: readonly (ErrorBody | null)[];
+  };
   finishCatalog: { input: { targetKey: string }; output: readonly TaskFailure[] };
   /** Verifies a share of the chunks, and applies the retention. */
-  maintain: { input: { share: Share | null }; output: Maintenance };
+  maintain: { input: { share: Share | null; sweep?: Sweep | undefined }; output: Maintenance };
   /** Applies the retention also to the covered volumes that have no backup of this run. */
   freeSpace: { input: { keepsInterrupted: boolean }; output: Maintenance };
 }

@@ -21,7 +21,7 @@ import { sha256 } from '../../src/backup/target/format.ts';
 import { parseLocation } from '../../src/backup/target/location.ts';
 import { plainTarget } from '../../src/backup/target/target.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
-import { readBackup } from '../../src/backup/volumes/reading.ts';
+import { readBackup } from '../../src/backup/volumes/fetching.ts';
 import { expectTargetContract } from '../contract/backup-target.ts';
 import { backUp, contextOf, imageOf, restoresAs, temporaryDirectory } from './support.ts';
 

@@ -8,7 +8,7 @@ import { type BackupSource, BackupWriter } from '../../src/backup/create/writer.
 import { readManifest } from '../../src/backup/manifest.ts';
 import { randomId } from '../../src/backup/target/format.ts';
 import type { Target } from '../../src/backup/target/target.ts';
-import { readBackup } from '../../src/backup/volumes/reading.ts';
+import { readBackup } from '../../src/backup/volumes/fetching.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 
 const CHUNK_BYTES = 64 * 1024;

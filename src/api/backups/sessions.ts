@@ -14,7 +14,14 @@ const snapshotIdentity = (z: Zod) =>
     createdAt: timestamp(z),
   });
 
-const baseList = (z: Zod) => z.array(z.object({ backup: backupId(z), snapshot: snapshotIdentity(z) }));
+const baseList = (z: Zod) =>
+  z.array(
+    z.object({
+      backup: backupId(z),
+      snapshot: snapshotIdentity(z),
+      uri: z.string().optional().describe('that of the snapshot; since 0.6.0'),
+    }),
+  );
 
 export const nextVolumeId = (z: Zod) =>
   z.int().min(1).optional().describe('the id of the next volume or snapshot, which orders backups; since 0.6.0');
@@ -56,6 +63,7 @@ export const backupSessionOperations = {
         uri: z.string().describe("the snapshot's NBD URI on the responding node"),
         snapshot: snapshotIdentity(z),
         isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data; since 0.6.0'),
+        usesLayers: z.literal(true).optional().describe('the manifest may have version 2; since 0.6.0'),
         bases: baseList(z).describe(
           'candidates, the best first; the client must match each snapshot to the manifest of its backup',
         ),
@@ -78,6 +86,7 @@ export const backupSessionOperations = {
       z.strictObject({
         base: z.string().max(20).optional().describe('the snapshot id of one of the bases'),
         start: z.coerce.number().int().min(0).default(0).describe('`next` of the previous page'),
+        precision: z.literal('units').optional().describe('1/1024 of a block instead of 1/64; since 0.6.0'),
       }),
     response: (z) =>
       z.object({

@@ -1,8 +1,8 @@
 /** A backup is complete if each of its chunks has a durable file of full size that no prune will delete. */
 import { forEachBounded } from '../../base/index.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from '../context.ts';
-import type { ChunkHashes } from '../manifest.ts';
-import { CHUNKS, DAMAGED, listNames, MANIFESTS, UNCONFIRMED } from '../target/format.ts';
+import type { ChunkHashes } from '../table.ts';
+import { CHUNKS, DAMAGED, listNames, MANIFESTS, SIZES, UNCONFIRMED } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import { type ChunkFile, hashOf, shardOf } from './chunks.ts';
@@ -67,6 +67,22 @@ export async function findMissingChunks(target: Target, table: ChunkHashes, opti
   await check(missing.keys(), (hash) => current.copiesOf(hash));
   for (const hash of missing.keys()) index.forget(hash);
   return [...missing.values()];
+}
+
+/**
+ * Returns true if these backups have protected all their chunks until now, and none is known to be damaged. The size
+ * record of a base would be lost without a check of its chunks.
+ */
+export async function areProtective(target: Target, bases: readonly Pick<Base, 'header'>[]): Promise<boolean> {
+  const [unusable, unconfirmed] = await Promise.all([readUnusable(target), listNames(target, UNCONFIRMED)]);
+  // This must follow the read of the deletion lists, because a list disappears after its deletions.
+  const checks = bases.map(async ({ header: { id } }) => {
+    const [manifest, sizes] = await Promise.all(
+      [MANIFESTS, SIZES].map((directory) => target.stat(`${directory}/${id}`)),
+    );
+    return manifest !== null && sizes === null && !unconfirmed.includes(id);
+  });
+  return (await Promise.all(checks)).every(Boolean) && unusable.size === 0;
 }
 
 /** Makes the last check of a backup that may have died before it. */

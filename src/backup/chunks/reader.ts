@@ -8,6 +8,9 @@ import { ChunkIndex } from './chunk-index.ts';
 import { missingChunk, readChunk, unlessArchived, wrongLength } from './chunks.ts';
 import { listCopies } from './listing.ts';
 
+/** Sizes the buffer for an index node. */
+export const USUAL_NODE_BYTES = 16 * 1024;
+
 export class ChunkReader {
   /** Makes a read fail if it cannot mark a damaged file. */
   mustMarkDamage = false;
@@ -27,16 +30,20 @@ export class ChunkReader {
     return parallelChunks(chunkBytes, needsLookups ? 2 * PARALLEL_REQUESTS : PARALLEL_REQUESTS);
   }
 
-  /** Returns the verified data, or the problem if no copy is intact. Throws if the target is unavailable. */
-  async read(hash: string, lengthBytes: number): Promise<Buffer | string> {
+  /**
+   * Returns the verified data, or the problem if no copy is intact. Throws if the target is unavailable. The length of
+   * an index node is null.
+   */
+  async read(hash: string, lengthBytes: number | null): Promise<Buffer | string> {
     let problem = missingChunk(hash);
     let archived: ArchivedError | null = null;
     for await (const names of this.candidates(hash)) {
       for (const name of names) {
-        const read = await readChunk(this.target, name, lengthBytes).catch(unlessArchived);
+        const read = await readChunk(this.target, name, lengthBytes ?? USUAL_NODE_BYTES).catch(unlessArchived);
         if (read instanceof ArchivedError) archived = read;
         if (read === null || read instanceof ArchivedError) continue;
-        if ('data' in read) return read.data.length === lengthBytes ? read.data : wrongLength(hash);
+        if ('data' in read)
+          return read.data.length === (lengthBytes ?? read.data.length) ? read.data : wrongLength(hash);
         problem = read.problem;
         if (this.isWritable) await this.markDamaged(name);
       }

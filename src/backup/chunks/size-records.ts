@@ -7,7 +7,7 @@ import { forEachBounded } from '../../base/index.ts';
 import { ByteBudget } from '../byte-budget.ts';
 import { PARALLEL_REQUESTS } from '../context.ts';
 import { HashTable } from '../hash-table.ts';
-import { MAX_CHUNKS } from '../manifest.ts';
+import { MAX_CHUNKS } from '../table.ts';
 import { hasCode } from '../target/errors.ts';
 import { listNames, MANIFESTS, PENDING, SIZES, sha256 } from '../target/format.ts';
 import type { Target } from '../target/target.ts';

@@ -1,8 +1,10 @@
 /** Backs up a volume or a snapshot. */
+
 import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
 import { damageOfCopy, NO_DAMAGE, readDamage, uncheckedWarning } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
+import { areProtective } from '../chunks/completeness.ts';
 import type { ClusterContext } from '../context.ts';
 import { beginInOrder } from '../history/rollback.ts';
 import { prepareForBackup } from '../identity.ts';
@@ -11,7 +13,10 @@ import { ownStoreWarnings } from '../own-store.ts';
 import { inSession } from '../session.ts';
 import { damageFields, damageWarnings } from '../source-damage.ts';
 import { targetKeyOf } from './bases.ts';
-import { planBackup } from './plan.ts';
+import { BaseSnapshot } from './layers/base-snapshot.ts';
+import { SnapshotPages } from './layers/snapshot-pages.ts';
+import { type LayeredBackup, LayeredSource } from './layers/source.ts';
+import { type ChunkPlan, type LayerPlan, planBackup } from './plan.ts';
 import { type BackupSource, BackupWriter } from './writer.ts';
 
 export interface BackupRequest {
@@ -27,6 +32,8 @@ export interface BackupRequest {
   readonly part?: 'snapshot' | undefined;
   /** Set by a caller that has prepared the target. */
   readonly targetKey?: string | undefined;
+  /** Does not look for the base's chunks, unless some are known to be damaged. A later backup must do that. */
+  readonly trustsBase?: boolean | undefined;
 }
 
 export async function createBackup(request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
@@ -46,8 +53,7 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
     const damage = known ?? NO_DAMAGE;
     const plan = await planBackup({ ...session.value, full, chunkSize, damage }, context, warnings);
     const identity = { snapshotId: snapshot.id, snapshotRoot: snapshot.root, snapshotAt: snapshot.createdAt };
-    const source: BackupSource = {
-      ...plan,
+    const source: Omit<BackupSource, 'unchanged' | 'changed'> = {
       header: { ...session.value, ...identity, chunkSize: plan.chunkSize, schedule, run, part },
       read: (offset, length) => context.disk.read(offset, length),
       release: freeBuffer,
@@ -58,9 +64,8 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
         await context.job.report(true);
       },
     };
-    const writer = new BackupWriter(source, context);
-    const { header, ...counts } = await writer.run();
-    warnings.push(...writer.warnings);
+    const options = { isSourceDamaged: damage.problem !== null, trustsBase: request.trustsBase === true };
+    const { header, ...counts } = await writeBackup({ ...source, ...options }, plan, context, warnings);
     warnings.push(...damageWarnings(header).map((text) => `${text}; see \`archipelago scrub status\``));
     // The node removes the snapshot at once if a concurrent backup has a newer one.
     await context.disk.close();
@@ -70,6 +75,27 @@ export async function createBackup(request: BackupRequest, outer: ClusterContext
     });
     return { ...viewOf(header), ...counts, base: plan.base, warnings };
   });
+}
+
+async function writeBackup(
+  source: Omit<LayeredBackup, 'plan' | 'pages'>,
+  plan: ChunkPlan | LayerPlan,
+  context: ClusterContext,
+  warnings: string[],
+) {
+  const write = async (writer: BackupWriter) => {
+    const result = await writer.run();
+    warnings.push(...writer.warnings);
+    return result;
+  };
+  if ('changed' in plan) return write(new BackupWriter({ ...source, ...plan }, context));
+  const trustsBase =
+    source.trustsBase && plan.base !== null && (await areProtective(context.target, [{ header: { id: plan.base } }]));
+  const base = new BaseSnapshot(plan.baseExport, context);
+  const pages = new SnapshotPages(source.header.size, source.read, (offset, length) => base.read(offset, length));
+  const layered = new LayeredSource({ ...source, plan, pages, trustsBase }, context);
+  // A client would keep the node from removing the base.
+  return write(new BackupWriter(layered, context)).finally(() => base.close());
 }
 
 /** Returns the key of the target. */

@@ -1,10 +1,16 @@
 /** Decides which chunks a backup must read. */
+
 import type { Output } from '../../api/admin.ts';
 import { NO_DAMAGE, type SnapshotDamage } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError, MAX_BLOCK_BYTES } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
-import { type ChunkHashes, chunkLength, MAX_CHUNKS, type Manifest, readManifest } from '../manifest.ts';
+import { readStoredManifest, type StoredManifest } from '../manifest.ts';
 import { outdatedBlocks } from '../source-damage.ts';
+import { type ChunkHashes, chunkLength, type Geometry, MAX_CHUNKS } from '../table.ts';
+import { type ComparedBase, changedExtents, type Extent } from './extents.ts';
+import { BaseIndex } from './layers/base-index.ts';
+import type { BaseExport } from './layers/base-snapshot.ts';
+import { Candidates } from './layers/changes.ts';
 
 const DEFAULT_CHUNK_BYTES = 1024 ** 2;
 
@@ -16,7 +22,8 @@ type Session = Output<'beginBackup'> & {
   readonly damage?: SnapshotDamage;
 };
 
-export interface Plan {
+/** For a manifest of version 1, which a cluster below level 6 writes. */
+export interface ChunkPlan {
   /** The id of the backup that provides `unchanged`. */
   readonly base: string | null;
   readonly chunkSize: number;
@@ -24,17 +31,26 @@ export interface Plan {
   readonly changed: readonly number[];
 }
 
+export interface LayerPlan extends Pick<ChunkPlan, 'base' | 'chunkSize'> {
+  readonly baseExport: BaseExport | null;
+  readonly index: BaseIndex;
+  readonly candidates: Candidates;
+}
+
+type Plan = ChunkPlan | LayerPlan;
+type Base = StoredManifest & ComparedBase & BaseExport;
+
 /** Plans against the first usable base with the wanted chunk size, or else against an empty volume. */
 export async function planBackup(session: Session, context: ClusterContext, warnings: string[]): Promise<Plan> {
   let wanted = session.chunkSize && fittingChunkSize(session, session.chunkSize);
   if (wanted !== session.chunkSize)
     warnings.push(`the chunk size was raised to ${wanted} bytes, because a backup has at most ${MAX_CHUNKS} chunks`);
   const defaultSize = () => fittingChunkSize(session, Math.min(session.blockSize, DEFAULT_CHUNK_BYTES));
-  for (const [place, { backup, snapshot }] of [...session.bases, ...(session.relatives ?? [])].entries()) {
+  for (const [place, { backup, snapshot, uri }] of [...session.bases, ...(session.relatives ?? [])].entries()) {
     // The chunk size of a relative was chosen for another volume.
     if (place >= session.bases.length) wanted ??= defaultSize();
     try {
-      const base = await readManifest(context.target, backup);
+      const base = await readStoredManifest(context.target, backup);
       if (base === null) continue;
       const { clusterId, snapshotId, snapshotRoot, snapshotAt, chunkSize } = base.header;
       // A cluster whose disks were rolled back uses the same ids and page numbers again, but at another time.
@@ -48,7 +64,7 @@ export async function planBackup(session: Session, context: ClusterContext, warn
       if (session.full) break;
       const outdated = outdatedBlocks(base.header, session.damage ?? NO_DAMAGE);
       if (outdated === null) break;
-      if (chunkSize === wanted) return await planChanges(session, { ...base, outdated }, chunkSize, context);
+      if (chunkSize === wanted) return await planChanges(session, { ...base, outdated, uri }, chunkSize, context);
     } catch (error) {
       context.signal.throwIfAborted();
       if (!(error instanceof ArchipelagoError)) throw error;
@@ -70,34 +86,37 @@ function fittingChunkSize(session: Session, smallest: number): number {
 }
 
 async function planChanges(
-  { id, size, blockSize }: Session,
-  base: (Manifest & { readonly outdated: readonly number[] }) | null,
+  session: Session,
+  base: Base | null,
   chunkSize: number,
-  { client, signal }: ClusterContext,
+  context: ClusterContext,
 ): Promise<Plan> {
-  const unchanged: ChunkHashes = base?.table ?? new Map();
+  const geometry = { size: session.size, chunkSize };
+  const extents = changedExtents(session, base, chunkSize, context);
+  const plan = { base: base?.header.id ?? null, chunkSize };
+  if (session.usesLayers) {
+    const index = await BaseIndex.open(base, geometry, context);
+    const candidates = new Candidates(geometry);
+    for await (const page of extents) for (const extent of page) candidates.add(extent);
+    return { ...plan, baseExport: base && { header: base.header, uri: base.uri }, index, candidates };
+  }
+  if (base !== null && !('table' in base)) throw new ArchipelagoError('conflict', 'it needs feature level 6');
+  return { ...plan, ...(await planChunks(base?.table ?? new Map(), geometry, extents)) };
+}
+
+/** Consumes the table of the base. */
+async function planChunks(unchanged: ChunkHashes, geometry: Geometry, extents: AsyncIterable<readonly Extent[]>) {
+  const { size, chunkSize } = geometry;
   const changed = new Set<number>();
-  const addExtent = (offset: number, end: number, isZero: boolean) => {
-    for (let index = Math.floor(offset / chunkSize); index * chunkSize < end; index++) {
-      const hadData = unchanged.delete(index);
-      const isCovered = index * chunkSize >= offset && Math.min((index + 1) * chunkSize, size) <= end;
-      if (!isZero || (hadData && !isCovered)) changed.add(index);
+  for (const index of unchanged.keys()) if (chunkLength(geometry, index) <= 0) unchanged.delete(index);
+  for await (const page of extents) {
+    for (const { offset, length, kind } of page) {
+      for (let index = Math.floor(offset / chunkSize); index * chunkSize < offset + length; index++) {
+        const hadData = unchanged.delete(index);
+        const isCovered = index * chunkSize >= offset && Math.min((index + 1) * chunkSize, size) <= offset + length;
+        if (kind !== 'zero' || (hadData && !isCovered)) changed.add(index);
+      }
     }
-  };
-  if (base !== null && base.header.size !== size) {
-    for (const index of unchanged.keys()) if (chunkLength({ size, chunkSize }, index) <= 0) unchanged.delete(index);
-    // The chunk and the block that the smaller size cuts have another length now, even if the map is the same.
-    const cut = Math.min(base.header.size, size);
-    const unit = Math.max(blockSize, chunkSize);
-    addExtent(cut, Math.min(Math.ceil(cut / unit) * unit, size), false);
   }
-  for (const block of base?.outdated ?? [])
-    if (block * blockSize < size) addExtent(block * blockSize, Math.min((block + 1) * blockSize, size), false);
-  for (let start: number | null = 0; start !== null; ) {
-    const query = { base: base?.header.snapshotId, start };
-    const page: Output<'backupExtents'> = await client.request('backupExtents', { id, query }, { signal });
-    for (const { offset, length, zero } of page.extents) addExtent(offset, offset + length, zero);
-    start = page.next;
-  }
-  return { base: base?.header.id ?? null, chunkSize, unchanged, changed: [...changed] };
+  return { unchanged, changed: [...changed] };
 }

@@ -6,10 +6,11 @@ import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { findMissingChunks } from '../chunks/completeness.ts';
 import { SizeRecord } from '../chunks/size-records.ts';
 import type { ClusterContext } from '../context.ts';
-import { type Header, readManifest } from '../manifest.ts';
+import { readNeededChunks } from '../layers/chunk-groups.ts';
+import type { Header } from '../manifest.ts';
 import { damageWarnings, outdatedBlocks } from '../source-damage.ts';
 import { stepsOf } from '../steps.ts';
-import { hasCode, isUnreadable } from '../target/errors.ts';
+import { ArchivedError, hasCode, isUnreadable } from '../target/errors.ts';
 import { targetKeyOf } from './bases.ts';
 import { type BatchResult, PARALLEL_VOLUMES } from './batch.ts';
 import { type BackupRequest, createBackup } from './create.ts';
@@ -89,8 +90,8 @@ async function isCurrent(part: Header, { client, signal }: ClusterContext): Prom
 
 /** A new part of the same snapshot sends the missing chunks again, which also repairs this one. */
 async function isIntact(id: string, { target, chunks }: ClusterContext & { chunks: ChunkIndex }, report: () => void) {
-  const manifest = await readManifest(target, id).catch((error: unknown) => {
-    if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
+  const manifest = await readNeededChunks({ target, chunks }, id).catch((error: unknown) => {
+    if (!isUnreadable(error) && !hasCode(error, 'io-error') && !(error instanceof ArchivedError)) throw error;
     return null;
   });
   if (manifest === null) return false;

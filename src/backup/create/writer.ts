@@ -3,14 +3,17 @@
  * the deletion lists. A prune announces its deletion list and then reads the manifests. So at least one of them sees
  * the other, however long either pauses (docs/design/adr/0033-backups.md).
  */
+
 import { ArchipelagoError, assert, EMPTY, forEachBounded, isZero } from '../../base/index.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { chunkKey, missingChunk, writeChunk } from '../chunks/chunks.ts';
-import { type Base, findMissingChunks, readUnusable, syncChunks } from '../chunks/completeness.ts';
+import { areProtective, type Base, findMissingChunks, readUnusable, syncChunks } from '../chunks/completeness.ts';
 import { SizeRecord } from '../chunks/size-records.ts';
 import { parallelChunks, type TargetContext } from '../context.ts';
 import { withHeartbeat } from '../heartbeat.ts';
-import { type ChunkHashes, chunkLength, encodeManifest, type Geometry, type Header, totalLength } from '../manifest.ts';
+import type { IndexRoot } from '../layers/format.ts';
+import { encodeManifest, type Header } from '../manifest.ts';
+import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../table.ts';
 import { ArchivedError, hasCode } from '../target/errors.ts';
 import { INTERRUPTED, MANIFESTS, PENDING, RUNNING, randomId, UNCONFIRMED } from '../target/format.ts';
 
@@ -35,19 +38,32 @@ export interface StreamSource {
   readonly id: string;
   /** The manifests that the inherited hashes come from. Any other chunk costs a request in the last check. */
   readonly bases: readonly Base[];
+  /** Omits `inheritRest` for as long as the bases protect what it would add. */
+  readonly trustsBases?: boolean;
   /** Must not end before all its calls of `sink` have. */
-  produce(sink: ChunkSink): Promise<Omit<Header, 'dataBytes'>>;
-  /** Without it, the backup fails if the last check finds a chunk missing. */
-  reread?(index: number): Promise<Uint8Array>;
+  produce(sink: ChunkSink): Promise<Produced>;
+  /** For a manifest with an index: passes the chunks that `produce` has not stored to the sink, and adds to `bases`. */
+  inheritRest?(sink: ChunkSink): Promise<void>;
+  /** Without the data, the backup fails if the last check finds a chunk missing. */
+  reread?(index: number, hash: string): Promise<Uint8Array | null>;
   /** The last step before the backup becomes visible. It may throw to prevent that. */
   confirm(): Promise<void>;
 }
+
+/** Without a root, the manifest lists the chunks that the sink has received. */
+export type Produced = Omit<Header, 'dataBytes'> & { readonly root?: IndexRoot };
 
 /** Calls may be concurrent, and in any order of the indexes. */
 export interface ChunkSink {
   /** Sends a whole chunk unless the target has it. Returns its hash, or null for zeros. */
   put(index: number, data: Uint8Array): Promise<string | null>;
+  /** Like `put`, for a chunk outside the table. Its index is negative, and serves only `reread`. */
+  store(index: number, data: Uint8Array): Promise<string>;
   inherit(index: number, hash: string): void;
+  /** Announces estimates of the bytes to read, and of the chunks to look up. */
+  expect(bytes: number, chunks: number): void;
+  /** Reports progress, with the bytes of the disk that were read for `store`. Throws if the backup is cancelled. */
+  report(readBytes?: number): void;
   /** Returns false if the chunk must be sent again. */
   isUsable(hash: string): Promise<boolean>;
 }
@@ -62,9 +78,22 @@ export class BackupWriter {
   private readonly offered = new Set<string>();
   /** As of the start. The last check reads them again. */
   private unusable: ReadonlySet<string> = new Set();
+  /** True while `table` lacks the inherited chunks. */
+  private hasRest = false;
   private totalBytes: number | null = null;
   private readBytes = 0;
   private transferredBytes = 0;
+  private readonly sink: ChunkSink = {
+    put: (index, data) => this.put(index, data),
+    store: (index, data) => this.store(index, data),
+    inherit: (index, hash) => void this.table.set(index, hash),
+    isUsable: (hash) => this.isUsable(hash),
+    expect: (bytes, chunks) => {
+      this.totalBytes = this.readBytes + bytes;
+      this.index.expect(chunks);
+    },
+    report: (bytes) => this.report(bytes),
+  };
 
   constructor(source: BackupSource | StreamSource, context: TargetContext) {
     this.context = context;
@@ -83,14 +112,12 @@ export class BackupWriter {
     const work = async () => {
       [this.unusable] = await Promise.all([readUnusable(target), target.write(heartbeat, EMPTY)]);
       for (const base of source.bases) this.index.expect(base.table.size);
-      const fields = await source.produce({
-        put: (index, data) => this.put(index, data),
-        inherit: (index, hash) => void table.set(index, hash),
-        isUsable: (hash) => this.isUsable(hash),
-      });
+      const { root, ...fields } = await source.produce(this.sink);
       assert(fields.id === source.id, 'a manifest has the id of its backup');
-      const header = { ...fields, dataBytes: totalLength(fields, table.keys()) };
-      await this.publish(header);
+      const dataBytes = root?.entries.values().reduce((sum, entry) => sum + entry.dataBytes, 0);
+      const header = { ...fields, dataBytes: dataBytes ?? totalLength(fields, table.keys()) };
+      this.hasRest = root !== undefined;
+      await this.publish(header, encodeManifest(root ? { header, root } : { header, table }));
       return { header, readBytes: this.readBytes, transferredBytes: this.transferredBytes };
     };
     return withHeartbeat(heartbeat, context, work, (error) =>
@@ -126,17 +153,20 @@ export class BackupWriter {
   }
 
   private async put(index: number, data: Uint8Array): Promise<string | null> {
-    const hash = isZero(data) ? null : await this.context.target.hash(data);
+    const hash = isZero(data) ? null : await this.store(index, data);
     if (hash === null) this.table.delete(index);
-    else this.table.set(index, hash);
-    if (hash !== null && !this.offered.has(hash)) {
-      this.offered.add(hash);
-      await this.index.exclusively(hash, async () => {
-        if (!(await this.isUsable(hash, data))) await this.send(hash, this.source.id, data);
-      });
-    }
-    this.readBytes += data.length;
-    this.report();
+    this.report(data.length);
+    return hash;
+  }
+
+  private async store(index: number, data: Uint8Array): Promise<string> {
+    const hash = await this.context.target.hash(data);
+    this.table.set(index, hash);
+    if (this.offered.has(hash)) return hash;
+    this.offered.add(hash);
+    await this.index.exclusively(hash, async () => {
+      if (!(await this.isUsable(hash, data))) await this.send(hash, this.source.id, data);
+    });
     return hash;
   }
 
@@ -145,10 +175,9 @@ export class BackupWriter {
     return this.index.sizes.hasWholeCopy(copies, this.sizes, data);
   }
 
-  private async publish(header: Header): Promise<void> {
+  private async publish(header: Header, manifest: Buffer): Promise<void> {
     const { target, signal } = this.context;
     const { id } = header;
-    const manifest = encodeManifest({ header, table: this.table });
     const leftovers = [`${PENDING}/${id}`];
     try {
       await target.write(`${PENDING}/${id}`, manifest);
@@ -185,27 +214,37 @@ export class BackupWriter {
   private async sendMissing(header: Header): Promise<void> {
     const { source, table } = this;
     const { target } = this.context;
+    if (this.hasRest && !(source.trustsBases && (await areProtective(target, source.bases)))) {
+      this.hasRest = false;
+      await source.inheritRest?.(this.sink).catch((error: unknown) => {
+        throw hasCode(error, 'corrupt') ? lostDuringBackup(error.message) : error;
+      });
+    }
     const options = { index: this.index, bases: source.bases, sizes: this.sizes, report: () => this.report() };
     const missing = await findMissingChunks(target, table, options);
     // New tags, because a deletion list may name the files that this backup has sent before.
     const id = randomId();
     await this.forEachChunk(header, missing, async (index) => {
       const hash = table.get(index)!;
-      if (source.reread === undefined) throw lostChunk(target.name, hash);
-      const data = await source.reread(index);
+      const data = await source.reread?.(index, hash);
+      if (!data) throw lostDuringBackup(`${target.name}/${missingChunk(hash)}`);
       if ((await target.hash(data)) !== hash) throw changedData(header, index);
       const key = chunkKey(await this.send(hash, id, data));
       // A bucket may archive files as they arrive.
       if (this.index.sizes.archivedChunks > 0 && (await target.stat(key))?.isArchived)
         throw new ArchivedError(`writing ${target.name}/${key}`);
-      this.readBytes += data.length;
-      this.report();
+      this.report(index < 0 ? 0 : data.length);
     });
     await syncChunks(target, table);
   }
 
   private forEachChunk(geometry: Geometry, indexes: readonly number[], work: (index: number) => Promise<unknown>) {
-    this.totalBytes = this.readBytes + totalLength(geometry, indexes);
+    this.totalBytes =
+      this.readBytes +
+      totalLength(
+        geometry,
+        indexes.filter((index) => index >= 0),
+      );
     this.report();
     return forEachBounded(indexes, Math.min(indexes.length, parallelChunks(geometry.chunkSize)), work);
   }
@@ -218,19 +257,22 @@ export class BackupWriter {
     return file.name;
   }
 
-  private report(): void {
+  private report(readBytes = 0): void {
     this.context.signal.throwIfAborted();
-    this.context.onProgress?.({ doneBytes: this.readBytes, totalBytes: this.totalBytes });
+    this.readBytes += readBytes;
+    const totalBytes = this.totalBytes === null ? null : Math.max(this.totalBytes, this.readBytes);
+    this.context.onProgress?.({ doneBytes: this.readBytes, totalBytes });
   }
 }
 
-function lostChunk(targetName: string, hash: string): ArchipelagoError {
-  const message = `a chunk was pruned or damaged during the backup: ${targetName}/${missingChunk(hash)}`;
+function lostDuringBackup(problem: string): ArchipelagoError {
+  const message = `a chunk was pruned or damaged during the backup: ${problem}`;
   return new ArchipelagoError('unavailable', message, { hint: 'repeat the backup' });
 }
 
 function changedData({ volume, chunkSize }: Header, index: number): ArchipelagoError {
-  const message = `the data of '${volume}' at offset ${index * chunkSize} has changed in the store without a write`;
+  const place = index < 0 ? '' : ` at offset ${index * chunkSize}`;
+  const message = `the data of '${volume}'${place} has changed in the store without a write`;
   return new ArchipelagoError('corrupt', message, {
     hint: 'check the store; to back up the data as it is now, run `archipelago backup create --full`',
   });

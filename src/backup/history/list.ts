@@ -1,11 +1,13 @@
 /** Lists the backups of a target from the headers of their manifests. */
+
 import { BACKUP_ID, type BackupList } from '../../api/backups/views.ts';
 import { ArchipelagoError, BoundedMap, forEachBounded, SerialQueue } from '../../base/index.ts';
 import { isComplete } from '../chunks/completeness.ts';
 import { PARALLEL_LOOKUPS, type TargetContext } from '../context.ts';
-import { expectRemoved, type Header, readHeader, readManifest, viewOf } from '../manifest.ts';
+import { readNeededChunks } from '../layers/chunk-groups.ts';
+import { expectRemoved, type Header, readHeader, viewOf } from '../manifest.ts';
 import { listManifestFiles, type ManifestFile } from '../manifest-files.ts';
-import { hasCode, isUnreadable } from '../target/errors.ts';
+import { ArchivedError, hasCode, isUnreadable } from '../target/errors.ts';
 import { listNames, UNCONFIRMED } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
 import { Timeline } from './timeline.ts';
@@ -48,7 +50,9 @@ export async function listHeaders({ target, signal, onProgress }: TargetContext)
       if (header === null) await expectRemoved(target, id);
       else list.headers.push(header);
     } catch (error) {
-      if (!isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
+      // The index of an unconfirmed backup is in chunks, which a bucket may have archived.
+      const isArchived = error instanceof ArchivedError && unconfirmed.has(id);
+      if (!isArchived && !isUnreadable(error) && !hasCode(error, 'io-error')) throw error;
       list.unreadable.push({ id, problem: error.message });
     }
   });
@@ -68,7 +72,7 @@ async function readCachedHeader(target: Target, { id, stat }: ManifestFile): Pro
 
 /** Returns null if there is no such backup. */
 async function checkUnconfirmed(target: Target, id: string, report: () => void): Promise<Header | null> {
-  const manifest = await readManifest(target, id);
+  const manifest = await readNeededChunks({ target }, id);
   if (manifest === null) return null;
   if (!(await isComplete(target, manifest.table, report)))
     throw new ArchipelagoError('corrupt', `backup ${id} in ${target.name} has not finished, and lacks chunks`);

@@ -1,6 +1,7 @@
 /** The requests to back up and to restore objects. */
 import type { AccessOptions } from '../../objects/index.ts';
-import type { ChunkHashes, Header } from '../manifest.ts';
+import type { Header } from '../manifest.ts';
+import type { ChunkHashes } from '../table.ts';
 
 export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
   /** Parts whose data need not be read again, the newest run first. Missing and damaged ones are ignored. */

@@ -2,7 +2,7 @@
 import { MAX_LISTED_PROBLEMS, type ObjectRestore } from '../../api/backups/objects.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
-import type { ChunkHashes } from '../manifest.ts';
+import type { ChunkHashes } from '../table.ts';
 import { LaterRevocations } from './later/revocations.ts';
 import { rangeOf } from './parts.ts';
 import { encodePieces, type RestoreOptions } from './protocol.ts';

@@ -4,7 +4,7 @@ import { writerOf } from '../chunks/chunks.ts';
 import { isComplete } from '../chunks/completeness.ts';
 import { sweepSizeRecords } from '../chunks/size-records.ts';
 import type { TargetContext } from '../context.ts';
-import { readManifest } from '../manifest.ts';
+import { readNeededChunks } from '../layers/chunk-groups.ts';
 import { INCOMPLETE, INTERRUPTED, listNames, MANIFESTS, PENDING, RUNNING, UNCONFIRMED } from '../target/format.ts';
 
 const HEARTBEAT_EXPIRY_MS = 10 * 60_000;
@@ -39,7 +39,7 @@ export async function sweepWriters(keepsInterrupted: boolean, context: TargetCon
 export async function confirmComplete({ target }: TargetContext, report: () => void): Promise<void> {
   for (const id of await listNames(target, UNCONFIRMED)) {
     // A marker without a manifest stays, because the write of the manifest may still take effect.
-    const manifest = await readManifest(target, id);
+    const manifest = await readNeededChunks({ target }, id);
     if (manifest === null || !(await isComplete(target, manifest.table, report))) continue;
     await target.sync(MANIFESTS);
     await target.remove(`${UNCONFIRMED}/${id}`);

@@ -9,9 +9,9 @@ import { MAX_LIST_ENTRIES, readDeletionLists, writeDeletionList } from '../chunk
 import { scanChunks, withStatus } from '../chunks/listing.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import { HashTable } from '../hash-table.ts';
-import { readManifest } from '../manifest.ts';
+import { readNeededChunks } from '../layers/chunk-groups.ts';
 import { forEachManifest, type ManifestFile } from '../manifest-files.ts';
-import { hasCode } from '../target/errors.ts';
+import { ArchivedError, hasCode } from '../target/errors.ts';
 import { DAMAGED, listNames, MANIFESTS, RESTORING } from '../target/format.ts';
 import { confirmComplete, expireLeftovers, sweepWriters } from './leftovers.ts';
 import { References } from './references.ts';
@@ -50,9 +50,9 @@ export class Pruner {
     if (!this.keepsInterrupted || (await sweepWriters(true, context)).interrupted.size === 0) return;
     await forEachManifest(files, async (id) => {
       this.report();
-      const manifest = await readManifest(context.target, id).catch((error: unknown) => {
+      const manifest = await readNeededChunks(context, id).catch((error: unknown) => {
         // A damaged backup must be removable.
-        if (!hasCode(error, 'corrupt', 'io-error')) throw error;
+        if (!hasCode(error, 'corrupt', 'io-error') && !(error instanceof ArchivedError)) throw error;
       });
       if (manifest) this.released.include(manifest.table.values());
     });

@@ -14,6 +14,8 @@ export interface RemovalOptions {
   readonly skipsInUse?: boolean;
   /** Spares the chunks of recently interrupted backups. By default, a removal does, and a mere prune does not. */
   readonly keepsInterrupted?: boolean;
+  /** Leaves the chunks to a later prune. */
+  readonly keepsChunks?: boolean;
 }
 
 interface RemovalHooks {
@@ -31,7 +33,12 @@ interface RemovalHooks {
 export async function removeBackups(
   ids: readonly string[],
   context: TargetContext,
-  { skipsInUse = false, keepsInterrupted = ids.length > 0, ...hooks }: RemovalOptions & RemovalHooks = {},
+  {
+    skipsInUse = false,
+    keepsInterrupted = ids.length > 0,
+    keepsChunks = false,
+    ...hooks
+  }: RemovalOptions & RemovalHooks = {},
 ): Promise<BackupRemoval> {
   const { target, signal } = context;
   const { runOf, findDependents, onRemoved } = hooks;
@@ -47,7 +54,7 @@ export async function removeBackups(
     });
   });
   const pruner = new Pruner(context, keepsInterrupted);
-  await pruner.release([...files.values()]);
+  if (!keepsChunks) await pruner.release([...files.values()]);
   // A power failure must not lose the newer backup that replaces these. Its writer may have died before its sync.
   await target.sync(MANIFESTS);
   const leases = await sweepRestoreLeases(context);
@@ -72,11 +79,12 @@ export async function removeBackups(
   const dependents = await findDependents?.();
   warnings.push(...(dependents?.warnings ?? []));
   if (dependents !== undefined && dependents.ids.length > 0) {
-    await pruner.release([...(await findManifestFiles(target, dependents.ids)).values()]);
+    if (!keepsChunks) await pruner.release([...(await findManifestFiles(target, dependents.ids)).values()]);
     // A catalog that another process has removed must not return without its parts after a power failure.
     await target.sync(MANIFESTS);
     await removeManifests(dependents.ids);
   }
+  if (keepsChunks) return { removed, ...pruner.totals, warnings };
   await pruner.run().catch((error: unknown) => {
     if (!isUnreadable(error) || removed.length === 0) throw error;
     warnings.push(`unused chunks were kept, because ${error.message}; ${error.hint}`);

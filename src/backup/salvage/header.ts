@@ -23,7 +23,8 @@ export async function correctHeader(content: Buffer, report: () => void): Promis
   return null;
 }
 
-async function correctByte(json: Buffer, checksum: string, report: () => void): Promise<boolean> {
+/** Changes at most one byte so that the text has this checksum. Returns false if that is impossible. */
+export async function correctByte(json: Buffer, checksum: string, report: () => void): Promise<boolean> {
   if (json.length > MAX_SEARCHED_BYTES || !/^[0-9a-f]{64}$/.test(checksum)) return false;
   const turns = new Turns();
   for (const [place, stored] of json.entries()) {

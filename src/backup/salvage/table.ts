@@ -1,6 +1,7 @@
 /** Takes the usable lines from a chunk table that fails its checksum. */
 import type { LostRange } from '../../api/backups/restore-views.ts';
-import { type ChunkHashes, type Header, MAX_CHUNKS, totalLength } from '../manifest.ts';
+import type { Header } from '../manifest.ts';
+import { type ChunkHashes, MAX_CHUNKS, totalLength } from '../table.ts';
 
 /** A line follows a line feed, or the byte that has replaced one. Otherwise its index may have lost digits. */
 const LINE = /(?<=^|\n| [0-9a-f]{64}.)(\d{1,11}) [0-9a-f]{64}/gs;

@@ -1,7 +1,9 @@
 /** Random access to the data of one backup, with read-ahead. */
 import { ArchipelagoError, BoundedMap, settleAll } from '../../base/index.ts';
-import { chunkLength, type Header, type Manifest } from '../manifest.ts';
-import type { ChunkCache } from './chunk-cache.ts';
+import type { ChunkCache } from '../chunks/cache.ts';
+import type { Piece } from '../layers/overlay.ts';
+import type { Header, Manifest } from '../manifest.ts';
+import { piecesIn } from '../volumes/reading.ts';
 
 /** At most half of the requests and bytes in flight, so that a client's read does not queue behind read-ahead. */
 const READ_AHEAD = { chunks: 32, bytes: 32 * 1024 ** 2 };
@@ -10,13 +12,17 @@ const TRACKED_CHUNKS = 128;
 export class BackupDisk {
   readonly header: Header;
   readonly sizeBytes: number;
+  private readonly manifest: Manifest;
   private readonly table: Manifest['table'];
   private readonly cache: ChunkCache;
   private readonly maxAheadChunks: number;
   /** For each recently read chunk, the number of consecutive chunks before it that were read too. */
   private readonly streaks = new BoundedMap<number, number>(TRACKED_CHUNKS);
+  private readonly prefetching = new Set<number>();
 
-  constructor({ header, table }: Manifest, cache: ChunkCache) {
+  constructor(manifest: Manifest, cache: ChunkCache) {
+    const { header, table } = manifest;
+    this.manifest = manifest;
     this.header = header;
     this.sizeBytes = header.size;
     this.table = table;
@@ -26,13 +32,16 @@ export class BackupDisk {
 
   /** Throws `corrupt` if the range has a damaged or missing chunk. Never changes `into` after it has settled. */
   async read(offsetBytes: number, into: Uint8Array): Promise<void> {
-    const pieces = [...this.split(offsetBytes, into.length)];
-    const reads = pieces.map(async ({ index, start, end }) => {
-      const part = into.subarray(start - offsetBytes, end - offsetBytes);
-      if (this.table.has(index)) (await this.readChunk(index)).copy(part, 0, start % this.header.chunkSize);
-      else part.fill(0);
+    const parts = [...this.split(offsetBytes, into.length)];
+    const reads = parts.map(async ({ index, start, end }) => {
+      const copies = (await piecesIn(this.manifest, index, start, end)).map(async (piece) => {
+        const part = into.subarray(piece.offset - offsetBytes).subarray(0, piece.length);
+        if (piece.hash === null) part.fill(0);
+        else (await this.readSource(piece.hash, piece)).copy(part, 0, piece.sourceOffset);
+      });
+      await settleAll(copies);
     });
-    for (const { index } of pieces) this.readAhead(index);
+    for (const { index } of parts) this.readAhead(index);
     await settleAll(reads);
   }
 
@@ -58,11 +67,15 @@ export class BackupDisk {
     }
   }
 
-  private async readChunk(index: number): Promise<Buffer> {
-    const { header } = this;
-    const chunk = await this.cache.read(this.table.get(index)!, chunkLength(header, index));
+  private async prefetch(index: number): Promise<void> {
+    const sources = new Map((await piecesIn(this.manifest, index)).map((piece) => [piece.hash, piece]));
+    await settleAll(Array.from(sources, async ([hash, piece]) => hash && this.readSource(hash, piece)));
+  }
+
+  private async readSource(hash: string, { offset, sourceLength }: Piece): Promise<Buffer> {
+    const chunk = await this.cache.read(hash, sourceLength);
     if (typeof chunk !== 'string') return chunk;
-    const message = `cannot read backup ${header.id} at offset ${index * header.chunkSize}: ${chunk}`;
+    const message = `cannot read backup ${this.header.id} at offset ${offset}: ${chunk}`;
     throw new ArchipelagoError('corrupt', message, {
       hint: '`archipelago backup verify` shows which backups are intact',
     });
@@ -73,9 +86,11 @@ export class BackupDisk {
     if (!this.table.has(index) || this.streaks.has(index)) return;
     const streak = this.streaks.set(index, (this.streaks.get(index - 1) ?? -1) + 1);
     const last = index + Math.min(2 * (streak - 1), this.maxAheadChunks);
-    for (let next = index + 1; next <= last && this.cache.pendingChunks <= this.maxAheadChunks; next++) {
+    for (let next = index + 1; next <= last && this.prefetching.size < this.maxAheadChunks; next++) {
+      if (!this.table.has(next) || this.prefetching.has(next)) continue;
+      this.prefetching.add(next);
       // A client that needs the chunk gets the error from its own read.
-      if (this.table.has(next)) void Promise.allSettled([this.readChunk(next)]);
+      void Promise.allSettled([this.prefetch(next)]).then(() => this.prefetching.delete(next));
     }
   }
 }

@@ -1,10 +1,8 @@
-/** The verified chunks of a served backup. Concurrent reads of a chunk share one request. */
-import { BoundedMap } from '../../base/index.ts';
-import { ByteBudget } from '../byte-budget.ts';
+/** The cache of a served backup. */
+import { ChunkCache } from '../chunks/cache.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ChunkFile } from '../chunks/chunks.ts';
 import { ChunkReader } from '../chunks/reader.ts';
-import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS } from '../context.ts';
 import type { Target } from '../target/target.ts';
 
 const CACHE_BYTES = 256 * 1024 ** 2;
@@ -18,41 +16,7 @@ class BackgroundIndex extends ChunkIndex {
   }
 }
 
-export class ChunkCache {
-  /** A chunk counts again after its eviction. */
-  fetchedChunks = 0;
-  private readonly reader: ChunkReader;
-  private readonly chunks: BoundedMap<string, Buffer>;
-  private readonly pending = new Map<string, Promise<Buffer | string>>();
-  private readonly budget = new ByteBudget(MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS);
-
-  constructor(target: Target, chunkCount: number, capacityBytes = CACHE_BYTES) {
-    const chunks = target.listsByPrefix ? new BackgroundIndex(target) : new ChunkIndex(target);
-    this.reader = new ChunkReader({ target, chunks }, chunkCount);
-    this.chunks = new BoundedMap(capacityBytes, ({ length }) => length);
-  }
-
-  get pendingChunks(): number {
-    return this.pending.size;
-  }
-
-  /** Like `ChunkReader.read`. No failure is cached, because a later backup may repair the chunk. */
-  async read(hash: string, lengthBytes: number): Promise<Buffer | string> {
-    const key = `${hash}/${lengthBytes}`;
-    const known = this.chunks.touch(key) ?? this.pending.get(key);
-    if (known !== undefined) return known;
-    const fetching = this.fetch(hash, lengthBytes)
-      .then((chunk) => (typeof chunk === 'string' ? chunk : this.chunks.set(key, chunk)))
-      .finally(() => this.pending.delete(key));
-    this.pending.set(key, fetching);
-    return fetching;
-  }
-
-  private async fetch(hash: string, lengthBytes: number): Promise<Buffer | string> {
-    // After a task that rejects, the budget would fail all later ones.
-    const [read] = await this.budget.run(lengthBytes, () => Promise.allSettled([this.reader.read(hash, lengthBytes)]));
-    if (read.status === 'rejected') throw read.reason;
-    this.fetchedChunks++;
-    return read.value;
-  }
+export function createServingCache(target: Target, chunkCount: number, capacityBytes = CACHE_BYTES): ChunkCache {
+  const chunks = target.listsByPrefix ? new BackgroundIndex(target) : new ChunkIndex(target);
+  return new ChunkCache(new ChunkReader({ target, chunks }, chunkCount), capacityBytes);
 }

@@ -5,7 +5,7 @@ import { damageWarnings } from '../source-damage.ts';
 import { requireManifest } from '../volumes/reading.ts';
 import { selectBackup } from '../volumes/selection.ts';
 import { BackupDisk } from './backup-disk.ts';
-import { ChunkCache } from './chunk-cache.ts';
+import { createServingCache } from './chunk-cache.ts';
 
 /** `selector` is a backup id, or `latest:VOLUME`. A restore lease protects the backup until `use` has ended. */
 export async function withBackupDisk(
@@ -20,7 +20,7 @@ export async function withBackupDisk(
   const { id } = headers[0]!;
   return withRestoreLease(id, context, async () => {
     const manifest = await requireManifest(target, id);
-    const cache = new ChunkCache(target, manifest.table.size);
+    const cache = createServingCache(target, manifest.table.size);
     await use(new BackupDisk(manifest, cache));
     return { fetchedChunks: cache.fetchedChunks, totalChunks: manifest.table.size };
   });

@@ -8,7 +8,8 @@ import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import type { TargetContext } from '../context.ts';
 import { BackupWriter } from '../create/writer.ts';
-import { chunkLength, type Header, readManifest } from '../manifest.ts';
+import { type Header, readManifest } from '../manifest.ts';
+import { chunkLength } from '../table.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { parseVersioned, randomId } from '../target/format.ts';
 

@@ -3,7 +3,7 @@ import { hash, randomBytes } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Transport } from './transport.ts';
 
-/** The version of manifests and of plain targets. */
+/** The version of plain targets, and of manifests with a chunk table. */
 export const FORMAT_VERSION = 1;
 
 export const CHUNKS = 'chunks';

@@ -1,14 +1,17 @@
 /** Verifies backups by reading their chunks, and marks damaged files so that the next backup sends them again. */
+
 import { BACKUP_ID, type BackupVerification } from '../../api/backups/views.ts';
 import { ArchipelagoError, BoundedMap, EMPTY, forEachBounded } from '../../base/index.ts';
 import { ByteBudget } from '../byte-budget.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { chunkKey, missingChunk, readChunk, unlessArchived, wrongLength } from '../chunks/chunks.ts';
 import { positionOf } from '../chunks/listing.ts';
-import { ChunkReader } from '../chunks/reader.ts';
+import { ChunkReader, USUAL_NODE_BYTES } from '../chunks/reader.ts';
 import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import { HashTable } from '../hash-table.ts';
-import { chunkLength, expectRemoved, type Manifest, readHeader, readManifest } from '../manifest.ts';
+import { type ChunkUse, chunkGroupsOf, forEachGroup, usesOfNode } from '../layers/chunk-groups.ts';
+import { IndexReader } from '../layers/index-reader.ts';
+import { expectRemoved, readHeader, readStoredManifest, type StoredManifest } from '../manifest.ts';
 import { findManifestFiles, forEachManifest, listManifestFiles, type ManifestFile } from '../manifest-files.ts';
 import { ArchivedError, hasCode, isUnreadable, noSuchBackup, notATarget } from '../target/errors.ts';
 import { DAMAGED, listNames, MANIFESTS } from '../target/format.ts';
@@ -16,6 +19,7 @@ import { DAMAGED, listNames, MANIFESTS } from '../target/format.ts';
 const MAX_PROBLEMS = 100;
 /** Beyond this many in all, each further backup reports one problem. */
 const MAX_TOTAL_PROBLEMS = 10_000;
+const MAX_KNOWN_GROUPS = 100_000;
 /** The outcomes of a chunk, other than its verified length. */
 const LOST = 0;
 const PRESENT = 2 ** 32 - 1;
@@ -59,6 +63,12 @@ export async function verifyBackups(
   return { ...result, ok: result.ok && defects.length === 0, warnings: [...defects, ...result.warnings] };
 }
 
+interface Damage {
+  readonly hashes: Set<string>;
+  /** Set if a part of the index is unreadable, so that further chunks could not be checked. */
+  indexProblem?: string;
+}
+
 class Verifier {
   private readonly context: TargetContext;
   private readonly marked: ReadonlySet<string>;
@@ -66,6 +76,9 @@ class Verifier {
   /** Not that of the context, which may be older than the damage. */
   private readonly index: ChunkIndex;
   private readonly reader: ChunkReader;
+  private readonly indexReader: IndexReader;
+  /** The bytes of each region's table or layer that has passed, so that frequent backups cost only their changes. */
+  private readonly intactGroups = new BoundedMap<string, number>(MAX_KNOWN_GROUPS);
   /** Backups share most chunks, and each is checked once. */
   private readonly outcomes = new HashTable(1);
   private readonly checks = new Map<string, Promise<number>>();
@@ -84,6 +97,7 @@ class Verifier {
     this.share = share;
     this.index = new ChunkIndex(context.target);
     this.reader = new ChunkReader({ target: context.target, chunks: this.index });
+    this.indexReader = new IndexReader({ target: context.target, chunks: this.index });
   }
 
   async run(files: readonly ManifestFile[]): Promise<BackupVerification> {
@@ -110,47 +124,77 @@ class Verifier {
   private async verifyBackup(id: string): Promise<Verdict | null> {
     const { target } = this.context;
     this.report();
-    const manifest = await readManifest(target, id)
+    const manifest = await readStoredManifest(target, id)
       .then((read) => read ?? expectRemoved(target, id))
       .catch(describeDamage);
     if (manifest === null) return null;
     if (typeof manifest === 'string') return { id, ok: false, damagedChunks: 0, problems: [manifest] };
-    const damaged = [...(await this.findDamaged(manifest))].sort();
-    if (damaged.length > 0 && (await target.stat(`${MANIFESTS}/${id}`)) === null) return null;
+    const found = await this.findDamaged(manifest);
+    const damaged = [...found.hashes].sort();
+    const ok = damaged.length === 0 && found.indexProblem === undefined;
+    if (!ok && (await target.stat(`${MANIFESTS}/${id}`)) === null) return null;
     const named = damaged.slice(0, this.reportedProblems < MAX_TOTAL_PROBLEMS ? MAX_PROBLEMS : 1);
     this.reportedProblems += named.length;
-    const problems = named.map((hash) => this.problemOf(hash));
+    const problems = [found.indexProblem ?? [], named.map((hash) => this.problemOf(hash))].flat();
     const { sourceDamage } = manifest.header;
-    return {
-      id,
-      ok: damaged.length === 0,
-      damagedChunks: damaged.length,
-      problems,
-      ...(sourceDamage && { sourceDamage }),
-    };
+    return { id, ok, damagedChunks: damaged.length, problems, ...(sourceDamage && { sourceDamage }) };
   }
 
-  private async findDamaged({ header, table }: Manifest): Promise<Set<string>> {
-    const damaged = new Set<string>();
-    const judge = (index: number, hash: string, outcome: number) => {
-      const length = chunkLength(header, index);
-      if (outcome !== PRESENT && outcome !== length) damaged.add(hash);
-      this.doneBytes += length;
+  private async findDamaged(manifest: StoredManifest): Promise<Damage> {
+    const { size, chunkSize } = manifest.header;
+    const damage: Damage = { hashes: new Set() };
+    const record = (error: unknown) => {
+      damage.indexProblem ??= error instanceof ArchivedError ? error.message : describeDamage(error);
     };
-    const unchecked: number[] = [];
-    for (const [index, hash] of table) {
-      const outcome = this.outcomeOf(hash);
-      if (outcome === undefined) unchecked.push(index);
-      else judge(index, hash, outcome);
+    const groups = await chunkGroupsOf(manifest, this.indexReader).catch((error: unknown) => {
+      record(error);
+      // The root is all that can still be checked.
+      const refs = 'root' in manifest ? [...manifest.root.entries.values()].flatMap(({ refs }) => refs) : [];
+      return [{ ref: null, read: async () => refs.flatMap(usesOfNode) }];
+    });
+    await forEachGroup(groups, async ({ ref, read }) => {
+      const key = ref && `${ref} ${size} ${chunkSize}`;
+      const intactBytes = key === null ? undefined : this.intactGroups.touch(key);
+      if (intactBytes !== undefined) return this.advance(intactBytes);
+      const uses = await read().catch((error: unknown) => {
+        if (ref === null) throw error;
+        record(error);
+        return usesOfNode(ref);
+      });
+      const bytes = await this.checkGroup(uses, damage.hashes);
+      const isIntact = damage.hashes.size === 0 && damage.indexProblem === undefined;
+      if (key !== null && isIntact) this.intactGroups.set(key, bytes);
+    });
+    return damage;
+  }
+
+  /** Adds the damaged chunks to the set. Returns the bytes of the disk that the group has. */
+  private async checkGroup(uses: Iterable<ChunkUse>, damaged: Set<string>): Promise<number> {
+    let bytes = 0;
+    const judge = ({ hash, length, index }: ChunkUse, outcome: number) => {
+      if (outcome === LOST || (outcome !== PRESENT && outcome !== (length ?? outcome))) damaged.add(hash);
+      if (index === undefined) return;
+      bytes += length!;
+      this.doneBytes += length!;
+    };
+    const unchecked: ChunkUse[] = [];
+    for (const use of uses) {
+      const outcome = this.outcomeOf(use.hash);
+      if (outcome === undefined) unchecked.push(use);
+      else judge(use, outcome);
     }
     this.index.expect(unchecked.length);
     this.report();
-    await forEachBounded(unchecked, Math.min(unchecked.length, PARALLEL_LOOKUPS), async (index) => {
-      const hash = table.get(index)!;
-      judge(index, hash, this.outcomeOf(hash) ?? (await this.checkOnce(hash, chunkLength(header, index))));
+    await forEachBounded(unchecked, Math.min(unchecked.length, PARALLEL_LOOKUPS), async (use) => {
+      judge(use, this.outcomeOf(use.hash) ?? (await this.checkOnce(use.hash, use.length ?? USUAL_NODE_BYTES)));
       this.report();
     });
-    return damaged;
+    return bytes;
+  }
+
+  private advance(bytes: number): void {
+    this.doneBytes += bytes;
+    this.report();
   }
 
   private outcomeOf(hash: string): number | undefined {

@@ -104,7 +104,7 @@ export class BranchRestorer {
   async readSamples(items: readonly PlannedItem[]): Promise<Manifest[]> {
     this.advance(0);
     const reads = sampleOf(items, MAX_SAMPLES).map(({ header }) =>
-      requireManifest(this.context.target, header.id).catch((error: unknown) => {
+      requireManifest(this.context.target, header.id, this.context.chunks).catch((error: unknown) => {
         if (!isLocalFailure(error)) throw error;
         return [];
       }),
@@ -159,7 +159,7 @@ export class BranchRestorer {
       this.hasWarned = true;
     };
     return withRestoreLease(id, { ...context, onWarning }, async () => {
-      const manifest = await requireManifest(context.target, id).catch((error: unknown) => {
+      const manifest = await requireManifest(context.target, id, context.chunks).catch((error: unknown) => {
         if (!isLocalFailure(error)) throw error;
         markFailed(result, error.message);
         return null;

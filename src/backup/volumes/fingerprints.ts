@@ -4,7 +4,8 @@
  */
 import { crc32 } from 'node:zlib';
 import { isZero } from '../../base/index.ts';
-import { PAGE_BYTES, pageAt } from './pages.ts';
+import { PAGE_BYTES } from '../layers/format.ts';
+import { pageAt } from './pages.ts';
 import { countWindows, type StoredDisk, sampleOf, type Window } from './reading.ts';
 
 const PROBES = 8;

@@ -2,26 +2,28 @@
  * The volume that a restore writes. It may start as a clone of anything: each of its chunks is either known by its
  * hash or compared with the backup. A poorly chosen source therefore costs space, but never causes wrong data.
  */
+
 import type { Output } from '../../api/admin.ts';
 import type { LostRange } from '../../api/backups/restore-views.ts';
 import type { Input } from '../../api/handlers.ts';
 import { forEachBounded, isZero } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
+import { ChunkCache } from '../chunks/cache.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import { type ClusterContext, parallelChunks } from '../context.ts';
-import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../manifest.ts';
+import { wholeChunk } from '../layers/overlay.ts';
 import { awaitCleanup, inJob, type JobContext } from '../session.ts';
+import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../table.ts';
 import { randomId } from '../target/format.ts';
+import { joinRanges, readBackup, UNKNOWN } from './fetching.ts';
 import { commonPages, differingRuns } from './pages.ts';
-import { countWindows, readBackup, readWindow, type StoredDisk, type Window, windowKey } from './reading.ts';
+import { chunkKeyOf, countWindows, readWindow, type StoredDisk, type Window, windowKey } from './reading.ts';
 
-/** In the place of a hash: the chunk may have any data. */
-const UNKNOWN = '';
 /** Early flushes let the store write back while later chunks are fetched. */
 const FLUSH_BYTES = 64 * 1024 ** 2;
 
-/** The chunk tables of one content, by chunk size. The clones of a snapshot share them, so only one reads it. */
-export type KnownContent = Map<number, Promise<ChunkHashes>>;
+/** One content as a disk, by chunk size. The clones of a snapshot share them, so only one reads it. */
+export type KnownContent = Map<number, Promise<StoredDisk>>;
 
 export interface Loss {
   readonly lostRanges: LostRange[];
@@ -71,38 +73,39 @@ export class HiddenVolume {
     this.context = context;
   }
 
-  /** Makes the volume equal to a backup. With `toleratesLoss`, lost chunks become zeros. */
-  async fill({ header, table, salvaged }: StoredDisk, toleratesLoss: boolean): Promise<Loss> {
-    const { disk, hashes } = await this.prepare(header);
-    const changed = new Map([...table].filter(([index, hash]) => hashes.get(index) !== hash));
-    const dataBytes = totalLength(header, table.keys());
-    this.totalBytes += dataBytes;
-    this.advance(dataBytes - totalLength(header, changed.keys()));
-    const lost = new Map<number, string>();
+  /** Makes the volume equal to a backup. With `toleratesLoss`, lost data becomes zeros. */
+  async fill(stored: StoredDisk, toleratesLoss: boolean): Promise<Loss> {
+    const { header, table, layers, salvaged } = stored;
+    const { disk, present } = await this.prepare(header);
+    this.totalBytes += totalLength(header, table.keys());
     let unflushedBytes = 0;
     const write = async (offset: number, data: Uint8Array) => {
-      const index = offset / header.chunkSize;
-      await patch(disk, offset, hashes.has(index) ? await disk.read(offset, data.length) : null, data);
-      hashes.set(index, table.get(index)!);
-      this.advance(data.length);
+      const hasData = present.table.has(Math.floor(offset / header.chunkSize));
+      await patch(disk, offset, hasData ? await disk.read(offset, data.length) : null, data);
       unflushedBytes += data.length;
       if (unflushedBytes < FLUSH_BYTES) return;
       unflushedBytes = 0;
       await disk.flush();
     };
-    const onLoss = (index: number, problem: string) => {
-      lost.set(index, problem);
-      this.advance(chunkLength(header, index));
+    const hashes = new Map(table);
+    const lost: LostRange[] = [];
+    let problem: string | null = null;
+    const onLoss = (range: LostRange, cause: string) => {
+      hashes.set(Math.floor(range.offset / header.chunkSize), UNKNOWN);
+      lost.push(range);
+      problem ??= cause;
     };
-    await readBackup({ header, table: changed }, this.context, write, toleratesLoss ? onLoss : undefined);
-    const holes = [...hashes.keys()].filter((index) => !table.has(index) || lost.has(index));
-    for (const { offset, length } of rangesOf(header, holes)) await disk.zero(offset, length);
-    for (const index of holes) hashes.delete(index);
+    const onDone = (bytes: number) => this.advance(bytes);
+    await readBackup(stored, this.context, write, { present, onLoss: toleratesLoss ? onLoss : undefined, onDone });
+    const holes = [...present.table.keys()].filter((index) => !table.has(index));
+    for (const { offset, length } of joinRanges(holes.map((index) => wholeChunk(header, index, null))))
+      await disk.zero(offset, length);
     await disk.flush();
-    const lostRanges = [...rangesOf(header, lost.keys()), ...(salvaged?.gaps ?? [])].sort(
-      (a, b) => a.offset - b.offset,
-    );
-    return { lostRanges, problem: lost.values().next().value ?? null };
+    this.remember({ header, table: hashes, layers });
+    return {
+      lostRanges: [...joinRanges(lost), ...(salvaged?.gaps ?? [])].sort((a, b) => a.offset - b.offset),
+      problem,
+    };
   }
 
   /** Writes the pages that several of these backups have in common, in the place of their origin. */
@@ -112,14 +115,18 @@ export class HiddenVolume {
     const chunkSize = Math.max(...relatives.map(({ header }) => header.chunkSize));
     const sharedSize = relatives.map(({ header }) => header.size).sort((a, b) => b - a)[1]!;
     const geometry = { chunkSize, size: Math.max(sharedSize, (await this.connect()).sizeBytes) };
-    const { disk, hashes } = await this.prepare(geometry);
+    const { disk, present } = await this.prepare(geometry);
+    const hashes = present.table;
+    // This method replaces whole chunks, to which the layers would no longer apply.
+    for (const index of hashes.keys()) if (present.layers?.refsAt(index).length) hashes.set(index, UNKNOWN);
+    this.remember({ header: geometry, table: hashes });
     const shared = [...countWindows(relatives, chunkSize)].filter(([, count]) => count > 1);
-    const reader = new ChunkReader(context, shared.length);
+    const cache = new ChunkCache(new ChunkReader(context, shared.length));
     await forEachBounded(shared, Math.ceil(parallelChunks(chunkSize) / 4), async ([index]) => {
       this.advance(0);
-      if (hashes.has(index) && relatives.some(({ table }) => table.get(index) === hashes.get(index))) return;
+      if (hashes.has(index) && relatives.some((each) => chunkKeyOf(each, index) === hashes.get(index))) return;
       const window = { offset: index * chunkSize, length: chunkSize };
-      const variants = await readVariants(relatives, window, reader);
+      const variants = await readVariants(relatives, window, cache);
       const current = await disk.read(window.offset, chunkLength(geometry, index));
       const common = commonPages(current, variants);
       await patch(disk, window.offset, current, common);
@@ -160,13 +167,19 @@ export class HiddenVolume {
     return this.disk;
   }
 
-  /** Resizes the volume, and returns the hashes of its chunks, which the caller must keep up to date. */
-  private async prepare({ size, chunkSize }: Geometry): Promise<{ disk: NbdClient; hashes: ChunkHashes }> {
+  private remember(content: StoredDisk): void {
+    this.known = new Map([[content.header.chunkSize, Promise.resolve(content)]]);
+  }
+
+  /** Resizes the volume, and returns its content. The caller owns the table, and must remember the new content. */
+  private async prepare({ size, chunkSize }: Geometry): Promise<{ disk: NbdClient; present: StoredDisk }> {
     const { client, signal } = this.context;
     const { sizeBytes } = await this.connect();
     if (this.known?.has(chunkSize) === false) this.known.set(chunkSize, this.scan(chunkSize));
-    const hashes = new Map(await this.known?.get(chunkSize));
-    this.known = new Map([[chunkSize, Promise.resolve(hashes)]]);
+    const content = await this.known?.get(chunkSize);
+    const hashes = new Map(content?.table);
+    // A failure leaves the content unknown.
+    this.known = new Map();
     if (size !== sizeBytes) {
       await this.disconnect();
       await client.request('resizeVolume', { name: `id:${this.id}`, body: { size, shrink: true } }, { signal });
@@ -174,10 +187,13 @@ export class HiddenVolume {
       const cut = Math.floor(Math.min(size, sizeBytes) / chunkSize);
       if (hashes.has(cut)) hashes.set(cut, UNKNOWN);
     }
-    return { disk: await this.connect(), hashes };
+    return {
+      disk: await this.connect(),
+      present: { header: { size, chunkSize }, table: hashes, layers: content?.layers },
+    };
   }
 
-  private async scan(chunkSize: number): Promise<ChunkHashes> {
+  private async scan(chunkSize: number): Promise<StoredDisk> {
     const disk = await this.connect();
     const size = disk.sizeBytes;
     const allocated = new Set<number>();
@@ -194,7 +210,7 @@ export class HiddenVolume {
       if (!isZero(data)) hashes.set(index, await this.context.target.hash(data));
       this.advance(0);
     });
-    return hashes;
+    return { header: { size, chunkSize }, table: hashes };
   }
 
   private advance(bytes: number): void {
@@ -212,23 +228,12 @@ function patch(disk: NbdClient, offset: number, current: Uint8Array | null, want
 }
 
 /** Returns the data of each relative in the window. If most of them are equal, the others are not read. */
-async function readVariants(relatives: readonly StoredDisk[], window: Window, reader: ChunkReader): Promise<Buffer[]> {
+async function readVariants(relatives: readonly StoredDisk[], window: Window, cache: ChunkCache): Promise<Buffer[]> {
   const byKey = Map.groupBy(relatives, (relative) => windowKey(relative, window));
   byKey.delete('');
   const majority = [...byKey.values()].find(({ length }) => 2 * length > relatives.length);
   const reads = (majority ? [majority] : [...byKey.values()]).map(async (equals) =>
-    Array<Buffer>(equals.length).fill(await readWindow(equals[0]!, window, reader)),
+    Array<Buffer>(equals.length).fill(await readWindow(equals[0]!, window, cache)),
   );
   return (await Promise.all(reads)).flat();
-}
-
-/** Joins adjacent chunks. */
-function rangesOf(geometry: Geometry, indexes: Iterable<number>): LostRange[] {
-  const ranges: LostRange[] = [];
-  for (const index of Float64Array.from(indexes).sort()) {
-    const [offset, length, last] = [index * geometry.chunkSize, chunkLength(geometry, index), ranges.at(-1)];
-    if (last !== undefined && last.offset + last.length === offset) last.length += length;
-    else ranges.push({ offset, length });
-  }
-  return ranges;
 }

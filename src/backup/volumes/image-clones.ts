@@ -1,5 +1,7 @@
 /** Restores the clones of one object. Each version of the image gets a temporary base, which its clones share. */
+
 import { BoundedMap, forEachBounded } from '../../base/index.ts';
+import { ChunkCache } from '../chunks/cache.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import { hasCode } from '../target/errors.ts';
 import { type BranchRestorer, isLocalFailure, PARALLEL_BRANCHES } from './branch-restorer.ts';
@@ -61,10 +63,10 @@ class Prober {
     const known = this.prints.get(item);
     if (known !== undefined) return known;
     const [disk = { header: item.header, table: new Map() }] = await this.restorer.readSamples([item]);
-    const reader = new ChunkReader(this.restorer.context, this.probes.length);
+    const cache = new ChunkCache(new ChunkReader(this.restorer.context, this.probes.length));
     const print = await this.collect(async (window) => {
       const key = `${window.offset} ${windowKey(disk, window)}`;
-      const checksums = this.checksums.get(key) ?? checksumsOf(await readWindow(disk, window, reader));
+      const checksums = this.checksums.get(key) ?? checksumsOf(await readWindow(disk, window, cache));
       this.checksums.set(key, checksums);
       return checksums;
     });

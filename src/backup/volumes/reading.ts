@@ -1,60 +1,36 @@
-/** Reads the data of backups. */
-import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
-import { freeBuffer } from '../buffers.ts';
-import { ChunkReader } from '../chunks/reader.ts';
-import type { TargetContext } from '../context.ts';
-import { type ChunkHashes, chunkLength, type Geometry, type Manifest, readHeader, readManifest } from '../manifest.ts';
-import { noSuchBackup } from '../target/errors.ts';
+/** The data of a backup: where each range is stored, and guesses of its content. */
+import type { ChunkCache } from '../chunks/cache.ts';
+import type { ChunkIndex } from '../chunks/chunk-index.ts';
+import { clip, type Piece, wholeChunk } from '../layers/overlay.ts';
+import { type Manifest, readManifest } from '../manifest.ts';
+import type { Geometry } from '../table.ts';
+import { hasCode, noSuchBackup } from '../target/errors.ts';
 import type { Target } from '../target/target.ts';
 
 /** A manifest, or the equivalent of an object, which has no id and whose last chunk is padded. */
-export interface StoredDisk extends Pick<Manifest, 'salvaged'> {
+export interface StoredDisk extends Omit<Manifest, 'header'> {
   readonly header: Geometry & { readonly id?: string };
-  readonly table: ChunkHashes;
 }
 
-export async function requireManifest(target: Target, id: string): Promise<Manifest> {
-  const manifest = await readManifest(target, id);
+export async function requireManifest(target: Target, id: string, chunks?: ChunkIndex): Promise<Manifest> {
+  const manifest = await readManifest(target, id, chunks);
   if (manifest === null) throw noSuchBackup(target, id);
   return manifest;
 }
 
-/**
- * Passes each chunk to `write` after verifying it, in any order. A chunk without an intact file goes to `onLoss`, or
- * else fails the call. An unavailable target always fails it. The data is valid until `write` resolves.
- */
-export async function readBackup(
-  { header, table }: StoredDisk,
-  context: TargetContext,
-  write: (offsetBytes: number, data: Uint8Array) => Promise<void>,
-  onLoss?: (index: number, problem: string) => void,
-): Promise<void> {
-  const { target, signal } = context;
-  const reader = new ChunkReader(context, table.size);
-  await forEachBounded(table, await reader.parallelReads(header.chunkSize), async ([index, hash]) => {
-    signal.throwIfAborted();
-    const offset = index * header.chunkSize;
-    const length = chunkLength(header, index);
-    const data = await reader.read(hash, header.id === undefined ? header.chunkSize : length);
-    if (typeof data !== 'string') return write(offset, data.subarray(0, length)).then(() => freeBuffer(data));
-    await expectPresent(target, header.id);
-    const problem = `${data} (offset ${offset})`;
-    if (onLoss !== undefined) return onLoss(index, problem);
-    throw new ArchipelagoError('corrupt', `cannot restore backup ${header.id} from ${target.name}: ${problem}`, {
-      hint: '`archipelago backup verify` shows which backups are intact; --i-accept-loss restores the rest of this one',
-    });
-  });
+/** Returns the pieces of a chunk that lie between two offsets of the disk. Throws `corrupt` for an unreadable layer. */
+export async function piecesIn(disk: StoredDisk, index: number, start = 0, end = Infinity): Promise<Piece[]> {
+  const hash = disk.table.get(index) ?? null;
+  const pieces = (hash && (await disk.layers?.piecesOf(index, hash))) || [wholeChunk(disk.header, index, hash)];
+  return pieces
+    .filter(({ offset, length }) => offset < end && offset + length > start)
+    .map((each) => clip(each, start, end));
 }
 
-/** In a target that was unmounted, and in a removed backup, all chunks appear to be lost. */
-async function expectPresent(target: Target, id: string | undefined): Promise<void> {
-  if (id !== undefined && (await readHeader(target, id)) !== null) return;
-  if ((await target.identity.read()) === null)
-    throw new ArchipelagoError('unavailable', `the target ${target.name} has disappeared during the restore`, {
-      hint: 'check that its file system is mounted, and repeat the restore',
-    });
-  if (id !== undefined)
-    throw new ArchipelagoError('not-found', `backup ${id} was removed from ${target.name} during the restore`);
+/** Disks with the same key have the same data in the chunk, if they have the same geometry. */
+export function chunkKeyOf({ table, layers }: Pick<StoredDisk, 'table' | 'layers'>, index: number): string | undefined {
+  const hash = table.get(index);
+  return hash && layers ? hash + layers.refsAt(index).join() : hash;
 }
 
 /** A range whose length is a power of two, and divides its offset. */
@@ -63,23 +39,32 @@ export interface Window {
   readonly length: number;
 }
 
-function chunksIn({ header: { chunkSize }, table }: StoredDisk, { offset, length }: Window): [number, string][] {
-  const chunks: [number, string][] = [];
+function chunksIn({ header: { chunkSize }, table }: StoredDisk, { offset, length }: Window): number[] {
+  const indexes: number[] = [];
   for (let index = Math.floor(offset / chunkSize); index * chunkSize < offset + length; index++)
-    if (table.has(index)) chunks.push([index, table.get(index)!]);
-  return chunks;
+    if (table.has(index)) indexes.push(index);
+  return indexes;
 }
 
 /** Disks with the same key have the same data in the window. The key of a hole is empty. */
-export const windowKey = (disk: StoredDisk, window: Window) => chunksIn(disk, window).join();
+export const windowKey = (disk: StoredDisk, window: Window) =>
+  chunksIn(disk, window)
+    .map((index) => `${index} ${chunkKeyOf(disk, index)}`)
+    .join();
 
-/** Lost chunks read as zeros, so the result may serve only as a guess. */
-export async function readWindow(disk: StoredDisk, window: Window, reader: ChunkReader): Promise<Buffer> {
+/** Lost data reads as zeros, so the result may serve only as a guess. */
+export async function readWindow(disk: StoredDisk, window: Window, cache: ChunkCache): Promise<Buffer> {
   const result = Buffer.alloc(window.length);
-  for (const [index, hash] of chunksIn(disk, window)) {
-    const data = await reader.read(hash, chunkLength(disk.header, index));
-    const shift = index * disk.header.chunkSize - window.offset;
-    if (typeof data !== 'string') data.subarray(Math.max(0, -shift)).copy(result, Math.max(0, shift));
+  for (const index of chunksIn(disk, window)) {
+    const pieces = await piecesIn(disk, index, window.offset, window.offset + window.length).catch((error: unknown) => {
+      if (!hasCode(error, 'corrupt')) throw error;
+      return [];
+    });
+    const copies = pieces.map(async ({ offset, length, hash, sourceOffset, sourceLength }) => {
+      const data = hash && (await cache.read(hash, sourceLength));
+      if (Buffer.isBuffer(data)) data.copy(result, offset - window.offset, sourceOffset, sourceOffset + length);
+    });
+    await Promise.all(copies);
   }
   return result;
 }

@@ -34,12 +34,15 @@ type Child = PageRef | Leaf | null;
 class RangeJoiner {
   /** Sub-blocks before this one are ignored. */
   readonly start: number;
+  /** Per block. */
+  readonly subBlocks: number;
   private first = 0;
   private end = 0;
   private zero = false;
 
-  constructor(start: number) {
+  constructor(start: number, subBlocks: number) {
     this.start = start;
+    this.subBlocks = subBlocks;
   }
 
   /** Adds sub-blocks, in ascending order. Returns the previous range if they do not extend it. */
@@ -67,10 +70,11 @@ class RangeJoiner {
 
 /**
  * Yields requests for pages, and in ascending order the ranges from `start` on that differ between `older` and `newer`.
+ * A block counts as `subBlocks` sub-blocks.
  */
-export function* diffMaps(older: PageRef | null, newer: PageRef | null, start = 0): Diff {
+export function* diffMaps(older: PageRef | null, newer: PageRef | null, start = 0, subBlocks = SUB_BLOCKS): Diff {
   if (samePage(older, newer)) return;
-  const ranges = new RangeJoiner(start);
+  const ranges = new RangeJoiner(start, subBlocks);
   const from = older === null ? null : yield* load(older, null, 0);
   const to = newer === null ? null : yield* load(newer, null, 0);
   yield* diffRoots(older, from, to, newer, ranges);
@@ -118,7 +122,7 @@ function* diffRoots(
 }
 
 function* diffChildren(older: Child, newer: Child, level: number, first: number, ranges: RangeJoiner): Diff {
-  if ((first + spanOf(level)) * SUB_BLOCKS <= ranges.start) return;
+  if ((first + spanOf(level)) * ranges.subBlocks <= ranges.start) return;
   if (!(older instanceof Leaf || newer instanceof Leaf) && samePage(older, newer)) return;
   const from = older === null || older instanceof Leaf ? older : yield* load(older, level, first);
   const to = newer === null || newer instanceof Leaf ? newer : yield* load(newer, level, first);
@@ -142,18 +146,20 @@ function* diffPages(from: Page | null, to: Page | null, ranges: RangeJoiner): Di
 }
 
 function diffLeaves(from: Leaf | null, to: Leaf | null, first: number, ranges: RangeJoiner): DiffRange[] {
+  const { subBlocks } = ranges;
   const done: DiffRange[] = [];
   const next = (slot: number) => Math.min(from?.next(slot) ?? LEAF_FANOUT, to?.next(slot) ?? LEAF_FANOUT);
   for (let slot = next(0); slot < LEAF_FANOUT; slot = next(slot + 1)) {
     const before = from?.get(slot) ?? 0;
     const after = to?.get(slot) ?? 0;
-    const at = (first + slot) * SUB_BLOCKS;
+    const at = (first + slot) * subBlocks;
+    if (at + subBlocks <= ranges.start) continue;
     if (before !== PARTIAL && after !== PARTIAL) {
       if (before !== after || from?.objectIndex(slot) !== to?.objectIndex(slot))
-        push(done, ranges.add(at, at + SUB_BLOCKS, after === 0));
+        push(done, ranges.add(at, at + subBlocks, after === 0));
       continue;
     }
-    for (const change of changedSubBlocks(from?.entry(slot) ?? null, to?.entry(slot) ?? null))
+    for (const change of changedSubBlocks(from?.entry(slot) ?? null, to?.entry(slot) ?? null, subBlocks))
       push(done, ranges.add(at + change.first, at + change.end, change.zero));
   }
   return done;

@@ -188,25 +188,35 @@ export interface SubBlockChange {
   readonly zero: boolean;
 }
 
-/** Returns the sub-blocks with a unit that the two entries read from different objects. Null is an absent entry. */
-export function changedSubBlocks(older: BlockEntry | null, newer: BlockEntry | null): SubBlockChange[] {
+/**
+ * Returns the sub-blocks with a unit that the two entries read from different objects. Null is an absent entry. With
+ * `UNITS` sub-blocks, the result is exact.
+ */
+export function changedSubBlocks(
+  older: BlockEntry | null,
+  newer: BlockEntry | null,
+  subBlocks = SUB_BLOCKS,
+): SubBlockChange[] {
   const [from, to] = [older ?? ZEROS, newer ?? ZEROS];
   const changes: { first: number; end: number; zero: boolean }[] = [];
   if (sameEntry(from, to)) return changes;
-  for (let subBlock = 0; subBlock < SUB_BLOCKS; subBlock++) {
+  const width = UNITS / subBlocks;
+  for (let first = 0; first < subBlocks; ) {
     let isChanged = false;
     let zero = true;
-    const end = (subBlock + 1) * UNITS_PER_SUB_BLOCK;
-    for (let unit = end - UNITS_PER_SUB_BLOCK; unit < end && (zero || !isChanged); ) {
+    let [start, unit] = [0, first * width];
+    while (unit < (first + 1) * width && (zero || !isChanged)) {
       const source = to.sources[sourceAt(to, unit)]!;
       isChanged ||= !sameObject(source, from.sources[sourceAt(from, unit)]!);
       zero &&= source.generation === 0;
-      unit = Math.min(extentEnd(from, unit), extentEnd(to, unit));
+      [start, unit] = [unit, Math.min(extentEnd(from, unit), extentEnd(to, unit))];
     }
-    if (!isChanged) continue;
+    // All sub-blocks within one run of both entries are alike.
+    const end = Math.max(first + 1, start === first * width ? Math.floor(unit / width) : 0);
     const last = changes.at(-1);
-    if (last?.end === subBlock && last.zero === zero) last.end++;
-    else changes.push({ first: subBlock, end: subBlock + 1, zero });
+    if (isChanged && last?.end === first && last.zero === zero) last.end = end;
+    else if (isChanged) changes.push({ first, end, zero });
+    first = end;
   }
   return changes;
 }

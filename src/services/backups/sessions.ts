@@ -98,7 +98,8 @@ class BackupSessions {
     const from = query.base === undefined ? null : base?.record.root;
     if (from === undefined) throw new ArchipelagoError('not-found', `backup ${id} has no base '${query.base}'`);
     const { root: to, sizeBytes, blockSizeBytes } = snapshot;
-    return this.cluster.atNode(this.cluster.node, 'diff', { from, to, sizeBytes, blockSizeBytes, start: query.start });
+    const request = { from, to, sizeBytes, blockSizeBytes, start: query.start };
+    return this.cluster.atNode(this.cluster.node, 'diff', { ...request, ...(query.precision && { inUnits: true }) });
   }
 
   async finish(id: string): Promise<Output<'finishBackup'>> {
@@ -161,6 +162,8 @@ class BackupSessions {
     const volume = registry.byId(volumeId) ?? snapshot;
     const subject = isPart ? snapshot : volume;
     const group = snapshot.labels[GROUP_LABEL];
+    const uriOf = (record: VolumeRecord) => unixNbdUri(config.nbd.socket, `id:${record.id}`);
+    const describeBase = ({ backup, record }: Base) => ({ backup, snapshot: identityOf(record), uri: uriOf(record) });
     return {
       id,
       clusterId: config.clusterId,
@@ -175,16 +178,15 @@ class BackupSessions {
       size: snapshot.sizeBytes,
       blockSize: snapshot.blockSizeBytes,
       blocks: snapshot.root?.blocks ?? 0,
-      uri: unixNbdUri(config.nbd.socket, `id:${snapshot.id}`),
+      uri: uriOf(snapshot),
       snapshot: identityOf(snapshot),
       ...(snapshot.restoredFrom !== undefined && { isRestoredSnapshot: true as const }),
+      ...(supports(registry.level, 'backupLayers') && { usesLayers: true as const }),
       bases: bases.map(describeBase),
       relatives: relatives.map(describeBase),
     };
   }
 }
-
-const describeBase = ({ backup, record }: Base) => ({ backup, snapshot: identityOf(record) });
 
 function identityOf({ id, root, createdAt }: VolumeRecord): SnapshotIdentity {
   return { id: String(id), root: root && `${root.generation}/${root.sequence}/${root.checksum}`, createdAt };

@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, type PageRef, Windows } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import { type DiffStep, diffMaps, SUB_BLOCKS } from '../../mapper/index.ts';
+import { type DiffStep, diffMaps, SUB_BLOCKS, UNITS } from '../../mapper/index.ts';
 import { mapTurns, SCANS_AT_ONCE } from '../map-turns.ts';
 
 /** Maximum number of extents in one response. */
@@ -21,6 +21,8 @@ export interface DiffRequest {
   readonly blockSizeBytes: number;
   /** The position at which the previous response ended, in sub-blocks; 0 for the first request. */
   readonly start: number;
+  /** Compares units of copy-on-write instead of sub-blocks. `start` then counts units too. */
+  readonly inUnits?: boolean | undefined;
 }
 
 /** A range of bytes that may differ. Bytes outside all extents are equal. */
@@ -49,11 +51,12 @@ export function diffPage(store: BlockStore, request: DiffRequest): Promise<DiffP
 
 async function compare(
   store: BlockStore,
-  { from, to, sizeBytes, blockSizeBytes, start }: DiffRequest,
+  { from, to, sizeBytes, blockSizeBytes, start, inUnits }: DiffRequest,
 ): Promise<DiffPage> {
-  const subBlockBytes = blockSizeBytes / SUB_BLOCKS;
+  const subBlocks = inUnits ? UNITS : SUB_BLOCKS;
+  const subBlockBytes = blockSizeBytes / subBlocks;
   const extents: DiffExtent[] = [];
-  const steps = diffMaps(from, to, start);
+  const steps = diffMaps(from, to, start, subBlocks);
   for (let step = steps.next(); step.done !== true; ) {
     const { value } = step;
     if (value.kind === 'page') {

@@ -2,8 +2,9 @@
 import { expect, it } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { AdminClient } from '../../../src/api/client/client.ts';
-import { planBackup } from '../../../src/backup/create/plan.ts';
-import { encodeManifest, type Header, MAX_CHUNKS } from '../../../src/backup/manifest.ts';
+import { type ChunkPlan, planBackup } from '../../../src/backup/create/plan.ts';
+import { encodeManifest, type Header } from '../../../src/backup/manifest.ts';
+import { MAX_CHUNKS } from '../../../src/backup/table.ts';
 import { sha256 } from '../../../src/backup/target/format.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { sessionOf } from '../fake-node.ts';
@@ -41,7 +42,8 @@ async function plan({ base, session, extents = [] }: Case) {
   };
   const context = { ...contextOf(files.connect()), client: { request } as unknown as AdminClient };
   const warnings: string[] = [];
-  const result = await planBackup(sessionOf(3, { size: HEADER.size, bases: [BASE], ...session }), context, warnings);
+  const begun = sessionOf(3, { size: HEADER.size, bases: [BASE], ...session });
+  const result = (await planBackup(begun, context, warnings)) as ChunkPlan;
   return { ...result, unchanged: [...result.unchanged.keys()], warnings };
 }
 

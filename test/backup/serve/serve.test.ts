@@ -7,7 +7,7 @@ import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { BackupDisk } from '../../../src/backup/serve/backup-disk.ts';
-import { ChunkCache } from '../../../src/backup/serve/chunk-cache.ts';
+import { createServingCache } from '../../../src/backup/serve/chunk-cache.ts';
 import { withBackupDisk } from '../../../src/backup/serve/open.ts';
 import { requireManifest } from '../../../src/backup/volumes/reading.ts';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
@@ -26,12 +26,12 @@ async function open(image: Buffer, cacheBytes?: number) {
   const memory = new MemoryFiles();
   const target = memory.connect();
   const manifest = await requireManifest(target, await backUp(target, image));
-  const cache = new ChunkCache(target, manifest.table.size, cacheBytes);
+  const cache = createServingCache(target, manifest.table.size, cacheBytes);
   const disk = new BackupDisk(manifest, cache);
   /** Returns the number of all fetches so far. */
   const touch = async (...indexes: number[]) => {
     await Promise.all(indexes.map((index) => disk.read(index * CHUNK, Buffer.alloc(512))));
-    await waitFor(() => expect(cache.pendingChunks).toBe(0));
+    await waitFor(() => expect(disk['prefetching'].size).toBe(0));
     return cache.fetchedChunks;
   };
   return { files: memory.files, target, manifest, disk, touch };

@@ -41,7 +41,7 @@ export const BACKUP_BUGS: readonly ModelBug[] = [
     plant: () =>
       replace(HiddenVolume.prototype, HiddenVolume.prototype['prepare'], async (original, geometry) => ({
         ...(await original(geometry)),
-        hashes: new Map(),
+        present: { header: geometry, table: new Map() },
       })),
   },
   {

@@ -12,7 +12,7 @@ import { runsOf } from '../../../backup/site/runs.ts';
 import { summarizeDamage } from '../../../backup/verify/findings.ts';
 import { verifyBackups } from '../../../backup/verify/verify.ts';
 import { ArchipelagoError, forEachBounded, plural } from '../../../base/index.ts';
-import type { Maintenance, Share } from '../../../cluster/backup-worker-methods.ts';
+import type { Maintenance, Share, Sweep } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
 import { applyRetention } from '../retention.ts';
@@ -23,10 +23,11 @@ interface MaintenanceRequest {
   readonly share: Share | null;
   readonly isFull: boolean;
   readonly keepsInterrupted: boolean;
+  readonly sweep?: Sweep | undefined;
 }
 
 export async function maintain(request: MaintenanceRequest, context: WorkerContext): Promise<Maintenance> {
-  const { share, isFull, keepsInterrupted } = request;
+  const { share, isFull, keepsInterrupted, sweep } = request;
   // A backup that appears after this listing has no verdict, and must not displace one that has.
   const { headers, timeline } = await listHeaders(context);
   const verified = share && (await verifyBackups([], context, share));
@@ -41,9 +42,13 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   const expired = await findExpired(timeline, { damagedIds, isFull }, facts, context);
   const ids = schedule.pruningSuspended || schedule.paused ? [] : expired;
   const removal =
-    ids.length === 0 && !isFull
+    ids.length === 0 && !isFull && sweep !== 'due'
       ? undefined
-      : await removeWithParts(ids, context, { skipsInUse: true, keepsInterrupted }).catch(
+      : await removeWithParts(ids, context, {
+          skipsInUse: true,
+          keepsInterrupted,
+          keepsChunks: sweep === 'deferred',
+        }).catch(
           // The result of the verification must still reach the leader.
           (error: unknown) => void errors.push(error),
         );

@@ -1,4 +1,5 @@
 /** Executes the runs of a backup schedule, on the leader. Only the workers access the target. */
+
 import {
   type CatalogStep,
   driveRun,
@@ -8,7 +9,7 @@ import {
   type RunExecutor,
 } from '../../../backup/site/driver.ts';
 import { ArchipelagoError, type Clock, type ErrorBody, plural, supports } from '../../../base/index.ts';
-import type { Maintenance, Survey } from '../../../cluster/backup-worker-methods.ts';
+import type { Maintenance, Survey, Sweep } from '../../../cluster/backup-worker-methods.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
 import { hasOnlyVolumeErrors, ranOutOfSpace } from '../repeat.ts';
 import type { ScheduledRun } from '../run.ts';
@@ -16,6 +17,7 @@ import { groupsOf, refuseOversized, volumesOf } from '../selection.ts';
 import { backupSnapshotsOf, reconcileBases } from './bases.ts';
 import { WorkerPool } from './pool.ts';
 import { shareOf } from './share.ts';
+import { sweepOf } from './sweeps.ts';
 
 const USUAL_CHUNK_BYTES = 1024 ** 2;
 /** The ways to free space. The second sacrifices what interrupted backups have sent. Each phase has both. */
@@ -43,6 +45,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   /** By volume, as of its last backup. */
   private readonly mappedBytes: ReadonlyMap<VolumeRecord['originId'], number>;
   private readonly wasFull: boolean;
+  private sweep: Sweep | undefined;
   /** The volumes that earlier attempts have stored. */
   private surveyed = 0;
   /** For the progress only. */
@@ -56,6 +59,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     this.clock = cluster.clock;
     this.signal = signal;
     this.wasFull = run.repeated !== null && ranOutOfSpace(run.repeated);
+    this.sweep = sweepOf(schedule, cluster.registry.level);
     this.volumes = volumesOf(cluster.registry, schedule);
     this.bases = backupSnapshotsOf(cluster.registry, this.volumes);
     this.mappedBytes = new Map(
@@ -67,7 +71,8 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     this.groups = groups.map(pendingGroup).sort((a, b) => (this.wasFull ? 1 : -1) * this.compareSizes(a, b));
     // A repeat has few volumes, and needs neither many workers nor a listing of all chunks.
     const part = Math.max(0, 1 - (run.repeated?.succeeded ?? 0) / (this.volumes.length || 1));
-    const chunks = (part * this.bytesOf(this.volumes)) / (schedule.chunkBytes ?? USUAL_CHUNK_BYTES);
+    const checkedBytes = this.sweep === 'deferred' ? 0 : part * this.bytesOf(this.volumes);
+    const chunks = checkedBytes / (schedule.chunkBytes ?? USUAL_CHUNK_BYTES);
     const onReport = (waiting: string | null) => {
       run.recordOutage(waiting);
       this.show();
@@ -143,7 +148,11 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     this.show('backing up');
     try {
       refuseOversized(members, this.run.schedule.groupBy);
-      const input = { ids: members.map(({ id }) => id), targetKey };
+      const input = {
+        ids: members.map(({ id }) => id),
+        targetKey,
+        ...(this.sweep === 'deferred' && { trustsBase: true }),
+      };
       return await pool.perform('backUp', input, ownerOf(this.existing(members)));
     } catch (error) {
       // The failure of the whole pool is recorded once.
@@ -190,6 +199,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   private async freeSpace(remedies: typeof REMEDIES): Promise<boolean> {
     const { run } = this;
     this.show('freeing space');
+    this.sweep &&= 'due';
     for (let remedy = remedies.shift(); remedy !== undefined; remedy = remedies.shift()) {
       const result = await this.pool.perform('freeSpace', remedy).catch((error: unknown) => {
         run.signal.throwIfAborted();
@@ -221,13 +231,15 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   private async maintain(): Promise<void> {
     const { run } = this;
     const { outcome, schedule, cluster } = run;
-    const share = shareOf(schedule);
+    const { sweep } = this;
+    const share = sweep === 'deferred' ? null : shareOf(schedule);
     this.show(share === null ? 'pruning' : 'verifying and pruning');
-    const result = await this.pool.perform('maintain', { share });
+    const result = await this.pool.perform('maintain', { share, ...(sweep && { sweep }) });
     const { verification } = result;
     outcome.pruned += result.pruned;
     this.failUnrestorable(new Set(result.restorable));
     this.recordErrors(result);
+    if (sweep === 'deferred') return;
     if (share === null || verification === null) delete outcome.verification;
     else if (supports(cluster.registry.level, 'scheduleOptions')) {
       const chunks = (share.from === share.to && outcome.verification?.chunks) || verification.chunks;

@@ -4,7 +4,7 @@ import type { Share } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf, type Schedule } from '../../../registry/index.ts';
 import { nextMatchMs } from '../cron.ts';
 
-const DEFAULT_VERIFY_DAYS = 30;
+export const DEFAULT_VERIFY_DAYS = 30;
 
 /** Returns the share of the current run, or null if the schedule verifies nothing. */
 export function shareOf(schedule: Schedule): Share | null {

@@ -22,15 +22,15 @@ type Tasks = {
 export const TASKS: Tasks = {
   survey: (_, context) => survey(context),
   beginCatalog: async (input, context) => (await beginRun({ ...input, ...siteOf(context) }, context)).failures,
-  async backUp({ ids, targetKey }, context) {
-    const request = { targetKey, schedule: stampOf(context), chunkSize: context.call.schedule.chunkBytes };
+  async backUp({ ids, ...input }, context) {
+    const request = { ...input, schedule: stampOf(context), chunkSize: context.call.schedule.chunkBytes };
     const outcomes = await backUpGroup({ ...request, volumes: ids.map((id) => `id:${id}`) }, context);
     return outcomes.map((each) =>
       each.status === 'fulfilled' ? null : explainFailure(each.reason, context.call).toBody(),
     );
   },
   finishCatalog: async (input, context) => (await finishRun({ ...input, ...siteOf(context) }, context)).failures,
-  maintain: ({ share }, context) => maintain({ share, isFull: false, keepsInterrupted: true }, context),
+  maintain: (input, context) => maintain({ ...input, isFull: false, keepsInterrupted: true }, context),
   freeSpace: (input, context) => maintain({ ...input, share: EMPTY_SHARE, isFull: true }, context),
 };
 

@@ -1,0 +1,43 @@
+/** Reads the snapshot of a base, only to compare pages. Without it, a backup merely sends more of them. */
+import { readDamage } from '../../../api/client/snapshot-damage.ts';
+import { NbdClient } from '../../../nbd/client.ts';
+import type { ClusterContext } from '../../context.ts';
+import type { Header } from '../../manifest.ts';
+import { equalsBackup } from '../../source-damage.ts';
+
+export interface BaseExport {
+  readonly header: Header;
+  readonly uri: string | undefined;
+}
+
+export class BaseSnapshot {
+  private readonly base: BaseExport | null;
+  private readonly context: ClusterContext;
+  private connection: Promise<NbdClient | null> | null = null;
+
+  constructor(base: BaseExport | null, context: ClusterContext) {
+    this.base = base;
+    this.context = context;
+  }
+
+  /** Returns null on any error: the snapshot may have been removed, or may be shorter or damaged. */
+  async read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array | null> {
+    this.connection ??= this.connect().catch(() => null);
+    const disk = await this.connection;
+    if (disk === null || offsetBytes + lengthBytes > disk.sizeBytes) return null;
+    return disk.read(offsetBytes, lengthBytes).catch(() => null);
+  }
+
+  async close(): Promise<void> {
+    await (await this.connection)?.close();
+  }
+
+  private async connect(): Promise<NbdClient | null> {
+    const { client, signal } = this.context;
+    if (this.base?.uri === undefined) return null;
+    const { header, uri } = this.base;
+    return equalsBackup(header, await readDamage(client, header.snapshotId, signal))
+      ? NbdClient.connect(uri, { signal })
+      : null;
+  }
+}

@@ -1,0 +1,96 @@
+/** Decides what an increment sends for one region (docs/design/adr/0062-backup-layers.md). */
+import { DATA, MAX_STORED_LAYERS, PAGE_BYTES, pagesOf, TABLE, UNCHANGED, ZERO } from '../../layers/format.ts';
+import { isPatch, type Overlay } from '../../layers/overlay.ts';
+import { type ChunkHashes, type Geometry, totalLength } from '../../table.ts';
+
+/** A random read may need a pack of each. */
+const MAX_LAYERS = 8;
+
+export interface RegionChanges {
+  readonly geometry: Geometry;
+  /** That of the base, without the chunks beyond the new size. */
+  readonly table: ChunkHashes;
+  readonly overlay: Overlay;
+  /** The chunks that are read whole, and those that have become holes or were cut off. */
+  readonly whole: ReadonlySet<number>;
+  readonly dropped: ReadonlySet<number>;
+  /** The kind of each changed page. All of them are in other chunks of the table. */
+  readonly kinds: Uint8Array;
+  /** The places of the layers that have lost a pack. */
+  readonly damagedLayers: ReadonlySet<number>;
+  /** The size of the layers at which their chunks are sent whole, as a share of the region's data. */
+  readonly maxShare: number;
+  /** Set if the snapshot is known to be damaged: its unchanged pages may be worse than those in the target. */
+  readonly avoidsRereading: boolean;
+}
+
+export interface RegionPlan {
+  readonly whole: ReadonlySet<number>;
+  /** The places of the layers that stay. */
+  readonly kept: readonly number[];
+  readonly layer: { readonly folds: number; readonly kinds: Uint8Array } | null;
+}
+
+export function planRegion(changes: RegionChanges): RegionPlan {
+  const { geometry, table, overlay } = changes;
+  const whole = new Set(changes.whole);
+  const kinds = changes.kinds.slice();
+  const remaining = () => [...table.keys()].filter((index) => !whole.has(index) && !changes.dropped.has(index));
+  const replaceMostlyChanged = () => {
+    for (const index of remaining()) if (isMostlyChanged(slice(kinds, geometry, index))) whole.add(index);
+    for (const index of [...whole, ...changes.dropped])
+      slice(kinds, geometry, index).fill(slice(overlay.kinds, geometry, index).some(isPatch) ? TABLE : UNCHANGED);
+  };
+  replaceMostlyChanged();
+  const { kept, folds } = foldLayers(kinds, changes);
+  replaceMostlyChanged();
+
+  const patched = remaining().filter((index) =>
+    [kinds, overlay.kinds].some((each) => slice(each, geometry, index).some(isPatch)),
+  );
+  const storedPages = kept.reduce((sum, place) => sum + overlay.layers[place]!.dataPages, count(kinds, DATA));
+  const dataBytes = totalLength(geometry, new Set([...remaining(), ...whole]));
+  const isTooLarge = storedPages * PAGE_BYTES > changes.maxShare * dataBytes && !changes.avoidsRereading;
+  if (isTooLarge || patched.length === 0) return { whole: new Set([...whole, ...patched]), kept: [], layer: null };
+  const needed = kept.length === 0 ? kinds.map((kind) => (kind === TABLE ? UNCHANGED : kind)) : kinds;
+  return { whole, kept, layer: needed.some(Boolean) ? { folds, kinds: needed } : null };
+}
+
+/**
+ * Drops the layers that no page needs, and adds to `kinds` the pages of those that the new layer replaces. Beyond the
+ * limit, these are the newest ones with equally many folds. That sends a page once more in 45 runs, and 4 times in 500.
+ */
+function foldLayers(kinds: Uint8Array, { overlay, damagedLayers, avoidsRereading }: RegionChanges) {
+  const { layers, owners } = overlay;
+  const needed = new Set<number>();
+  for (let page = 0; page < kinds.length; page++) if (kinds[page] === UNCHANGED) needed.add(owners[page]!);
+  const live = [...layers.keys()].filter((place) => needed.has(place));
+  const foldsOf = (place: number | undefined) => layers[place ?? -1]?.folds ?? 0;
+  let first = live.find((place) => damagedLayers.has(place));
+  let folds = foldsOf(first);
+  if (first === undefined && live.length >= (avoidsRereading ? MAX_STORED_LAYERS : MAX_LAYERS) && kinds.some(Boolean)) {
+    const newest = foldsOf(live.at(-1));
+    first = live[live.findLastIndex((place) => foldsOf(place) !== newest) + 1];
+    folds = newest + 1;
+  }
+  if (first === undefined) return { kept: live, folds };
+  for (let page = 0; page < kinds.length; page++)
+    if (kinds[page] === UNCHANGED && owners[page]! >= first) kinds[page] = overlay.kinds[page]!;
+  return { kept: live.filter((place) => place < first), folds };
+}
+
+/** Includes the pages beyond the end of the disk, which an older layer may name. */
+function slice(kinds: Uint8Array, { chunkSize }: Geometry, index: number): Uint8Array {
+  const { first } = pagesOf({ chunkSize, size: Infinity }, index);
+  return kinds.subarray(first, first + chunkSize / PAGE_BYTES);
+}
+
+/** A whole chunk deduplicates, and one of zeros leaves the table. */
+const isMostlyChanged = (kinds: Uint8Array) =>
+  2 * count(kinds, DATA) >= kinds.length || count(kinds, ZERO) === kinds.length;
+
+function count(kinds: Uint8Array, kind: number): number {
+  let found = 0;
+  for (let page = 0; page < kinds.length; page++) if (kinds[page] === kind) found++;
+  return found;
+}

@@ -1,0 +1,147 @@
+/** Lost packs and index nodes: what verifications, prunes, restores and later backups do about them. */
+import { zstdDecompressSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { PAGE_BYTES } from '../../../src/backup/layers/format.ts';
+import { withBackupDisk } from '../../../src/backup/serve/open.ts';
+import { CHUNK_BYTES, freshData, REGION_BYTES, startSite } from './support.ts';
+
+/** Two regions. The second backup has a layer with three pages in the first. */
+async function layeredSite() {
+  const site = startSite(2 * REGION_BYTES);
+  for (const offset of [0, REGION_BYTES]) await site.disk.write(offset, freshData(40 * CHUNK_BYTES));
+  const first = await site.backUp();
+  const changed = [PAGE_BYTES, 5 * CHUNK_BYTES, 9 * CHUNK_BYTES + PAGE_BYTES];
+  for (const offset of changed) await site.disk.write(offset, freshData(PAGE_BYTES));
+  const second = await site.backUp();
+  const find = (test: (content: Buffer) => boolean) =>
+    site.chunkKeys().filter((key) => test(zstdDecompressSync(site.files.get(key)!)));
+  const startingWith = (pattern: RegExp) => find((content) => pattern.test(content.toString('latin1', 0, 20)));
+  const keys = {
+    pack: find(({ length }) => length === 3 * PAGE_BYTES),
+    layer: startingWith(/^copy \d\nfolds/),
+    table: startingWith(/^copy \d\n0 /),
+    'patched chunk': find((content) => content.subarray(0, PAGE_BYTES).equals(site.disk.pages.get(0)!)),
+  };
+  const lose = (some: readonly string[]) => {
+    for (const key of some) site.files.delete(key);
+  };
+  return { site, first, second, changed, keys, lose };
+}
+
+it.each(['layer', 'table'] as const)('restores with one copy of a %s, and repairs the other', async (node) => {
+  for (const copy of [0, 1]) {
+    const { site, second, keys, lose } = await layeredSite();
+    lose([keys[node][copy]!]);
+    expect(await site.check(second)).toEqual([]);
+    expect((await site.verify()).backups.find(({ id }) => id === second.id)).toMatchObject({
+      ok: false,
+      damagedChunks: 1,
+    });
+    await site.backUp();
+    expect(await site.verify()).toMatchObject({ ok: true });
+  }
+});
+
+it.each(['layer', 'table'] as const)('deletes no chunk while a %s is unreadable', async (node) => {
+  const { site, first, second, keys, lose } = await layeredSite();
+  const saved = keys[node].map((key) => [key, site.files.get(key)!] as const);
+  lose(keys[node]);
+  const before = site.chunkKeys();
+  expect((await site.remove(first.id)).warnings).toEqual([
+    expect.stringContaining(`unused chunks were kept, because backup ${second.id}`),
+  ]);
+  await expect(site.remove()).rejects.toMatchObject({ code: 'corrupt' });
+  expect(site.chunkKeys()).toEqual(before);
+  for (const [key, content] of saved) site.files.set(key, content);
+  expect(await site.check(second)).toEqual([]);
+});
+
+it.each(['pack', 'layer', 'table', 'patched chunk'] as const)(
+  'makes an intact backup after the loss of a %s',
+  async (kind) => {
+    const { site, first, second, keys, lose } = await layeredSite();
+    lose(keys[kind]);
+    await expect(site.check(second)).rejects.toMatchObject({ code: 'corrupt' });
+    expect((await site.verify()).backups.find(({ id }) => id === second.id)).toMatchObject({ ok: false });
+    await site.disk.write(20 * CHUNK_BYTES, freshData(PAGE_BYTES));
+    const third = await site.backUp();
+    expect(await site.check(third)).toEqual([]);
+    await site.remove(first.id, second.id);
+    expect(await site.verify()).toMatchObject({ ok: true });
+    await site.remove(third.id);
+    expect(site.chunkKeys()).toEqual([]);
+  },
+);
+
+it('repairs a pack for all backups if its pages are unchanged', async () => {
+  const { site, keys, lose } = await layeredSite();
+  lose(keys.pack);
+  await site.backUp();
+  expect(await site.verify()).toMatchObject({ ok: true });
+});
+
+it('reports exactly the lost ranges, and never returns outdated pages', async () => {
+  const page = (offset: number) => ({ offset, length: PAGE_BYTES });
+  const expected = {
+    pack: (changed: number[]) => changed.map(page),
+    layer: () => [{ offset: 0, length: 40 * CHUNK_BYTES }],
+    table: () => [{ offset: 0, length: REGION_BYTES }],
+    'patched chunk': () => [page(0), { offset: 2 * PAGE_BYTES, length: CHUNK_BYTES - 2 * PAGE_BYTES }],
+  };
+  for (const [kind, rangesOf] of Object.entries(expected)) {
+    const { site, second, changed, keys, lose } = await layeredSite();
+    lose(keys[kind as keyof typeof keys]);
+    const { copy, lostRanges } = await site.newVolume()(second.id, true);
+    expect(lostRanges).toEqual(rangesOf(changed));
+    for (const { offset, length } of lostRanges) await second.content.zero(offset, length);
+    expect(copy.differences(second.content)).toEqual([]);
+  }
+});
+
+it('salvages a manifest with a wrong byte in its root', async () => {
+  const { site, second } = await layeredSite();
+  const manifest = site.files.get(`manifests/${second.id}`)!;
+  manifest[manifest.length - 70]! ^= 1;
+  await expect(site.check(second)).rejects.toMatchObject({ code: 'corrupt' });
+  const { copy, lostRanges } = await site.newVolume()(second.id, true);
+  expect([lostRanges, copy.differences(second.content)]).toEqual([[], []]);
+});
+
+it('serves layers, and fails only the reads of a lost pack', async () => {
+  const { site, second, keys, lose } = await layeredSite();
+  const read = async (offset: number, length: number) => {
+    const data = Buffer.alloc(length, 1);
+    await withBackupDisk(second.id, site.newContext(), (disk) => disk.read(offset, data));
+    return data;
+  };
+  const whole = await second.content.read(0, 42 * CHUNK_BYTES);
+  for (const [offset, length] of [
+    [0, whole.length],
+    [PAGE_BYTES - 512, 1024],
+    [PAGE_BYTES + 512, 2 * PAGE_BYTES],
+  ] as const)
+    expect((await read(offset, length)).equals(whole.subarray(offset, offset + length))).toBe(true);
+  lose(keys.pack);
+  await expect(read(PAGE_BYTES, 512)).rejects.toMatchObject({ code: 'corrupt' });
+  expect((await read(0, PAGE_BYTES)).equals(whole.subarray(0, PAGE_BYTES))).toBe(true);
+});
+
+it.each([false, true])(
+  'publishes nothing incomplete if its base is pruned meanwhile; trusted: %s',
+  async (trustsBase) => {
+    const { site, first, second } = await layeredSite();
+    await site.remove(first.id);
+    await site.disk.write(REGION_BYTES, freshData(PAGE_BYTES));
+    site.beforeWrite = (key) => (key.startsWith('pending/') ? site.remove(second.id) : undefined);
+    await expect(site.backUp({ trustsBase })).rejects.toMatchObject({ code: 'unavailable' });
+    site.beforeWrite = undefined;
+    expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([]);
+    expect(await site.check(await site.backUp({ trustsBase }))).toEqual([]);
+  },
+);
+
+it('keeps what a pending manifest inherits from a base that is removed', async () => {
+  const { site, first, second } = await layeredSite();
+  site.beforeWrite = (key) => (key.startsWith('unconfirmed/') ? site.remove(first.id, second.id) : undefined);
+  expect(await site.check(await site.backUp({ trustsBase: true }))).toEqual([]);
+});
