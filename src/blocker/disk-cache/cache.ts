@@ -202,8 +202,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     const ring = new SegmentRing(this.geometry, this.table);
     const failed = (error: unknown) => {
       if (this.content?.ring !== ring) return;
-      this.monitor.errors++;
-      this.monitor.report(error instanceof Error ? error.message : String(error));
+      this.monitor.fail(error);
       this.reopenAfter(SUSPENSION_MS);
     };
     const files = new SegmentFiles({ ring, disk, monitor: this.monitor, clock, stamp: () => this.stamp, failed });
@@ -219,8 +218,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   }
 
   private readFailed(problem: string): void {
-    this.monitor.errors++;
-    this.monitor.report(problem);
+    this.monitor.fail(problem);
     if (!this.damagedReads.tryTake(1, this.options.clock.nowMs())) this.reopenAfter(SUSPENSION_MS);
   }
 

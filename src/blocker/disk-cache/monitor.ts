@@ -33,6 +33,12 @@ export class CacheMonitor {
     this.last = { problem, atMs };
   }
 
+  /** Counts and reports an error. */
+  fail(error: unknown): void {
+    this.errors++;
+    this.report(error instanceof Error ? error.message : String(error));
+  }
+
   /** Reports a stall if the operation takes long. */
   async watch<Result>(operation: Promise<Result>): Promise<Result> {
     const wait = { sinceMs: this.clock.nowMs() };

@@ -46,9 +46,13 @@ export class SegmentFiles {
       for (const [place, number] of numbers.entries()) {
         if (this.isClosed) return;
         const fits = numbers.length - place <= ring.geometry.frames;
-        // A segment that cannot be read is lost like one without an index.
-        const isLoaded = fits && (await monitor.watch(this.load(number, loadedStamp)).catch(() => false));
-        if (!isLoaded) await monitor.watch(disk.remove(number));
+        try {
+          if (fits && (await monitor.watch(this.load(number, loadedStamp)))) continue;
+        } catch (error) {
+          // The other segments may be readable, so this does not suspend the cache.
+          monitor.fail(error);
+        }
+        await monitor.watch(disk.remove(number));
       }
       if (!this.isClosed) ring.nextNumber = (numbers.at(-1) ?? 0) + 1;
     });

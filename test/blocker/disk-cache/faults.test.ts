@@ -1,5 +1,5 @@
 /** A damaged, full, slow or missing cache disk costs speed only, and is reported. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { done, expectBytes, generationOf, pattern, readOf } from '../../contract/store-support.ts';
 import { CacheFixture, CHUNK, idle, MIB } from './support.ts';
 
@@ -62,6 +62,15 @@ it('ignores an index with any damaged byte', async () => {
     await fixture.restart();
     expect(await fixture.isHit(fixture.open(1), 0, bytes)).toBe(at === index!.length);
   }
+});
+
+it('reports a segment that it cannot load, and keeps the others', async () => {
+  const { fixture, bytes, problem, segments } = await warm();
+  vi.spyOn(fixture.disk, 'open').mockRejectedValueOnce(new Error('EIO'));
+  await fixture.restart();
+  expect(problem()).toBe('EIO');
+  expect(fixture.cache.status().errors).toBe(1);
+  expect(await fixture.hitRatio(fixture.open(1), bytes)).toBe(1 - segments[0]!.chunks.length / bytes.length);
 });
 
 it('starts without its disk, and loads the files once that is mounted', async () => {
