@@ -1,5 +1,6 @@
 /** Opens the store that a node.toml names. */
 import { totalmem } from 'node:os';
+import { join } from 'node:path';
 import { installation, type Log, type Turns } from '../base/index.ts';
 import {
   CacheDirectory,
@@ -62,7 +63,7 @@ export async function openStore(
   return openRadosStore({
     ...radosLocation(store, clusterId),
     cacheBytes: store.cacheBytes,
-    diskCache: role.usesDiskCache && createDiskCache(store, log),
+    diskCache: role.usesDiskCache && createDiskCache(store, config.raftDirectory, log),
     mustExist: exists,
     isolatesStreams: role.isolatesStreams === true,
     onBlocklisted,
@@ -71,11 +72,13 @@ export async function openStore(
   });
 }
 
-function createDiskCache({ diskCache, diskCacheBytes }: RadosConfig, log: Log): DiskCache | undefined {
+function createDiskCache(store: RadosConfig, raftDirectory: string, log: Log): DiskCache | undefined {
+  const { diskCache, diskCacheBytes } = store;
   if (diskCache === undefined || diskCacheBytes === undefined) return undefined;
   const sizeBytes = Math.min(diskCacheBytes, totalmem() * MAX_CACHE_PER_MEMORY);
   if (sizeBytes < diskCacheBytes) log.warn({ sizeBytes }, "the host's memory limits the size of the disk cache");
-  const disk = new CacheDirectory(diskCache, findReadHelper(installation().directory, log));
+  const digestDirectory = join(raftDirectory, 'cache-digests');
+  const disk = new CacheDirectory(diskCache, digestDirectory, findReadHelper(installation().directory, log));
   return new DiskCache({ disk, sizeBytes, clock: systemClock, log });
 }
 

@@ -1,4 +1,5 @@
 /** The files of the disk cache, behind an interface that a simulated disk implements too. */
+import { subtle } from 'node:crypto';
 import { constants, read } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +10,7 @@ import type { Reader } from '../file/system/transfer.ts';
 
 /** A stalled disk must leave threads for the rest of the process. */
 const MAX_READ_THREADS = 4;
-const FILE_NAME = /^(?<segment>[0-9a-f]{16})\.(chunks|index|index-new)$/;
+const FILE_NAME = /^(?<segment>[0-9a-f]{16})\.(chunks|index|index-new|digest)$/;
 const PRIVATE_FILE = 0o600;
 const PRIVATE_DIRECTORY = 0o700;
 
@@ -32,7 +33,7 @@ export interface CacheDisk {
   list(): Promise<number[]>;
   create(segment: number): Promise<SegmentFile>;
   open(segment: number): Promise<SegmentFile>;
-  /** Returns null if the segment has no index. */
+  /** Returns null if the segment has no index, or one that a rollback of the node has outdated. */
   readIndex(segment: number): Promise<Uint8Array | null>;
   /** Rejects if the segment's file has been deleted, which reads and writes would not notice. */
   expect(segment: number): Promise<void>;
@@ -40,25 +41,30 @@ export interface CacheDisk {
   space(): Promise<{ readonly totalBytes: number; readonly freeBytes: number }>;
 }
 
-/** Other files in the directory are never touched. */
+/**
+ * Other files in the directory are never touched.
+ *
+ * A rollback of the store and the registry keeps the stamp, and the cluster then gives other content to the names of
+ * later objects. So an index counts only with its digest in `digestDirectory`, which must be rolled back together with
+ * the registry. A digest needs no sync, because its loss costs only the segment.
+ */
 export class CacheDirectory implements CacheDisk {
   readonly location: string;
+  private readonly digestDirectory: string;
   private readonly reader: Reader;
 
   /** With the read helper, reads use the one io_uring of this process. */
-  constructor(directory: string, helper: ReadHelper | null) {
+  constructor(directory: string, digestDirectory: string, helper: ReadHelper | null) {
     this.location = directory;
+    this.digestDirectory = digestDirectory;
     const threads = new ReadThreads();
     const ring = helper && new ReadRing(helper, threads);
     this.reader = ring?.status === 0 ? ring : threads;
   }
 
   async list(): Promise<number[]> {
-    // A missing parent is probably a missing mount.
-    await mkdir(this.location, { mode: PRIVATE_DIRECTORY }).catch((error: unknown) => {
-      if (!isSystemError(error, 'EEXIST')) throw error;
-    });
-    const names = (await readdir(this.location)).flatMap((name) => FILE_NAME.exec(name)?.groups?.['segment'] ?? []);
+    const files = [...(await listDirectory(this.location)), ...(await listDirectory(this.digestDirectory))];
+    const names = files.flatMap((name) => FILE_NAME.exec(name)?.groups?.['segment'] ?? []);
     const numbers = Array.from(new Set(names), (name) => Number.parseInt(name, 16));
     return numbers.filter((number) => number < 2 ** 52).sort((a, b) => a - b);
   }
@@ -75,14 +81,13 @@ export class CacheDirectory implements CacheDisk {
       if (!isSystemError(error, 'EINVAL')) throw error;
       return open(path, constants.O_RDWR);
     });
-    return new OpenSegment(handle, this.reader, this.pathOf(segment, 'index'));
+    return new OpenSegment(handle, this.reader, this.pathOf(segment, 'index'), this.pathOf(segment, 'digest'));
   }
 
-  readIndex(segment: number): Promise<Uint8Array | null> {
-    return readFile(this.pathOf(segment, 'index')).catch((error: unknown) => {
-      if (!isSystemError(error, 'ENOENT')) throw error;
-      return null;
-    });
+  async readIndex(segment: number): Promise<Uint8Array | null> {
+    const digest = await readIfPresent(this.pathOf(segment, 'digest'));
+    const index = digest && (await readIfPresent(this.pathOf(segment, 'index')));
+    return index && digest?.equals(await digestOf(index)) ? index : null;
   }
 
   async expect(segment: number): Promise<void> {
@@ -90,7 +95,8 @@ export class CacheDirectory implements CacheDisk {
   }
 
   async remove(segment: number): Promise<void> {
-    for (const kind of ['index-new', 'index', 'chunks']) await rm(this.pathOf(segment, kind), { force: true });
+    for (const kind of ['digest', 'index-new', 'index', 'chunks'])
+      await rm(this.pathOf(segment, kind), { force: true });
   }
 
   async space() {
@@ -99,21 +105,43 @@ export class CacheDirectory implements CacheDisk {
   }
 
   private pathOf(segment: number, kind: string): string {
-    return join(this.location, `${hex16(segment)}.${kind}`);
+    return join(kind === 'digest' ? this.digestDirectory : this.location, `${hex16(segment)}.${kind}`);
   }
+}
+
+/** Creates a missing directory, but not its parent, which is probably a missing mount. */
+async function listDirectory(path: string): Promise<string[]> {
+  await mkdir(path, { mode: PRIVATE_DIRECTORY }).catch((error: unknown) => {
+    if (!isSystemError(error, 'EEXIST')) throw error;
+  });
+  return readdir(path);
+}
+
+function readIfPresent(path: string): Promise<Buffer | null> {
+  return readFile(path).catch((error: unknown) => {
+    if (!isSystemError(error, 'ENOENT')) throw error;
+    return null;
+  });
+}
+
+/** Hashes in the thread pool: a full index would block the event loop for milliseconds. */
+async function digestOf(index: Uint8Array): Promise<Uint8Array> {
+  return new Uint8Array(await subtle.digest('SHA-256', index as Uint8Array<ArrayBuffer>));
 }
 
 class OpenSegment implements SegmentFile {
   private readonly handle: FileHandle;
   private readonly reader: Reader;
   private readonly indexPath: string;
+  private readonly digestPath: string;
   private reads = 0;
   private whenIdle: (() => void) | null = null;
 
-  constructor(handle: FileHandle, reader: Reader, indexPath: string) {
+  constructor(handle: FileHandle, reader: Reader, indexPath: string, digestPath: string) {
     this.handle = handle;
     this.reader = reader;
     this.indexPath = indexPath;
+    this.digestPath = digestPath;
   }
 
   read(into: Uint8Array, offset: number, length: number, position: number, done: ReadDone): void {
@@ -130,9 +158,11 @@ class OpenSegment implements SegmentFile {
   }
 
   async saveIndex(bytes: Uint8Array): Promise<void> {
+    const digest = await digestOf(bytes);
     await this.handle.datasync();
     await writeFile(`${this.indexPath}-new`, bytes, { mode: PRIVATE_FILE, flush: true });
     await rename(`${this.indexPath}-new`, this.indexPath);
+    await writeFile(this.digestPath, digest, { mode: PRIVATE_FILE });
   }
 
   async close(): Promise<void> {

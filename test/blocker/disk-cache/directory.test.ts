@@ -1,5 +1,5 @@
 /** The disk cache on a real file system. */
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -16,8 +16,10 @@ function temporaryDirectory(): string {
   return parent;
 }
 
+const digestsOf = (directory: string) => `${directory}-digests`;
+
 function openCache(directory: string, stamp: string): DiskCache {
-  const disk = new CacheDirectory(directory, null);
+  const disk = new CacheDirectory(directory, digestsOf(directory), null);
   const cache = new DiskCache({ disk, sizeBytes: 16 * MIB, clock: new ManualClock(), log: silentLog });
   cache.setStamp(stamp);
   return cache;
@@ -53,6 +55,57 @@ it('keeps private files across a restart, and touches no others', async () => {
 
   await openCache(directory, 'other').close();
   expect(readdirSync(directory)).toEqual(['notes.index']);
+  expect(readdirSync(digestsOf(directory))).toEqual([]);
+});
+
+it('drops what it has cached since the point to which the store and the node were rolled back', async () => {
+  const parent = temporaryDirectory();
+  const [directory, backup] = [join(parent, 'n1'), join(parent, 'backup')];
+  const store = openMemoryStore();
+  let starts = 0;
+  /** Starts a process that reads one object. Returns true for a hit. */
+  const isCached = async (index: number, expected: Uint8Array) => {
+    const cache = openCache(directory, 'stamp');
+    const read = async (generation: number, at: number) => {
+      const { hits } = cache.status();
+      const object = withDiskCache(store, cache).immutableObject(generationOf(generation), at, GUEST);
+      return { bytes: await readOf(object, 0, CHUNK), isHit: cache.status().hits > hits };
+    };
+    // The cache accepts a new object only after it has loaded its indexes.
+    await store.writeBlock(generationOf(9), ++starts, pattern(9, CHUNK));
+    await vi.waitUntil(async () => (await read(9, starts)).isHit, { timeout: 60_000 });
+    const { bytes, isHit } = await read(1, index);
+    await cache.close();
+    expectBytes(bytes, expected);
+    return isHit;
+  };
+  const [kept, abandoned, rewritten] = [pattern(1, CHUNK), pattern(2, CHUNK), pattern(3, CHUNK)];
+  await store.writeBlock(generationOf(1), 0, kept);
+  await isCached(0, kept);
+  cpSync(digestsOf(directory), backup, { recursive: true });
+  await store.writeBlock(generationOf(1), 1, abandoned);
+  await isCached(1, abandoned);
+  expect(await isCached(1, abandoned)).toBe(true);
+
+  rmSync(digestsOf(directory), { recursive: true });
+  cpSync(backup, digestsOf(directory), { recursive: true });
+  await store.restoreBlock({ generation: generationOf(1), index: 1 }, rewritten);
+  expect(await isCached(1, rewritten)).toBe(false);
+  expect(await isCached(0, kept)).toBe(true);
+});
+
+it('ignores an index that has replaced the one of its digest', async () => {
+  const directory = join(temporaryDirectory(), 'n1');
+  const disk = new CacheDirectory(directory, digestsOf(directory), null);
+  await disk.list();
+  const file = await disk.create(1);
+  await file.saveIndex(pattern(1, 100));
+  cpSync(digestsOf(directory), `${directory}-backup`, { recursive: true });
+  await file.saveIndex(pattern(2, 100));
+  await file.close();
+  expectBytes((await disk.readIndex(1))!, pattern(2, 100));
+  cpSync(`${directory}-backup`, digestsOf(directory), { recursive: true });
+  expect(await disk.readIndex(1)).toBeNull();
 });
 
 it('creates no missing parent, which is probably a mount', async () => {
