@@ -95,8 +95,7 @@ export function startCacheMoves(nemesis: Nemesis): void {
   repeat([400, 1_500], () => nemesis.ask(sim.owner ?? nemesis.pick(), (control) => sim.snapshots.take(control)));
   repeat([2_500, 20_000], () => pauseDuringSnapshot(nemesis));
   if (sim.setting.storeErrors) repeat([1_000], () => refuseWrites(nemesis));
-  // The process may die first, or may not have applied the snapshot's creation yet.
-  repeat([500], () => void sim.snapshots.look(nemesis.pick()).catch(() => undefined));
+  repeat([500], () => sim.snapshots.look(nemesis.pick()));
   repeat([200, 600, 3_000], () => {
     const to = nemesis.pick().name;
     counts.migrations++;

@@ -223,12 +223,8 @@ const snapshot: Move = (nemesis) => {
   nemesis.counts.snapshots++;
   nemesis.ask(nemesis.pick(), (control) => snapshots.take(control));
   // Reads the snapshot soon, while a stale write may still be in flight.
-  for (const laterMs of [100, 800]) {
-    nemesis.later(laterMs * nemesis.random.unit() * 2, () => {
-      // The process may die first, or may not have applied the snapshot's creation yet.
-      snapshots.look(nemesis.pick()).catch(() => undefined);
-    });
-  }
+  for (const laterMs of [100, 800])
+    nemesis.later(laterMs * nemesis.random.unit() * 2, () => snapshots.look(nemesis.pick()));
 };
 
 const revert: Move = (nemesis) => {

@@ -2,7 +2,9 @@
  * The snapshots of a run. Their content must never change, and must match the volume at some point during the snapshot
  * request.
  */
+import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { IO_READ } from '../../../../src/volume/device.ts';
+import { Violation } from '../../../checkers/checker.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { submit } from '../io.ts';
 import { placeOf } from '../ledger.ts';
@@ -59,9 +61,18 @@ export class Snapshots {
   }
 
   /** Reads a random snapshot on one node, which may crash meanwhile. */
-  async look({ data }: SimNode): Promise<void> {
-    const snapshot = this.all[this.sim.random.below(Math.max(1, this.all.length))];
-    if (snapshot !== undefined && data?.serving) await this.read(snapshot, data);
+  look({ data }: SimNode): void {
+    const { sim } = this;
+    const snapshot = this.all[sim.random.below(Math.max(1, this.all.length))];
+    // The node may not have applied the snapshot's creation yet.
+    if (snapshot === undefined || !data?.serving || !data.volumes.names().includes(snapshot.name)) return;
+    this.read(snapshot, data).catch((error: unknown) => sim.judge(() => this.checkReadError(snapshot, error)));
+  }
+
+  private checkReadError({ name }: Taken, error: unknown): void {
+    if (!(error instanceof ArchipelagoError) || error.code === 'internal') throw error;
+    if (error.code === 'io-error' && this.sim.storeFailed) return;
+    throw new Violation('guest-errors', `a read of snapshot ${name} failed: ${error.code}: ${error.message}`);
   }
 
   async readAll(): Promise<void> {
