@@ -4,8 +4,8 @@
  * The peer is OpenStack Swift with one replica on the same disk (`apt-get install python3-swift memcached`). With
  * `--store rados` it is radosgw (`apt-get install radosgw`) on the same Ceph cluster, whose CPU time counts for the
  * system under test. CPU time excludes idle use. Each case runs for `--seconds` (3) on each system, `--turns` (3)
- * times, and the results are those of the median pair. 16 requests are in flight, or 2 large ones. `--only NAME` runs
- * the cases whose names contain NAME.
+ * times, and the results are those of the median pair. 16 requests are in flight, or 2 or 1 large ones. `--only NAME`
+ * runs the cases whose names contain NAME.
  *
  * With `--s3` one node runs against one node each of MinIO and Garage, over S3, for 1.5 seconds a turn. Both must be on
  * the PATH (`micromamba create --prefix DIR --channel conda-forge minio-server garage`). Two more cases measure the
@@ -114,6 +114,25 @@ const LEAST_WITH_KEYS = 0.95;
 const KEYS_PER_USER = 5;
 const most = (limit: number): Bar => ({ of: 'ratio', limit });
 const least = (limit: number): Bar => ({ of: 'ratio', limit, atLeast: true });
+const LARGE_CASES: readonly Case[] = [
+  {
+    name: 'PUT 64 MiB',
+    parallel: 2,
+    besideSwift: { cpu: most(1 / 1.5) },
+    besideRadosgw: least(1),
+    overS3: { MinIO: least(0.9), radosgw: least(0.85) },
+    leastOfVersion: 0.75,
+    work: ({ client }, place) => putLarge(client, `large/${place % 8}`),
+  },
+  {
+    name: 'GET 64 MiB',
+    parallel: 2,
+    besideSwift: { cpu: most(1 / 5) },
+    besideRadosgw: least(1),
+    overS3: { MinIO: least(0.9), radosgw: least(1) },
+    work: ({ client }) => client.ask('GET', 'large/0'),
+  },
+];
 const CASES: readonly Case[] = [
   {
     name: 'PUT 4 KiB',
@@ -158,23 +177,8 @@ const CASES: readonly Case[] = [
         `listed?${client instanceof S3Client ? 'list-type=2&max-keys' : 'format=json&limit'}=${LISTED}`,
       ),
   },
-  {
-    name: 'PUT 64 MiB',
-    parallel: 2,
-    besideSwift: { cpu: most(1 / 1.5) },
-    besideRadosgw: least(1),
-    overS3: { MinIO: least(0.9), radosgw: least(0.85) },
-    leastOfVersion: 0.75,
-    work: ({ client }, place) => putLarge(client, `large/${place % 8}`),
-  },
-  {
-    name: 'GET 64 MiB',
-    parallel: 2,
-    besideSwift: { cpu: most(1 / 5) },
-    besideRadosgw: least(1),
-    overS3: { MinIO: least(0.9), radosgw: least(1) },
-    work: ({ client }) => client.ask('GET', 'large/0'),
-  },
+  ...LARGE_CASES,
+  ...LARGE_CASES.map((each) => ({ ...each, name: `${each.name}, one client`, parallel: 1 })),
 ];
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {

@@ -1,6 +1,9 @@
 /**
  * Hashes the blocks of uploads while the main thread receives the next ones. One thread computes SHA-256 and checksums,
  * and another the MD5 of whole bodies. Blocks in shared memory reach them without a copy.
+ *
+ * On a CPU without SHA instructions, SHA-256 takes twice as long as MD5. The second thread therefore also takes a block
+ * if its queue is shorter.
  */
 import { flushCompileCache } from 'node:module';
 import { Worker } from 'node:worker_threads';
@@ -24,8 +27,11 @@ export class DigestThreads {
   private lastBody = 0;
 
   /** The bytes must not change before the result. */
-  readonly digest = (bytes: Uint8Array, isHashed: boolean): BlockDigest | Promise<BlockDigest> =>
-    bytes.byteLength < MIN_BYTES ? digestOf(bytes, isHashed) : this.blocks.send({ kind: 'block', bytes, isHashed });
+  readonly digest = (bytes: Uint8Array, isHashed: boolean): BlockDigest | Promise<BlockDigest> => {
+    if (bytes.byteLength < MIN_BYTES) return digestOf(bytes, isHashed);
+    const thread = this.bodies.queued < this.blocks.queued ? this.bodies : this.blocks;
+    return thread.send({ kind: 'block', bytes, isHashed });
+  };
 
   openBody(): BodyHash {
     const body = ++this.lastBody;
@@ -40,6 +46,10 @@ export class DigestThreads {
 class DigestThread {
   private readonly waiting: ((result: never) => void)[] = [];
   private worker: Worker | null = null;
+
+  get queued(): number {
+    return this.waiting.length;
+  }
 
   send<Result>(request: DigestRequest): Promise<Result> {
     this.worker ??= this.start();

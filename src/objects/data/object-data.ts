@@ -28,7 +28,7 @@ const FEW_BLOCKS = 4;
 /** The further reads, of up to 1 MiB each, that all downloads share. For the `file` store, the kernel reads ahead. */
 const SPARE_READS = 64;
 /** The writes that an upload has in flight while few others need memory. */
-const RADOS_WRITES = 3;
+const OVERLAPPED_WRITES = 3;
 
 /** The ids under which an object is committed. */
 export interface CommitIds {
@@ -142,9 +142,11 @@ export class ObjectData {
   ): Promise<Result | Refused> {
     const { memory } = this;
     const { uploads, kind } = this.options.blockStore;
-    const maxWrites = () => (kind === 'rados' && memory.isPlentiful ? RADOS_WRITES : 1);
-    if (uploads !== undefined) await uploads.admitData(length ?? 0);
     const { clock, threads } = this.options;
+    // Further writes hide the latency of the network, and keep the hashing threads busy.
+    const overlaps = kind === 'rados' || threads !== undefined;
+    const maxWrites = () => (overlaps && memory.isPlentiful ? OVERLAPPED_WRITES : 1);
+    if (uploads !== undefined) await uploads.admitData(length ?? 0);
     const blocks = new BodyBlocks({ body, length, memory, tenant, clock, threads });
     try {
       const first = await blocks.next();

@@ -1,6 +1,7 @@
 /** Uploads whose blocks are hashed by other threads. */
 import { hash, randomBytes } from 'node:crypto';
-import { expect, it, vi } from 'vitest';
+import { Worker } from 'node:worker_threads';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { isPageAligned } from '../../../src/base/index.ts';
 import { digestOf } from '../../../src/objects/core/hashes.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
@@ -24,6 +25,24 @@ it('gives each of many concurrent blocks its own digest', async () => {
   const digests = blocks.map((block, at) => threads.digest(block, at !== 2));
   expect(digests.every((digest) => digest instanceof Promise)).toBe(true);
   expect(await Promise.all(digests)).toEqual(blocks.map((block, at) => digestOf(block, at !== 2)));
+});
+
+it('passes a block to the thread of the MD5 only if its queue is shorter, and keeps the results apart', async () => {
+  const post = vi.spyOn(Worker.prototype, 'postMessage');
+  onTestFinished(() => post.mockRestore());
+  const [body, block] = [threads.openBody(), BYTES.subarray(0, 300 << 10)];
+  const results = [body.add(block), ...[1, 2, 3].map(() => threads.digest(block, true)), body.add(block)];
+  expect(post.mock.contexts.map((worker) => worker === post.mock.contexts[0])).toEqual([
+    true,
+    false,
+    false,
+    true,
+    true,
+  ]);
+  const digest = digestOf(block, true);
+  const md5s = [hash('md5', block), hash('md5', Buffer.concat([block, block]))];
+  expect(await Promise.all(results)).toEqual([md5s[0], digest, digest, digest, md5s[1]]);
+  body.close();
 });
 
 it('computes the MD5 of concurrent bodies that reuse the same buffers, and copies no full block', async () => {

@@ -4,6 +4,7 @@ import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } fr
 import { type BlockStore, type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
+import { DigestThreads } from '../../../src/objects/data/digest-threads.ts';
 import { ObjectData, type WrittenObject } from '../../../src/objects/data/object-data.ts';
 import { Interceptor, LEVEL_3, settle, stateOf, TARGET, TestClock } from '../support.ts';
 
@@ -19,7 +20,7 @@ let data: ObjectData;
 
 beforeEach(() => start('memory', 2));
 
-function start(kind: BlockStore['kind'], uploadBlocks: number): void {
+function start(kind: BlockStore['kind'], uploadBlocks: number, threads?: DigestThreads): void {
   let last = 0;
   [store, calls, released, openHandles] = [openMemoryStore(), new Interceptor(), [], 0];
   const blockStore: BlockStore = Object.assign(Object.create(store), {
@@ -39,6 +40,7 @@ function start(kind: BlockStore['kind'], uploadBlocks: number): void {
     ...LEVEL_3,
     blockStore,
     names,
+    ...(threads && { threads }),
     clock: new TestClock(),
     uploadBytes: uploadBlocks * BLOCK_BYTES,
     pageCache: new PageCache(),
@@ -54,12 +56,19 @@ const commit = (written: WrittenObject) => calls.run('commit', () => written);
 const put = (size: number, length: number | null = size) =>
   data.write(zeros(size), length, commit, TARGET) as Promise<WrittenObject>;
 
-describe('an upload to RADOS', () => {
+const threads = Object.assign(new DigestThreads(), {
+  openBody: () => ({ add: async () => '', close: () => undefined }),
+});
+
+describe.each([
+  ['to RADOS', 'rados', undefined],
+  ['to files with hashing threads', 'file', threads],
+] as const)('an upload %s', (_, kind, used) => {
   it.each([
     [3, 32],
     [1, 3],
   ])('has %i writes in flight with memory for %i blocks, and commits after all', async (writes, blocks) => {
-    start('rados', blocks);
+    start(kind, blocks, used);
     const resume = calls.hold('write 0');
     const upload = put(5 * BLOCK_BYTES);
     await settle();
