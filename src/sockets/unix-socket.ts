@@ -1,6 +1,6 @@
 /** Binds Unix sockets with restricted access, and replaces the stale socket of a killed process. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../base/index.ts';
@@ -49,7 +49,8 @@ export async function bindUnixSocket<Bound>(
     if (!isSystemError(error, 'EADDRINUSE')) throw ArchipelagoError.from(error, `cannot listen on ${path}`);
     if (await isListening(path))
       throw new ArchipelagoError('in-use', `another process serves ${path}`, { hint: 'stop it first', cause: error });
-    if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === false)
+    // A dead link counts as stale too: the common NBD socket path is one after `nbd.socket` has been set to it.
+    if (statSync(path, { throwIfNoEntry: false })?.isSocket() === false)
       throw new ArchipelagoError('invalid-argument', `cannot listen on ${path}: it exists, and is not a socket`, {
         hint: 'choose another path, or remove the file',
       });

@@ -144,7 +144,7 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     await host.run(`      usermod --groups kvm libvirt-qemu; usermod --append --groups kvm archipelago
       install -m 600 -o archipelago <(echo secret-token-of-the-test) /srv/archipelago-data/n1/token
       printf '[nbd]\\nsocket = "/run/archipelago/nbd.sock"\\ngroup = "kvm"\\n[http]\\nlisten = "127.0.0.1:7003"\\ntokenFile = "token"\\n' >>/srv/archipelago-data/n1/node.toml
-      systemctl restart archipelago-front@n1 archipelago@n1
+      systemctl restart archipelago-front@n1 archipelago@n1 || { journalctl --lines 60; false; }
       curl --silent --fail -H 'Authorization: Bearer secret-token-of-the-test' http://127.0.0.1:7003/metrics`);
     expect(await host.run('curl --silent http://127.0.0.1:7003/')).toContain('/main.js');
     expect((await asQemu(await host.run('archipelago volume uri imported'))).status).toBe(0);
