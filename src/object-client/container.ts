@@ -24,6 +24,12 @@ export interface RemoteObject {
   readonly headers: Response['headers'] | null;
 }
 
+/** Identifies a state of an object, also in a bucket without versioning. */
+export interface Revision {
+  readonly etag: string;
+  readonly modifiedAtMs: number;
+}
+
 export interface RemoteListing {
   readonly objects: RemoteObject[];
   /** The listing has only what is shared with the user. */
@@ -35,6 +41,7 @@ interface ListingRow {
   bytes: number;
   hash: string;
   content_type: string;
+  last_modified: string;
   x_object_hash?: string;
 }
 
@@ -100,6 +107,20 @@ export class Container {
     return { objects, isFiltered };
   }
 
+  /** Returns the revision of an object or, for a folder's prefix, of all objects below it. */
+  async listRevisions(path: string, isFolder: boolean): Promise<Map<string, Revision>> {
+    const revisions = new Map<string, Revision>();
+    // An object comes before all others that have its name as their prefix.
+    const query = { prefix: path, ...(!isFolder && { limit: '1' }) };
+    const pages = listPages<ListingRow>(this.session, this.describe(path), [this.account, this.name], query);
+    for await (const { rows } of pages) {
+      for (const { name, hash: etag, last_modified: time } of rows)
+        if (isFolder || name === path) revisions.set(name, { etag, modifiedAtMs: Date.parse(`${time.slice(0, 23)}Z`) });
+      if (!isFolder) break;
+    }
+    return revisions;
+  }
+
   /** Returns whether the user can list any object whose name has the prefix. */
   async hasObjects(prefix: string): Promise<boolean> {
     const query = { prefix, limit: '1', format: 'json' };
@@ -131,7 +152,7 @@ export class Container {
     await this.expect(`${name}/`, { method: 'PUT', headers }, 201, 412);
   }
 
-  /** Copies an object on the server. `If-None-Match: *` applies to the target, and other conditions to the source. */
+  /** Copies an object on the server. `If-None-Match: *` applies to the target, and `If-Match` to the source. */
   async copy(source: CopySource, name: string, headers: Headers = {}): Promise<void> {
     const { container, versionId, isMove } = source;
     const header = isMove ? 'x-move-from' : 'x-copy-from';

@@ -1,6 +1,7 @@
 /** `objects ls`, `cp`, `mv` and `rm`. */
 import { expect, it } from 'vitest';
 import { text } from '../../src/gateway/object-http/exchange.ts';
+import { Container } from '../../src/object-client/container.ts';
 import { parseLocation } from '../../src/object-client/location.ts';
 import { type ChangeOptions, copyObjects, removeObjects } from '../../src/object-client/objects/change.ts';
 import { type ListOptions, listObjects } from '../../src/object-client/objects/list.ts';
@@ -23,6 +24,8 @@ async function start(objects: Record<string, string>, user?: string) {
     ...gateway,
     cp,
     list,
+    revisions: (path: string) =>
+      withSession(login, (session) => new Container(session, 'demo', 'box').listRevisions(path, path.endsWith('/'))),
     ls: async (path: string, options?: ListOptions) => (await list(path, options)).map(({ name }) => name),
     mv: (from: string, to: string) => cp(from, to, { isMove: true }),
     rm: (path: string, options: ChangeOptions = {}) =>
@@ -160,6 +163,45 @@ it('a move whose response is lost is reported, and stops no other', async () => 
     hint: expect.stringContaining('1 of 2'),
   });
   expect(await ls('box')).toEqual(['b/x', 'b/y']);
+});
+
+it.each([true, false])('replaces only the agreed revision of a file (move: %s)', async (isMove) => {
+  const { cp, store, request, revisions, content } = await start({ a: 'mine', bb: 'other' });
+  await request('POST', 'box', '', { 'x-versions-enabled': 'true' });
+  const changes: ((versionId: string) => Promise<unknown>)[] = [
+    () => store({ b: 'theirs' }),
+    () => request('POST', 'box/b?update', '', { 'x-object-meta-note': 'theirs' }),
+    (versionId) => request('DELETE', `box/b?version-id=${versionId}`),
+  ];
+  const replace = (replaces: unknown) => cp('box/a', 'box/b', { isMove, keepsExisting: true, replaces });
+  for (const change of changes) {
+    const { headers } = await request('PUT', 'box/b', `seen ${changes.indexOf(change)}`);
+    const seen = await revisions('b');
+    expect([...seen.keys()]).toEqual(['b']);
+    await expect.poll(Date.now).toBeGreaterThan(seen.get('b')!.modifiedAtMs);
+    await change(String(headers['x-object-version-id']));
+    const changed = await content('box/b');
+    await expect(replace(seen)).rejects.toMatchObject({ code: 'exists', message: expect.stringContaining('changed') });
+    expect([await content('box/a'), await content('box/b')]).toEqual(['mine', changed]);
+  }
+  await replace(await revisions('b'));
+  expect(await content('box/b')).toBe('mine');
+});
+
+it('replaces the agreed files of a folder, also large and deleted ones, unless another has changed', async () => {
+  const files = { 'a/gone': '1', 'a/large': '1', 'a/x': '1', 'b/gone': '2', 'b/x': '2', part: '2' };
+  const { cp, rm, store, request, revisions, content, names } = await start(files);
+  await request('PUT', 'box/b/large?multipart-manifest=put', '[{"path":"/box/part"}]');
+  const replace = (replaces: unknown) => cp('box/a', 'box/b', { isMove: true, keepsExisting: true, replaces });
+  const outdated = await revisions('b/');
+  await store({ 'b/x': '3' });
+  await expect(replace(outdated)).rejects.toMatchObject({ code: 'exists' });
+  expect([await content('box/b/gone'), await content('box/b/x')]).toEqual(['2', '3']);
+  const seen = await revisions('b/');
+  await rm('box/b/gone');
+  await replace(seen);
+  expect(await names()).toEqual(['b/gone', 'b/large', 'b/x', 'part']);
+  for (const name of ['gone', 'large', 'x']) expect(await content(`box/b/${name}`)).toBe('1');
 });
 
 it('keepsExisting merges folders, but replaces no file', async () => {

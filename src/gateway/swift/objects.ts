@@ -18,7 +18,7 @@ import {
   type SwiftRequest,
 } from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
-import { uploadConditions } from './upload-conditions.ts';
+import { copyTargetConditions, uploadConditions } from './upload-conditions.ts';
 import { deleteConditions, deletionResponse, versionHeaders, versionIn } from './versions.ts';
 
 export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY', 'MOVE'];
@@ -118,12 +118,12 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
     context,
     { from, to, asManifest, isMove, version, keepsPolicy, keepsAccess },
     ({ bytes }, wallMs) => {
-      // `If-None-Match: *` applies to the target, and all other conditions to the source.
+      // `If-None-Match: *` applies to the target, and HTTP's other conditions to the source.
       const { noneMatch, ...others } = conditionsOf(headers);
       const isCreateOnly = noneMatch?.includes('*') === true;
       const ranges = rangesOf(bytes, firstHeader(headers, 'range')) ?? [{ start: 0, end: bytes }];
       return {
-        conditions: isCreateOnly ? { noneMatch: ['*'] } : {},
+        conditions: { ...copyTargetConditions(headers), ...(isCreateOnly && { noneMatch: ['*'] }) },
         fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
         ...changeOf(headers, wallMs),
         isFresh: isTrue(firstHeader(headers, 'x-fresh-metadata')),

@@ -1,6 +1,6 @@
 /** `objects cp`, `mv` and `rm`. No content passes through the client. */
 import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/portable.ts';
-import { Container, type RemoteObject } from '../container.ts';
+import { Container, type Headers, type RemoteObject, type Revision } from '../container.ts';
 import { Failures, ignoreCodes } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
 import type { Session } from '../protocol.ts';
@@ -22,7 +22,11 @@ interface CopyOptions extends ChangeOptions, MoveOptions {
   readonly isMove?: boolean;
   /** Fails with `exists` instead of replacing a file. Folders still merge. */
   readonly keepsExisting?: boolean;
+  /** The exceptions to `keepsExisting`: each of these files may be replaced while it has this revision. */
+  readonly replaces?: Revisions | undefined;
 }
+
+export type Revisions = ReadonlyMap<string, Revision>;
 
 interface RemoveOptions extends ChangeOptions {
   /** Receives all names before the first is deleted. */
@@ -47,7 +51,7 @@ export async function copyObjects(
   to: ObjectLocation,
   options: CopyOptions,
 ): Promise<number> {
-  const { versionId, isMove = false } = options;
+  const { versionId, isMove = false, replaces } = options;
   const source = new Container(session, from.account, from.container);
   const target = new Container(session, to.account, to.container);
   const shares =
@@ -84,7 +88,7 @@ export async function copyObjects(
     options.keepsExisting ? renames.flatMap(([name, newName]) => (isMarker(name) ? [] : newName)) : [],
   );
   // The gateway decides for each file. This check only avoids a half-moved folder.
-  if (guarded.size > 0 && selection.below.length > 0) await refuseExisting(target, to, guarded);
+  if (guarded.size > 0 && selection.below.length > 0) await refuseExisting(target, to, guarded, replaces);
   await shares?.begin(renames, from.isFolder || found.own === 'folder' || found.below.length > 0);
   const count = await forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
     const newName = targets.get(name)!;
@@ -93,15 +97,32 @@ export async function copyObjects(
     for (const each of markers.has(name) ? new Set([newName, newName.replace(/(.)\/$/s, '$1')]) : [])
       if ((await target.probe(each)) === 'object' && each !== targets.get(name.slice(0, -1)))
         throw notFolderError(target, each);
-    const headers = { ...shares?.headers, ...(guarded.has(newName) && { 'if-none-match': '*' }) };
-    await target.copy({ container: source, name, versionId, isMove }, newName, headers).catch((error) => {
-      const isTaken = guarded.has(newName) && error instanceof GatewayError && error.status === 412;
-      throw isTaken ? existsError(target, newName) : error;
-    });
+    const copy = (conditions: Headers) =>
+      target.copy({ container: source, name, versionId, isMove }, newName, { ...shares?.headers, ...conditions });
+    if (!guarded.has(newName)) await copy({});
+    else if (!(await copyGuarded(copy, replaces?.get(newName)))) throw existsError(target, newName, replaces);
   }).catch((error) => Promise.reject(shares?.hasBegun ? unfinishedError(error) : error));
   if (shares?.hasBegun) await shares.finish();
   await shares?.reportLostTrash();
   return count;
+}
+
+/** Returns false if the target exists, and is not the `replaced` revision. */
+async function copyGuarded(copy: (conditions: Headers) => Promise<void>, replaced?: Revision): Promise<boolean> {
+  const attempt = (conditions: Headers) =>
+    copy(conditions).then(
+      () => true,
+      (error) => (error instanceof GatewayError && error.status === 412 ? false : Promise.reject(error)),
+    );
+  // The ETag alone would miss a change of metadata, and the time alone the return of an older version.
+  const isReplaced =
+    replaced !== undefined &&
+    (await attempt({
+      'x-if-target-match': `"${replaced.etag}"`,
+      'x-if-timestamp': (replaced.modifiedAtMs / 1000).toFixed(3),
+    }));
+  // The replaced file may have been deleted meanwhile.
+  return isReplaced || attempt({ 'if-none-match': '*' });
 }
 
 /** A repeated move into a subfolder must not move the same objects one level further. */
@@ -220,13 +241,18 @@ function notFolderError(container: Container, name: string): ArchipelagoError {
   });
 }
 
-const existsError = (container: Container, name: string) =>
-  new ArchipelagoError('exists', `${container.describe(name)} already exists`, { hint: 'choose another name' });
+function existsError(container: Container, name: string, replaces?: Revisions): ArchipelagoError {
+  const problem = replaces?.has(name) ? 'has changed since you chose to replace it' : 'already exists';
+  return new ArchipelagoError('exists', `${container.describe(name)} ${problem}`, { hint: 'choose another name' });
+}
 
-async function refuseExisting(target: Container, to: ObjectLocation, names: ReadonlySet<string>): Promise<void> {
-  const listing = await target.list(prefixOf(to)).catch(ignoreCodes('forbidden'));
-  const taken = listing?.objects.find(({ name }) => names.has(name));
-  if (taken !== undefined) throw existsError(target, taken.name);
+async function refuseExisting(target: Container, to: ObjectLocation, names: ReadonlySet<string>, replaces?: Revisions) {
+  const present = await target.listRevisions(prefixOf(to), true).catch(ignoreCodes('forbidden'));
+  for (const [name, { etag, modifiedAtMs }] of present ?? []) {
+    const replaced = replaces?.get(name);
+    if (names.has(name) && (replaced?.etag !== etag || replaced.modifiedAtMs !== modifiedAtMs))
+      throw existsError(target, name, replaces);
+  }
 }
 
 /** An object that is both a source and a target could be overwritten before it is read. */

@@ -94,6 +94,24 @@ requireTools(['chromium'])('changes in the file list', () => {
     expect([await read('b.txt'), await read('to/b.txt')]).toEqual(['b', 'theirs']);
   });
 
+  it('asks again if a file changes while the user decides to replace it', async () => {
+    const { site, page, read } = await openBox({ 'a.txt': 'mine', 'to/a.txt': 'old' });
+    await transfer(page, 'Move', 'a.txt', 'to');
+    await page.getByLabel('What should happen?').selectOption('replace');
+    for (const action of ['Move', 'Replace']) {
+      const question = await page.getByRole('dialog').elementHandle();
+      await site.store({ 'to/a.txt': `before ${action}` });
+      await press(page, action);
+      await question!.waitForElementState('hidden');
+      await see(page, 'has changed since you chose to replace it');
+      expect([await read('a.txt'), await read('to/a.txt')]).toEqual(['mine', `before ${action}`]);
+    }
+    await inspect(page, 'changed-target');
+    await press(page, 'Replace');
+    await expectRows(page, 'to');
+    expect(await read('to/a.txt')).toBe('mine');
+  });
+
   it('continues an interrupted rename, which carries the share and the link', async () => {
     const { site, page, share } = await openBox({ 'a/x': '1', 'a/private/y': '2' });
     await share('a', 'read=other');
@@ -134,7 +152,10 @@ requireTools(['chromium'])('changes in the file list', () => {
     await transfer(page, 'Move', 'a', 'Up one level', 'open');
     await see(page, 'Let more people read');
     expect(await site.names('open')).toEqual([]);
-    await press(page, 'Move anyway');
+    await inspect(page, 'move-exposure');
+    await see(page, 'people who can read “open”');
+    expect(await page.locator(':focus').textContent()).toBe('Cancel');
+    for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
     await eventually(() => site.names('open')).toEqual(['a/private/y']);
   });
 

@@ -41,6 +41,7 @@ const NEUTRAL = [
   ...[
     'x-detect-content-type',
     'x-if-delete-at',
+    'x-if-target-match',
     'x-if-timestamp',
     'x-object-shared-by',
     'x-static-large-object',

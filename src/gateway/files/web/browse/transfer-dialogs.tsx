@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
 import { forEachBounded } from '../../../../base/portable.ts';
 import { Container } from '../../../../object-client/container.ts';
+import type { Revisions } from '../../../../object-client/objects/change.ts';
 import { formatList, plainText } from '../../../web/format.ts';
 import { confirmAction, Field, FormDialog, type FormValues, Notice, showDialog } from '../../../web/ui.ts';
 import { client } from '../api.ts';
@@ -10,7 +11,7 @@ import { FolderPicker } from '../folder-picker.tsx';
 import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { checkName, findFreeName, isTaken, refuseTaken, stemOf } from './names.ts';
 import { describeItems } from './tasks.tsx';
-import { runTransfer, type Step, type Transfer } from './transfer.tsx';
+import { listReplaceable, runTransfer, type Step, type Transfer } from './transfer.tsx';
 
 const PARALLEL_CHECKS = 4;
 
@@ -79,6 +80,10 @@ async function plan({ verb, folder, steps: all }: Transfer): Promise<void> {
   const namesakes = [...Map.groupBy(steps, ({ name }) => name).values()].flatMap((group) => group.slice(1));
   const numbered = new Set([...namesakes, ...steps.filter(isInPlace)]);
   const conflicts = steps.filter((step) => taken.has(step) && !numbered.has(step));
+  const replaceable = new Map<Step, Revisions>();
+  await forEachBounded(conflicts, PARALLEL_CHECKS, async (step) => {
+    if (!step.entry.isFolder) replaceable.set(step, await listReplaceable(folder, step));
+  });
   const start = async ({ choice }: FormValues) => {
     const names = new Set(steps.map(({ name }) => name));
     const resolved: Step[] = [];
@@ -88,7 +93,7 @@ async function plan({ verb, folder, steps: all }: Transfer): Promise<void> {
         const name = await findFreeName(client(), folder, step.entry, names);
         names.add(name);
         resolved.push({ ...step, name });
-      } else resolved.push({ ...step, replaces: taken.has(step) && !step.entry.isFolder });
+      } else resolved.push({ ...step, replaces: replaceable.get(step) });
     }
     if (resolved.length > 0) void runTransfer({ verb, folder, steps: resolved });
   };

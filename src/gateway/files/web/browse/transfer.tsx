@@ -1,11 +1,13 @@
 /** Performs moves, copies and renames. An item replaces a file, or gains readers, only after the user has agreed. */
 import { ArchipelagoError } from '../../../../base/portable.ts';
+import { Container } from '../../../../object-client/container.ts';
 import { ignoreCodes } from '../../../../object-client/failures.ts';
-import { copyObjects } from '../../../../object-client/objects/change.ts';
+import { copyObjects, type Revisions } from '../../../../object-client/objects/change.ts';
 import type { Session } from '../../../../object-client/protocol.ts';
 import { gatewayCodeOf } from '../../../../object-client/responses.ts';
-import { plural } from '../../../web/format.ts';
+import { plainText, plural } from '../../../web/format.ts';
 import { confirmAction, describeError, ErrorText, toast } from '../../../web/ui.ts';
+import { client } from '../api.ts';
 import { type Entry, locationOf, type Place } from '../places.ts';
 import { isTaken } from './names.ts';
 import { describeItems, runTask } from './tasks.tsx';
@@ -14,7 +16,8 @@ export interface Step {
   readonly entry: Entry;
   /** The name in the destination. */
   readonly name: string;
-  replaces?: boolean;
+  /** The files that the user has agreed to replace, as they were before the question. */
+  replaces?: Revisions | undefined;
   exposes?: boolean;
   isDone?: boolean;
 }
@@ -39,7 +42,14 @@ export async function runTransfer(transfer: Transfer): Promise<void> {
       if (isDone) continue;
       const { isFolder } = entry;
       const to = { account: folder.account, container: folder.bucket, name: folder.name + name, isFolder };
-      const options = { isMove: verb !== 'Copy', isRecursive: isFolder, keepsExisting: !replaces, exposes, onNotice };
+      const options = {
+        isMove: verb !== 'Copy',
+        isRecursive: isFolder,
+        keepsExisting: true,
+        replaces,
+        exposes,
+        onNotice,
+      };
       const attempt = () =>
         copyObjects(session, locationOf(entry), to, { ...options, ...(steps.length === 1 && { onProgress }) });
       await attempt().catch(async (error) => {
@@ -57,11 +67,17 @@ export async function runTransfer(transfer: Transfer): Promise<void> {
     const destination = verb === 'Rename' ? `“${steps[0]!.name}”` : describeItems([folder]);
     toast([`${VERBS[verb][1]} ${items} to ${destination}.`, ...notices].join(' '));
   } catch (error) {
-    offerToContinue(transfer, error);
+    await offerToContinue(transfer, error);
   }
 }
 
-function offerToContinue(transfer: Transfer, error: unknown): void {
+/** Returns the files in the destination that a step could replace. */
+export async function listReplaceable(folder: Place, { entry: { isFolder }, name }: Step): Promise<Revisions> {
+  const container = new Container(client(), folder.account, folder.bucket);
+  return container.listRevisions(`${folder.name}${name}${isFolder ? '/' : ''}`, isFolder);
+}
+
+async function offerToContinue(transfer: Transfer, error: unknown): Promise<void> {
   const remaining = transfer.steps.filter(({ isDone }) => !isDone);
   const step = remaining[0]!;
   const item = describeItems([step.entry]);
@@ -70,15 +86,23 @@ function offerToContinue(transfer: Transfer, error: unknown): void {
     Object.assign(step, consent);
     void runTransfer(transfer);
   };
+  const isConflict = error instanceof ArchipelagoError && error.code === 'exists';
+  // Without that list, the toast reports the conflict and offers another attempt.
+  const replaces = isConflict ? await listReplaceable(transfer.folder, step).catch(() => null) : null;
   if (gatewayCodeOf(error) === 'move-exposes' && !step.exposes)
     confirmAction({
       title: `Let more people read ${item}?`,
-      body: <p>Some of it is hidden from people who can read the destination. They would get access.{rest}</p>,
+      body: (
+        <p>
+          {step.entry.isFolder ? 'Some of it' : 'It'} is hidden from people who can read{' '}
+          {plainText(describeItems([transfer.folder]))}. They would get access.{rest}
+        </p>
+      ),
       action: `${transfer.verb} anyway`,
       danger: true,
       run: continueWith({ exposes: true }),
     });
-  else if (error instanceof ArchipelagoError && error.code === 'exists' && !step.replaces)
+  else if (isConflict && replaces?.size)
     confirmAction({
       title: 'Replace files in the destination?',
       body: (
@@ -90,7 +114,7 @@ function offerToContinue(transfer: Transfer, error: unknown): void {
       ),
       action: 'Replace',
       danger: true,
-      run: continueWith({ replaces: true }),
+      run: continueWith({ replaces }),
     });
   else toast(`${describeError(error)}${rest}`, 'danger', { text: 'Continue', onClick: continueWith({}) });
 }
