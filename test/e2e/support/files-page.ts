@@ -1,6 +1,6 @@
 /** The files page in Chromium, under the rules of browser.ts. */
 import { join } from 'node:path';
-import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { expect } from 'vitest';
 import { expectAccessible, openPage } from './browser.ts';
 
@@ -31,15 +31,16 @@ export async function signIn(page: Page, user: string, key: string): Promise<voi
 
 /**
  * Checks the accessibility of the current state. With SCREENSHOTS=DIRECTORY, it also checks and saves the state in
- * dark colors and at a phone's width.
+ * dark colors and at a phone's width, scrolled to `subject`.
  */
-export async function inspect(page: Page, name: string): Promise<void> {
+export async function inspect(page: Page, name: string, subject?: Locator): Promise<void> {
   const directory = process.env['SCREENSHOTS'];
   if (!directory) return expectAccessible(page);
   const desktop = page.viewportSize()!;
   for (const look of ['phone', 'dark', 'light']) {
     await page.setViewportSize(look === 'phone' ? { width: 390, height: 844 } : desktop);
     await page.emulateMedia({ colorScheme: look === 'dark' ? 'dark' : 'light' });
+    await subject?.scrollIntoViewIfNeeded();
     await page.screenshot({ path: join(directory, `${name}-${look}.png`), animations: 'disabled', caret: 'initial' });
     await expectAccessible(page);
     const overflow = await page.evaluate('document.documentElement.scrollWidth - innerWidth');

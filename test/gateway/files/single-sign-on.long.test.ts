@@ -46,6 +46,8 @@ requireTools(['chromium'])('the sign-in page', () => {
         .getByLabel('Subject')
         .fill(subject)
         .then(() => press(page, 'Continue'));
+    await see(page, 'or sign in with a key');
+    await inspect(page, 'sign-on');
     provider.faults.isDown = true;
     await start();
     await see(page, 'The sign-in service is not working');

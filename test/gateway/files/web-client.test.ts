@@ -52,6 +52,9 @@ describe('names in the files page', () => {
       message: '“box/a b”: a quota or a size limit is exceeded.',
       hint: 'delete files and empty the trash, or ask the operator for more space',
     });
+    expect(rewordError(responseError('object:/', { status: 500, headers: {}, body: null }))).toMatchObject({
+      message: 'cannot list the shares: the request failed.',
+    });
   });
 });
 

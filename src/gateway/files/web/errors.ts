@@ -14,6 +14,8 @@ export function rewordError(error: unknown): unknown {
   if (!(error instanceof ArchipelagoError)) return error;
   const lines = error.message.split('\n').map((line) =>
     line
+      // The list of the accounts that share something has no path.
+      .replace(/^object:\/: /, 'cannot list the shares: ')
       .replace(/^object:\/(?:[^/ ]+\/)?(.*?)(?= to object:|: | (?:is|does|has|was|exists|already) |$)/, '“$1”')
       .replace(/ object:\/[^/ ]+\//g, ' ')
       .replace(/: (The|A) container /, ': $1 bucket ')
