@@ -6,6 +6,7 @@ import { largeClusterView } from '../../support/large-cluster.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
 import { shareCluster } from '../support/cluster.ts';
+import { inspect } from '../support/files-page.ts';
 import { eventually } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
 
@@ -23,22 +24,48 @@ async function choose(page: Page, node: string, action: string): Promise<void> {
 const confirm = (page: Page, name: string) =>
   page.getByRole('dialog').getByRole('button', { name, exact: true }).click();
 
+/** Replaces the event stream by one that delivers this status and stays open. */
+async function showStatus(page: Page, view: object): Promise<void> {
+  const message = `event: cluster\ndata: ${JSON.stringify(view)}\n\n`;
+  await page.addInitScript(`{
+    const start = (stream) => stream.enqueue(new TextEncoder().encode(${JSON.stringify(message)}));
+    const { fetch } = window;
+    window.fetch = async (url, options) =>
+      String(url).includes('include=load') ? new Response(new ReadableStream({ start })) : fetch(url, options);
+  }`);
+  await page.reload();
+}
+
 requireTools(['chromium'])('the Nodes page', () => {
   const cluster = shareCluster();
   const browser = shareBrowser();
   const open = () => openDashboard(browser(), cluster(), { route: '#/nodes' });
 
+  it('shows the disk caches, and why one is failing', async () => {
+    const [page, view] = [await open(), await cluster().admin('n1').request('clusterStatus')];
+    const idle = { state: 'ok', location: '/ssd', sizeBytes: 200 * 2 ** 30, usedBytes: 0, hits: 0, misses: 0 };
+    const caches = [
+      { ...idle, usedBytes: 150 * 2 ** 30, hits: 3000, misses: 1000, hitsPerSecond: 900, missesPerSecond: 100 },
+      {
+        ...idle,
+        hitsPerSecond: 0,
+        missesPerSecond: 0,
+        state: 'failing',
+        error: 'a read of /ssd/archipelago/n2/17.chunks has failed its checksum',
+      },
+    ];
+    const nodes = view.nodes.map((node, place) => ({ ...node, probes: { ...node.probes, diskCache: caches[place] } }));
+    await showStatus(page, { ...view, nodes });
+    const table = page.getByRole('table', { name: 'Disk caches' });
+    expect(await rowOf(page, 'Disk caches', 'n1').innerText()).toMatch(/Serving.*150 GiB.*200 GiB.*900.*90.*75/s);
+    expect(await rowOf(page, 'Disk caches', 'n2').innerText()).toMatch(/Failing.*failed its checksum/s);
+    expect(await rowOf(page, 'Disk caches', 'n3').count()).toBe(0);
+    await inspect(page, 'disk-caches', table);
+  });
+
   it('pages, sorts and searches 300 nodes, with the failed ones first', async () => {
     const page = await open();
-    // An event stream that delivers this status and stays open.
-    const message = `event: cluster\ndata: ${JSON.stringify(largeClusterView())}\n\n`;
-    await page.addInitScript(`{
-      const start = (stream) => stream.enqueue(new TextEncoder().encode(${JSON.stringify(message)}));
-      const { fetch } = window;
-      window.fetch = async (url, options) =>
-        String(url).includes('include=load') ? new Response(new ReadableStream({ start })) : fetch(url, options);
-    }`);
-    await page.reload();
+    await showStatus(page, largeClusterView());
     await page.getByText('One zone holds the majority').waitFor();
     const members = page.getByRole('region', { name: 'Members' });
     const expectFirst = (name: string) =>

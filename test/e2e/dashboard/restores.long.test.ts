@@ -9,6 +9,7 @@ import { temporaryDirectory } from '../support/clients.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { expectPresentable } from '../support/dashboard-pages.ts';
+import { inspect } from '../support/files-page.ts';
 import { objectAccount } from '../support/object-account.ts';
 import { button, field, link, sees } from '../support/volume-pages.ts';
 
@@ -123,4 +124,30 @@ requireTools(['chromium'])('the dashboard', () => {
       expect(await account.read('box/a/b')).toEqual(CONTENT);
     },
   );
+
+  daemonTest('lists the restored access that may have been revoked, and counts what it omits', async () => {
+    const [source, cluster] = [await startCluster({ nodes: 1 }), await startCluster({ nodes: 1 })];
+    const [target, keyFile] = [temporaryDirectory(), join(temporaryDirectory(), 'key')];
+    writeFileSync(keyFile, randomBytes(32), { mode: 0o600 });
+    await source.json('backup', 'init', target, '--key-file', keyFile);
+    const account = await objectAccount(source);
+    await account.status('POST', 'box', undefined, { 'x-container-read': '.r:*' });
+    for (let count = 0; count < 24; count++)
+      await account.status('PUT', `box/reports/quarter-${count}.pdf`, CONTENT, { 'x-object-public': 'true' });
+    await source.json('backup', 'create', '--all', '--to', target, '--key-file', keyFile);
+    // Only a restore that the node runs leaves its result in a job.
+    await cluster.admin('n1').request('restoreSite', { body: { target, keyFile, all: true } });
+    const page = await openDashboard(browser(), cluster, { route: '#/jobs' });
+    await page.getByRole('row', { name: 'Restore from a site backup' }).getByRole('button').first().press('Enter');
+    const list = page.getByRole('list', { name: 'Unconfirmed access' });
+    await list.waitFor();
+    await inspect(page, 'unconfirmed-access');
+    const items = await list.getByRole('listitem').allInnerTexts();
+    expect([...items.slice(0, 3), items.at(-1)]).toEqual([
+      'demo:admin: key default',
+      expect.stringMatching(/^\/demo\/box: /),
+      expect.stringMatching(/^\/demo\/box\/reports\/quarter-/),
+      '6 more. See the download.',
+    ]);
+  });
 });

@@ -2,7 +2,7 @@
 import type { ObjectCounts } from '../../../../../api/backups/objects.ts';
 import type { RestoredVolume } from '../../../../../api/backups/restore-views.ts';
 import type { SiteRestore } from '../../../../../api/backups/site.ts';
-import { formatBytes, formatList, plainText, plural } from '../../../../web/format.ts';
+import { formatBytes, formatCount, formatList, plainText, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { Button, confirmAction, type Fact, Facts, Name, Notice, Time, toast } from '../../ui.ts';
 import { type Outcome, warningFact } from './outcome.ts';
@@ -36,12 +36,6 @@ export function describeSiteRestore(result: SiteRestore): Outcome {
   const restored = summarize(dryRun ? 'planned' : 'restored', objects?.restored, objects?.addedSettings);
   const problemsIn = (...states: string[]) =>
     items.flatMap(({ kind, name, state, problem }) => (states.includes(state) ? `${kind} ${name}: ${problem}` : []));
-  const unconfirmed = [
-    ...(result.keys ?? []).flatMap(({ user, unconfirmed }) => unconfirmed.map((key) => `${user}: key ${key}`)),
-    ...[objects?.unconfirmedLinks, objects?.unconfirmedGrants].flatMap((list) =>
-      (list?.first ?? []).map(({ path, problem }) => `${path}: ${problem}`),
-    ),
-  ];
   const warnings = [
     ...result.warnings,
     ...problemsIn('skipped'),
@@ -53,7 +47,7 @@ export function describeSiteRestore(result: SiteRestore): Outcome {
       run !== null && ['Backed up', <Time exact value={run.startedAt} />],
       [dryRun ? 'Would restore' : 'Restored', restored || 'Nothing'],
       present !== '' && ['Already present', present],
-      unconfirmed.length > 0 && ['May have been revoked', plainText(formatList(unconfirmed, MAX_NAMED))],
+      unconfirmedAccessFact(result),
       ...result.omitted.map((text): Fact => ['Left out', plainText(text)]),
       ...warnings.slice(0, MAX_NAMED).map(warningFact),
       warnings.length > MAX_NAMED && warningFact(`The download lists ${warnings.length - MAX_NAMED} more.`),
@@ -67,6 +61,29 @@ export function describeSiteRestore(result: SiteRestore): Outcome {
     advice: 'Nothing was overwritten. Resolve these problems, and repeat the restore: it skips what is done.',
     followUp: result.needsConfirmation && !dryRun && <UnconfirmedNotice />,
   };
+}
+
+/** Grants come before links, because there are fewer of them and each opens more. */
+function unconfirmedAccessFact({ keys = [], objects }: SiteRestore): Fact | false {
+  const lists = [objects?.unconfirmedGrants, objects?.unconfirmedLinks].flatMap((list) => list ?? []);
+  const ofUsers = keys.flatMap(({ user, unconfirmed }) => unconfirmed.map((key) => `${user}: key ${key}`));
+  const ofPaths = lists.flatMap(({ first }) => first.map(({ path, problem }) => `${path}: ${problem}`));
+  const named = [...ofUsers, ...ofPaths].slice(0, MAX_NAMED);
+  const more = lists.reduce((sum, { count }) => sum + count, ofUsers.length) - named.length;
+  const review = (
+    <>
+      <p>This access may have been revoked after the backup. Its owners must review it.</p>
+      <ul class="small" aria-label="Unconfirmed access">
+        {named.map((access) => (
+          <li>
+            <Name wrap text={access} />
+          </li>
+        ))}
+        {more > 0 && <li class="muted">{formatCount(more)} more. See the download.</li>}
+      </ul>
+    </>
+  );
+  return named.length > 0 && ['Unconfirmed', review];
 }
 
 function lostRangesOf({ name, lostRanges = [] }: Pick<RestoredVolume, 'name' | 'lostRanges'>): string[] {

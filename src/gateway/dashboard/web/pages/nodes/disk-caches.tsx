@@ -13,9 +13,14 @@ function stateCell(node: NodeView) {
   if (cache === undefined) return <Status tone="neutral">Unknown</Status>;
   if (cache.state === 'ok') return <Status tone="good">Serving</Status>;
   return (
-    <span title={cache.error && sentence(cache.error)}>
+    <>
       <Status tone="warning">Failing</Status>
-    </span>
+      {cache.error && (
+        <span class="hint">
+          <Name wrap text={sentence(cache.error)} />
+        </span>
+      )}
+    </>
   );
 }
 
