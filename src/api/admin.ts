@@ -25,6 +25,7 @@ import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
 import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
+import { standbyOperations } from './standby.ts';
 import { tokenOperations } from './tokens.ts';
 import { accessOperations } from './volumes/access.ts';
 import { groupSnapshotOperations } from './volumes/group-snapshots.ts';
@@ -70,6 +71,7 @@ export const OPERATIONS = {
   ...scheduleOperations,
   ...scrubOperations,
   ...cacheOperations,
+  ...standbyOperations,
   ...clusterOperations,
   ...healthOperations,
   ...diagnosticsOperations,

@@ -19,7 +19,7 @@ const scheduleName = (z: Zod) =>
       'a schedule name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit',
     );
 const nameOnly = (z: Zod) => z.strictObject({ name: scheduleName(z) });
-const targetKey = (z: Zod) =>
+export const targetKey = (z: Zod) =>
   z
     .base64()
     .max(32 * 1024)
@@ -89,6 +89,10 @@ const scheduleView = (z: Zod) =>
     encrypted: z.boolean().optional(),
     paused: z.boolean().optional(),
     createdAt: timestamp(z),
+    supersededBy: z
+      .object({ clusterId: z.string(), noticedAt: timestamp(z) })
+      .exactOptional()
+      .describe('only if another cluster has promoted its standby of this schedule; since 0.6.0'),
     nextRunAt: timestamp(z).describe('for a paused schedule, the next run if it were resumed now'),
     repeatAt: timestamp(z).nullish().describe('when the last run is repeated for what has failed'),
     runningSince: timestamp(z).nullable(),
@@ -193,6 +197,7 @@ export const scheduleOperations = {
     summary: 'Resume a paused schedule',
     role: 'operator',
     params: nameOnly,
+    query: (z) => z.strictObject({ force: queryFlag(z, 'also a superseded one; since 0.6.0') }),
     response: scheduleDetails,
   },
   runSchedule: {

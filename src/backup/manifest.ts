@@ -81,11 +81,20 @@ export type ManifestSource = Target & { salvage?(id: string): Promise<Manifest |
 
 export const viewOf = (header: Header): BackupView => viewSchema.parse(header);
 
+const bodyOf = (manifest: StoredManifest) =>
+  'table' in manifest ? encodeTable(manifest.table) : encodeDirectory(manifest.root.entries);
+
+/** Manifests of one target with the same digest have the same data. */
+export function contentDigestOf(manifest: StoredManifest): string {
+  const { size, chunkSize, blockSize } = manifest.header;
+  const height = 'root' in manifest ? manifest.root.height : null;
+  return sha256(`${size} ${blockSize} ${chunkSize} ${height}\n${bodyOf(manifest)}`).slice(0, 32);
+}
+
 export function encodeManifest(manifest: StoredManifest): Buffer {
-  const [lines, fields] =
-    'table' in manifest
-      ? [encodeTable(manifest.table), { version: FORMAT_VERSION }]
-      : [encodeDirectory(manifest.root.entries), { version: INDEXED_VERSION, indexHeight: manifest.root.height }];
+  const lines = bodyOf(manifest);
+  const fields =
+    'table' in manifest ? { version: FORMAT_VERSION } : { version: INDEXED_VERSION, indexHeight: manifest.root.height };
   const json = JSON.stringify({ ...fields, ...headerSchema.parse(manifest.header), tableSha256: sha256(lines) });
   const start = `${json}\n${sha256(json)}\n`;
   const entries = 'table' in manifest ? manifest.table.size : 0;

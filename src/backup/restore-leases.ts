@@ -1,9 +1,11 @@
 /** Restore leases: heartbeats that keep a backup from being removed while it is being restored. */
+
 import { readFile, readlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { ArchipelagoError, EMPTY, processExists } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { withHeartbeat } from './heartbeat.ts';
+import { sweepPins } from './standby-marks.ts';
 import { hasCode } from './target/errors.ts';
 import { RESTORING, randomId, sha256 } from './target/format.ts';
 
@@ -38,9 +40,10 @@ export async function withRestoreLease<Result>(
   return withHeartbeat(key, { ...context, target: { ...context.target, write } }, work);
 }
 
-/** Deletes the leases of dead restores. Returns the key of a remaining lease by the id of its backup. */
-export async function sweepRestoreLeases({ target, clock }: TargetContext): Promise<Map<string, string>> {
-  const leases = new Map<string, string>();
+/** Deletes the leases of dead restores. Returns the key of a remaining lease or pin by the id of its backup or run. */
+export async function sweepRestoreLeases(context: TargetContext): Promise<Map<string, string>> {
+  const { target, clock } = context;
+  const leases = await sweepPins(context);
   for await (const { key, stat } of target.list(RESTORING)) {
     const [, id, host, pid] = LEASE_NAME.exec(key.slice(RESTORING.length + 1)) ?? [];
     if (id === undefined) continue;

@@ -176,6 +176,8 @@ export const FEATURES = {
   cacheStamps: 6,
   /** Backups store changed pages in layers, and frequent scheduled runs defer the sweeps of their target. */
   backupLayers: 6,
+  /** A standby follows the backups of another cluster, and a schedule pauses when its standby was promoted. */
+  standby: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

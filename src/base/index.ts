@@ -72,6 +72,7 @@ export {
   ORIGIN_LABEL,
   RECOVERED_LABEL,
   REMOVING_LABEL,
+  REPLACED_LABEL,
   reservedPrefixOf,
   SNAPSHOT_LABEL,
   UNFINISHED_LABEL,
@@ -119,7 +120,7 @@ export { Semaphore } from './semaphore.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { refuseUnmounted, systemctl, unitProperties } from './systemctl.ts';
-export { backupSnapshotName, formatTemplateName, replayCloneName, temporaryKindOf } from './temporary.ts';
+export { backupSnapshotName, formatTemplateName, replayCloneName, temporaryKindOf, withSuffix } from './temporary.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML, plural } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';

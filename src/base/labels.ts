@@ -30,6 +30,8 @@ export const INDEX_DAMAGE_LABEL = 'archipelago/damaged';
 /** On the object index: the time of a restored state, in ISO 8601. The users that were added later are lost. */
 export const USERS_LOST_LABEL = 'archipelago/users-lost-since';
 
+/** Marks the old volume after a failback. The value is the handle of the volume that had taken over from it. */
+export const REPLACED_LABEL = 'archipelago/replaced-by';
 /** CreateVolume has created the volume with this id, and has not returned it yet. */
 export const UNFINISHED_LABEL = 'kubernetes/unfinished';
 /** The id of the volume that the CSI driver has cloned. */
@@ -105,6 +107,7 @@ export const RESERVED_LABELS: Readonly<Record<string, LabelPolicy>> = {
   [FORMATTING_LABEL]:     policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
   [INDEX_DAMAGE_LABEL]:   policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
   [USERS_LOST_LABEL]:     policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
+  [REPLACED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   'archipelago/':         policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [UNFINISHED_LABEL]:     policy('operator', 'keep', 'drop', 'drop',             'keep',             1),
   [CLONE_SOURCE_LABEL]:   binding('id'),

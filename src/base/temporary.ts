@@ -43,12 +43,14 @@ export function temporaryKindOf({ id, kind, name, labels = {}, importer = null }
   return id !== undefined && labels[UNFINISHED_LABEL] === String(id) ? 'claim' : null;
 }
 
-/** Truncates the volume's name at a character boundary if the result would be too long. */
-export function backupSnapshotName(volume: string, backupId: string): string {
-  const suffix = `@archipelago-backup-${backupId}`;
-  const { read } = new TextEncoder().encodeInto(volume, new Uint8Array(MAX_VOLUME_NAME_BYTES - suffix.length));
-  return volume.slice(0, read) + suffix;
+/** Truncates the name at a character boundary if the result would be too long. The suffix must be ASCII. */
+export function withSuffix(name: string, suffix: string): string {
+  const { read } = new TextEncoder().encodeInto(name, new Uint8Array(MAX_VOLUME_NAME_BYTES - suffix.length));
+  return name.slice(0, read) + suffix;
 }
+
+export const backupSnapshotName = (volume: string, backupId: string) =>
+  withSuffix(volume, `@archipelago-backup-${backupId}`);
 
 export function formatTemplateName(volumeId: string): string {
   return `archipelago-format-${volumeId}`;

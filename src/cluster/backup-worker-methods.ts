@@ -16,6 +16,8 @@ export interface TaskFailure {
 }
 
 export interface Survey {
+  /** The standbys of this schedule that were promoted. A worker of version 0.5.0 reports none. */
+  readonly promotions?: readonly { readonly id: string; readonly clusterId: string }[];
   /** The key of the target's location, as the worker's node spells it. */
   readonly targetKey: string;
   readonly backupIds: readonly string[];

@@ -32,8 +32,10 @@ import { logCommands } from './recovery/logs.ts';
 import { recoveryCommands } from './recovery/recovery.ts';
 import { restoreCommands } from './recovery/restores.ts';
 import { siteRestoreCommands } from './recovery/site-restore.ts';
+import { promotionCommands } from './schedules/promotions.ts';
 import { hasScheduleOptions } from './schedules/records.ts';
 import { scheduleCommands } from './schedules/schedules.ts';
+import { standbyCommands } from './standby/commands.ts';
 import { exportSnapshotCommands } from './volumes/export-snapshots.ts';
 import { groupSnapshotCommands } from './volumes/group-snapshots.ts';
 import { ioLimitCommands } from './volumes/io-limits.ts';
@@ -73,6 +75,8 @@ export const COMMANDS = {
   ...keyCommands,
   ...ssoCommands,
   ...suspensionCommands,
+  ...standbyCommands,
+  ...promotionCommands,
 };
 
 type Commands = typeof COMMANDS;

@@ -1,4 +1,5 @@
 /** Maps registry records to the keys and packed values in Raft's storage. */
+
 import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
 import { type Token, tokenRecord } from './accounts/tokens.ts';
@@ -30,6 +31,7 @@ import {
 } from './records.ts';
 import { type SiteRestore, siteRestoreRecord } from './recovery/site-restore.ts';
 import { type Schedule, scheduleRecord } from './schedules/records.ts';
+import { type Standby, standbyRecord } from './standby/records.ts';
 import type { StoredEntry } from './state.ts';
 import { type TrashRecord, trashRecord } from './volumes/trash-records.ts';
 
@@ -53,6 +55,7 @@ export interface Entries {
   readonly scrub: ScrubRecord;
   readonly s3Secret: SecretRecord;
   readonly siteRestore: SiteRestore;
+  readonly standby: Standby;
   readonly token: Token;
   readonly tokenSecret: SecretRecord;
   readonly trash: TrashRecord;
@@ -74,6 +77,7 @@ export const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Ki
   scrub: { schema: scrubRecord, keyOf: () => 'h' },
   s3Secret: { schema: secretRecord, keyOf: () => 'k' },
   siteRestore: { schema: siteRestoreRecord, keyOf: () => 'e' },
+  standby: { schema: standbyRecord, keyOf: () => 'f' },
   token: { schema: tokenRecord, keyOf: ({ tokenId }) => `t/${tokenId}` },
   tokenSecret: { schema: secretRecord, keyOf: () => 's' },
   trash: { schema: trashRecord, keyOf: () => 'w' },
@@ -86,6 +90,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   c: 'counters',
   d: 'damage',
   e: 'siteRestore',
+  f: 'standby',
   g: 'collection',
   h: 'scrub',
   i: 'invitation',

@@ -44,6 +44,7 @@ export type {
   LogEnd,
   NodeRecord,
   Removal,
+  Replica,
   SessionRecord,
   SweepPosition,
   User,
@@ -54,6 +55,7 @@ export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './reco
 export { countSkippedIds, type StagingSource } from './recovery/restores.ts';
 export { Registry } from './registry.ts';
 export { reservedNamesOf } from './reserved-names.ts';
+export { openPromotionsOf } from './schedules/promotions.ts';
 export {
   latestStartOf,
   type OptionalSetting,
@@ -68,6 +70,8 @@ export {
 } from './schedules/records.ts';
 export { checkNewSchedule, snapshotOfRun, snapshotsOfSchedule } from './schedules/schedules.ts';
 export { withSettings } from './schedules/settings.ts';
+export type { AppliedRun, Standby } from './standby/records.ts';
+export { currentReplicas, type ReplicaRecord, replicasOf } from './standby/replicas.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export {
   isBackupBase,

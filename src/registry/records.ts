@@ -105,6 +105,40 @@ const namedWriter = z.strictObject({
 
 export type NamedWriter = Frozen<z.output<typeof namedWriter>>;
 
+const restoredFrom = z.strictObject({ clusterId: z.string(), id: z.string(), backup: z.string() });
+
+/** Marks a snapshot that has the data of another cluster's backup; see `standby/commands.ts`. */
+export const replica = z.strictObject({
+  /** A `promoted` one is the base of its volume's first backup. The leader removes a `retired` one. */
+  state: z.enum(['current', 'promoted', 'retired']),
+  /** The followed cluster and schedule, and the volume there. */
+  clusterId: z.string(),
+  schedule: z.string(),
+  volumeId: z.string(),
+  backup: z.string(),
+  run: z.string(),
+  /** Those of the backup. The id orders the replicas of a volume. */
+  snapshotId: counter,
+  snapshotAt: time,
+  /** Equal for backups with the same data. */
+  content: z.string(),
+  /** Equal for volumes that share an origin. */
+  family: z.string(),
+  /** What a promotion gives the volume. None of it has an effect before. */
+  settings: z.strictObject({
+    name: z.string(),
+    labels,
+    accountId: z.string().nullable(),
+    limits: z.strictObject({ iops: counter, bandwidth: counter, burstSeconds: counter }).nullable(),
+    protected: z.boolean(),
+    access: z.array(accessGrant),
+    createdAt: time,
+    restoredFrom: restoredFrom.nullable(),
+  }),
+});
+
+export type Replica = Frozen<z.output<typeof replica>>;
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -197,8 +231,9 @@ export const volumeRecord = z.strictObject({
   /** Set for an import that may have snapshots; see `restores.ts`. */
   staged: z.literal(true).optional(),
   /** The volume or snapshot that this one replaces, and the manifest that it was restored from. */
-  restoredFrom: z.strictObject({ clusterId: z.string(), id: z.string(), backup: z.string() }).optional(),
+  restoredFrom: restoredFrom.optional(),
   writers: z.array(namedWriter).min(1).optional(),
+  replica: replica.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

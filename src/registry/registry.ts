@@ -40,6 +40,8 @@ import type {
 import { incarnationOf } from './recovery/recovery.ts';
 import type { SiteRestore } from './recovery/site-restore.ts';
 import type { Schedule } from './schedules/records.ts';
+import type { Standby } from './standby/records.ts';
+import type { ReplicaRecord } from './standby/replicas.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import type { VolumeLookups } from './volumes/indexes.ts';
 import type { TrashIndex, TrashRecord } from './volumes/trash-records.ts';
@@ -368,6 +370,14 @@ export class Registry implements StateMachine {
   }
 
   /** The last site restore into this cluster. */
+  get standby(): Standby | null {
+    return this.state.standby;
+  }
+
+  replicas(): ReplicaRecord[] {
+    return this.state.replicas();
+  }
+
   get siteRestore(): SiteRestore | null {
     return this.state.siteRestore;
   }

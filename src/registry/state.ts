@@ -32,6 +32,8 @@ import type {
 } from './records.ts';
 import type { SiteRestore } from './recovery/site-restore.ts';
 import type { Schedule } from './schedules/records.ts';
+import type { Standby } from './standby/records.ts';
+import type { ReplicaRecord } from './standby/replicas.ts';
 import { UndoLog } from './undo-log.ts';
 import { VolumeIndexes } from './volumes/indexes.ts';
 import { NO_TRASH, TrashIndex, type TrashRecord, trashProblem } from './volumes/trash-records.ts';
@@ -65,6 +67,7 @@ export type RegistryChange =
   | { readonly kind: 'level'; readonly level: number }
   | { readonly kind: 'schedule'; readonly scheduleId: string }
   | { readonly kind: 'scrub' }
+  | { readonly kind: 'standby' }
   | { readonly kind: 'damage'; readonly entry: DamageEntry; readonly isDropped: boolean }
   /** It follows the `damage` events of a healing. */
   | { readonly kind: 'eviction'; readonly stamp: string; readonly isTotal: boolean }
@@ -93,6 +96,7 @@ export class State {
   private readonly mutesByCode = new Map<string, HealthMute>();
   private readonly accountsByName = new Map<string, AccountIdentity>();
   private lastRestore: SiteRestore | null = null;
+  private followed: Standby | null = null;
   private secret: string | null = null;
   private secretForS3: string | null = null;
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
@@ -136,6 +140,7 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'mute') state.mutesByCode.set(value.code, freeze(value));
     for (const { kind, value } of stored) if (kind === 'account') state.accountsByName.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'siteRestore') state.lastRestore = freeze(value);
+    for (const { kind, value } of stored) if (kind === 'standby') state.followed = freeze(value);
     // The volumes are checked against the counters and the nodes.
     for (const volume of volumes) {
       state.loadVolume(volume);
@@ -155,6 +160,7 @@ export class State {
       ...(this.trashRecord === null ? [] : [{ kind: 'trash', value: this.trashRecord } as const]),
       ...(this.scrubs === null ? [] : [{ kind: 'scrub', value: this.scrubs } as const]),
       ...(this.lastRestore === null ? [] : [{ kind: 'siteRestore', value: this.lastRestore } as const]),
+      ...(this.followed === null ? [] : [{ kind: 'standby', value: this.followed } as const]),
       ...Array.from(this.accountsByName.values(), (value) => ({ kind: 'account', value }) as const),
       ...Array.from(this.damageEntries.values(), (value) => ({ kind: 'damage', value }) as const),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
@@ -521,6 +527,30 @@ export class State {
     return restore;
   }
 
+  get standby(): Standby | null {
+    return this.followed;
+  }
+
+  putStandby(standby: Standby): Standby {
+    this.followed = freeze(standby);
+    this.write('standby', standby);
+    this.pendingEvents.push({ kind: 'standby' });
+    return standby;
+  }
+
+  removeStandby(): void {
+    if (this.followed === null) return;
+    this.pendingWrites.set(keyOf('standby', this.followed), null);
+    this.followed = null;
+    this.pendingEvents.push({ kind: 'standby' });
+  }
+
+  /** Returns the published replicas outside the trash, in the order of their ids. */
+  replicas(): ReplicaRecord[] {
+    const ids = this.indexes.byTrait.ids('replica').toSorted((a, b) => a - b);
+    return ids.map((id) => this.volumes.get(id)!.record as ReplicaRecord);
+  }
+
   token(tokenId: string): Token | undefined {
     return this.tokens.get(tokenId);
   }
@@ -563,10 +593,10 @@ export class State {
 
   /** Runs one command. If it throws, the state is as before, and has no pending changes. */
   atomically<Result>(command: () => Result): Result {
-    const { lastRestore, secret, secretForS3, counters, cycles, scrubs, trashRecord } = this;
+    const { lastRestore, followed, secret, secretForS3, counters, cycles, scrubs, trashRecord } = this;
     return this.undo.atomically(() => {
       this.undo.add(() => {
-        Object.assign(this, { lastRestore, secret, secretForS3, counters, cycles, scrubs, trashRecord });
+        Object.assign(this, { lastRestore, followed, secret, secretForS3, counters, cycles, scrubs, trashRecord });
         this.takeChanges();
       });
       return command();

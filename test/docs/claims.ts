@@ -47,6 +47,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     ...onHosts('Backup', 'Lost majority', 'Lost cluster', 'Adoption', 'Damaged map', 'Damaged object index'),
     'Restore a site': { test: 'e2e/backups/site.system.test.ts' },
   },
+  'docs/guides/standby.md': { '*': { test: 'e2e/backups/standby.system.test.ts' } },
   'docs/guides/stores.md': {
     ...onHosts('Ceph'),
     'Erasure-coded pools': { notRun: 'this profile needs six hosts; the tests use k=2 and m=1' },

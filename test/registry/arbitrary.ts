@@ -1,5 +1,6 @@
 /** Generators of random commands: arbitrary ones, and plausible ones that include late and invalid proposals. */
 
+import { isStandbyType, STANDBY_TYPES, standbyCommandFor } from './standby/arbitrary.ts';
 import fc from 'fast-check';
 import type { Command } from '../../src/registry/commands.ts';
 import { SCRUB_START } from '../../src/registry/health/scrub.ts';
@@ -434,6 +435,7 @@ const TYPES: [Command['type'], number][] = [
   ['confirmSiteRestore', 2],
   ['recordHealing', 1],
   ['dropCaches', 1],
+  ...STANDBY_TYPES.map((type) => [type, 2] as const),
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
@@ -489,6 +491,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
   const livenessEpoch = life(Math.max(0, (registry.node(node)?.livenessEpoch ?? 0) + intent.livenessError));
   const name = NAMES[intent.name] ?? 'v';
   const sizeBytes = intent.size * MIB;
+  if (isStandbyType(type)) return standbyCommandFor(type, { volume, name, flag, scheduleId: RUN.scheduleId }, registry);
   switch (type) {
     case 'startNode':
       return {

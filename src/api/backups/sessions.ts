@@ -20,6 +20,7 @@ const baseList = (z: Zod) =>
       backup: backupId(z),
       snapshot: snapshotIdentity(z),
       uri: z.string().optional().describe('that of the snapshot; since 0.6.0'),
+      content: z.string().optional().describe("for a standby's replica: the digest that its manifest must have"),
     }),
   );
 

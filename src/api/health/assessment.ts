@@ -11,9 +11,20 @@ import { checkGateways } from './rules/gateway.ts';
 import { checkIo } from './rules/io.ts';
 import { checkMembers } from './rules/member.ts';
 import { checkProbes } from './rules/probe.ts';
+import { checkStandby } from './rules/standby.ts';
 import { checkWorkers } from './rules/worker.ts';
 
-const RULES = [checkMembers, checkClocks, checkProbes, checkGateways, checkIo, checkData, checkWorkers, checkGaps];
+const RULES = [
+  checkMembers,
+  checkClocks,
+  checkProbes,
+  checkGateways,
+  checkIo,
+  checkData,
+  checkWorkers,
+  checkStandby,
+  checkGaps,
+];
 const CODES = Object.keys(HEALTH_CODES);
 
 const STARTING: HealthProblem = {

@@ -1,9 +1,11 @@
 /** The input of the health assessment. The facts are parts of API views. */
+
 import type { ClusterView, SummaryView } from '../cluster.ts';
 import type { NodeDiagnostics } from '../diagnostics.ts';
 import type { GcView } from '../gc.ts';
 import type { ScheduleView } from '../schedules.ts';
 import type { ScrubView } from '../scrub.ts';
+import type { StandbySummary } from '../standby.ts';
 import type { ClockReading } from './rules/clock.ts';
 
 /** `unsupported`: the version of a node or the feature level lacks the fact. `failed`: its request has failed. */
@@ -20,6 +22,7 @@ export interface HealthFacts {
   readonly clocks?: readonly ClockReading[];
   readonly isIndexDoubtful?: boolean;
   readonly isRestoreUnconfirmed?: boolean;
+  readonly standby?: StandbySummary;
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {

@@ -82,7 +82,8 @@ function exactDuration(durationMs: number): string {
   return parts.join(' ');
 }
 
-export function stateOf({ all, paused, runningSince, lastRun, overdue, pruningSuspended }: ScheduleView) {
+export function stateOf({ all, paused, runningSince, lastRun, overdue, pruningSuspended, supersededBy }: ScheduleView) {
+  if (supersededBy) return 'superseded';
   if (paused) return 'paused';
   if (runningSince !== null) return 'running';
   if (lastRun?.ok === false) return 'failed';

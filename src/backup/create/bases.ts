@@ -1,6 +1,8 @@
 /** The label of a base snapshot, which is also the cluster's record of a volume's last backup. */
+import type { SnapshotIdentity } from '../../api/backups/sessions.ts';
 import { ArchipelagoError, BACKUP_BASE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import type { Header } from '../manifest.ts';
 import { sha256 } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
 
@@ -13,6 +15,12 @@ const TIMEOUT_MS = 5000;
 export async function targetKeyOf(target: Target, isEncrypted = target.isEncrypted): Promise<string> {
   const key = sha256(await target.canonicalName()).slice(0, 16);
   return isEncrypted ? counterpartOf(key) : key;
+}
+
+/** A cluster whose disks were rolled back uses the same ids and page numbers again, but at another time. */
+export function isBackupOf(header: Header, clusterId: string, { id, root, createdAt }: SnapshotIdentity): boolean {
+  const { snapshotId, snapshotRoot, snapshotAt } = header;
+  return header.clusterId === clusterId && snapshotId === id && snapshotRoot === root && snapshotAt === createdAt;
 }
 
 /** Converts between the two keys, or the two base labels, of a location. */

@@ -12,6 +12,8 @@ export interface Extent {
 
 export interface ComparedBase {
   readonly header: Header;
+  /** That in this cluster. */
+  readonly snapshotId: string;
   /** The blocks that have been healed since its backup. */
   readonly outdated: readonly number[];
 }
@@ -34,7 +36,7 @@ export async function* changedExtents(
   yield (base?.outdated ?? []).flatMap((block) => forced(block * blockSize, (block + 1) * blockSize));
   const precision = usesLayers && base ? ({ precision: 'units' } as const) : {};
   for (let start: number | null = 0; start !== null; ) {
-    const query = { base: base?.header.snapshotId, start, ...precision };
+    const query = { base: base?.snapshotId, start, ...precision };
     const page: Output<'backupExtents'> = await client.request('backupExtents', { id, query }, { signal });
     yield page.extents.map(({ offset, length, zero }) => ({
       offset,

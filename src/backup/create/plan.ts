@@ -4,9 +4,10 @@ import type { Output } from '../../api/admin.ts';
 import { NO_DAMAGE, type SnapshotDamage } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError, MAX_BLOCK_BYTES } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
-import { readStoredManifest, type StoredManifest } from '../manifest.ts';
+import { contentDigestOf, readStoredManifest, type StoredManifest } from '../manifest.ts';
 import { outdatedBlocks } from '../source-damage.ts';
 import { type ChunkHashes, chunkLength, type Geometry, MAX_CHUNKS } from '../table.ts';
+import { isBackupOf } from './bases.ts';
 import { type ComparedBase, changedExtents, type Extent } from './extents.ts';
 import { BaseIndex } from './layers/base-index.ts';
 import type { BaseExport } from './layers/base-snapshot.ts';
@@ -46,25 +47,26 @@ export async function planBackup(session: Session, context: ClusterContext, warn
   if (wanted !== session.chunkSize)
     warnings.push(`the chunk size was raised to ${wanted} bytes, because a backup has at most ${MAX_CHUNKS} chunks`);
   const defaultSize = () => fittingChunkSize(session, Math.min(session.blockSize, DEFAULT_CHUNK_BYTES));
-  for (const [place, { backup, snapshot, uri }] of [...session.bases, ...(session.relatives ?? [])].entries()) {
+  for (const [place, { backup, snapshot, uri, content }] of [
+    ...session.bases,
+    ...(session.relatives ?? []),
+  ].entries()) {
     // The chunk size of a relative was chosen for another volume.
     if (place >= session.bases.length) wanted ??= defaultSize();
     try {
       const base = await readStoredManifest(context.target, backup);
       if (base === null) continue;
-      const { clusterId, snapshotId, snapshotRoot, snapshotAt, chunkSize } = base.header;
-      // A cluster whose disks were rolled back uses the same ids and page numbers again, but at another time.
-      const isMatch =
-        clusterId === session.clusterId &&
-        snapshotId === snapshot.id &&
-        snapshotRoot === snapshot.root &&
-        snapshotAt === snapshot.createdAt;
+      const { chunkSize } = base.header;
+      const isMatch = content
+        ? content === contentDigestOf(base)
+        : isBackupOf(base.header, session.clusterId, snapshot);
       if (!isMatch) continue;
       wanted ??= fittingChunkSize(session, chunkSize);
       if (session.full) break;
       const outdated = outdatedBlocks(base.header, session.damage ?? NO_DAMAGE);
       if (outdated === null) break;
-      if (chunkSize === wanted) return await planChanges(session, { ...base, outdated, uri }, chunkSize, context);
+      if (chunkSize === wanted)
+        return await planChanges(session, { ...base, snapshotId: snapshot.id, outdated, uri }, chunkSize, context);
     } catch (error) {
       context.signal.throwIfAborted();
       if (!(error instanceof ArchipelagoError)) throw error;
@@ -98,7 +100,12 @@ async function planChanges(
     const index = await BaseIndex.open(base, geometry, context);
     const candidates = new Candidates(geometry);
     for await (const page of extents) for (const extent of page) candidates.add(extent);
-    return { ...plan, baseExport: base && { header: base.header, uri: base.uri }, index, candidates };
+    return {
+      ...plan,
+      baseExport: base && { header: base.header, snapshotId: base.snapshotId, uri: base.uri },
+      index,
+      candidates,
+    };
   }
   if (base !== null && !('table' in base)) throw new ArchipelagoError('conflict', 'it needs feature level 6');
   return { ...plan, ...(await planChunks(base?.table ?? new Map(), geometry, extents)) };

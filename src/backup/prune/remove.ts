@@ -1,12 +1,14 @@
 /** Removes backups, and then the chunks that no backup needs. */
+
 import type { BackupRemoval } from '../../api/backups/views.ts';
 import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import { PARALLEL_LOOKUPS, type TargetContext } from '../context.ts';
 import { readHeader } from '../manifest.ts';
 import { findManifestFiles } from '../manifest-files.ts';
 import { LEASE_MINUTES, sweepRestoreLeases } from '../restore-leases.ts';
+import { PIN_DAYS } from '../standby-marks.ts';
 import { hasCode, isUnreadable, noSuchBackup, notATarget } from '../target/errors.ts';
-import { MANIFESTS } from '../target/format.ts';
+import { FOLLOWED, MANIFESTS } from '../target/format.ts';
 import { Pruner } from './pruner.ts';
 
 export interface RemovalOptions {
@@ -60,12 +62,7 @@ export async function removeBackups(
   const leases = await sweepRestoreLeases(context);
   const leaseOf = (id: string) => leases.get(id) ?? leases.get(runOf?.(id) ?? id);
   const inUse = ids.find(leaseOf);
-  if (inUse !== undefined && !skipsInUse)
-    throw new ArchipelagoError('in-use', `backup ${inUse} is being restored, so no backup was removed`, {
-      hint:
-        `wait for the restore, or cancel it; if it was killed, wait ${LEASE_MINUTES} minutes or delete ` +
-        `${target.name}/${leaseOf(inUse)}`,
-    });
+  if (inUse !== undefined && !skipsInUse) throw inUseError(inUse, leaseOf(inUse)!, target.name);
   const removed = [...new Set(ids)].filter((id) => leaseOf(id) === undefined);
   signal.throwIfAborted();
   const removeManifests = async (some: readonly string[]) => {
@@ -93,4 +90,13 @@ export async function removeBackups(
   if (!skipsInUse && pruner.totals.freedBytes > 0 && target.retainsRemovedFiles())
     warnings.push('the bucket is versioned, so the space stays in use until it expires the noncurrent versions');
   return { removed, ...pruner.totals, warnings };
+}
+
+function inUseError(id: string, lease: string, targetName: string): ArchipelagoError {
+  const [use, remedy] = lease.startsWith(FOLLOWED)
+    ? ['is needed by a standby', `wait for its next run; if the standby is gone, wait ${PIN_DAYS} days`]
+    : ['is being restored', `wait for the restore, or cancel it; if it was killed, wait ${LEASE_MINUTES} minutes`];
+  return new ArchipelagoError('in-use', `backup ${id} ${use}, so no backup was removed`, {
+    hint: `${remedy} or delete ${targetName}/${lease}`,
+  });
 }

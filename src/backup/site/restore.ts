@@ -53,10 +53,20 @@ export async function restoreSite(request: SiteRestoreRequest, outer: ClusterCon
   const { level } = await client.request('clusterStatus', {}, { signal });
   requireFeature(level, 'siteBackups', 'the restore of a site, an account or objects');
   const { clusterId } = await client.request('whoAmI', {}, { signal });
-  const source = await chooseSource(request, clusterId, context);
+  const cluster =
+    request.cluster ?? (request.all && request.run === undefined ? await promotedFrom(level, context) : undefined);
+  const source = await chooseSource({ ...request, cluster }, clusterId, context);
   const restorer = new SiteRestorer(request, scope, source, level, context);
   const run = () => restorer.run(source.clusterId === clusterId);
   return request.dryRun ? run() : withLeases(restorer.leasedIds(), context, run);
+}
+
+/** Returns the cluster whose standby this one was, if the target is the one that it has followed. */
+async function promotedFrom(level: number, { client, signal, target }: ClusterContext): Promise<string | undefined> {
+  if (!supports(level, 'standby')) return undefined;
+  const standby = await client.request('standbyStatus', {}, { signal });
+  const isFollowed = standby.state === 'promoted' && standby.targetId === target.identity.id;
+  return (isFollowed && standby.sourceClusterId) || undefined;
 }
 
 function withLeases<Result>(

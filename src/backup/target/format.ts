@@ -16,6 +16,10 @@ export const RUNNING = 'running';
 export const INTERRUPTED = 'interrupted';
 /** The leases of running restores. */
 export const RESTORING = 'restoring';
+/** The runs that standbys need for their next increments. */
+export const FOLLOWED = 'followed';
+/** A marker for each promoted standby. */
+export const PROMOTIONS = 'promotions';
 /** A marker for each manifest whose backup has not made its last check. */
 export const UNCONFIRMED = 'unconfirmed';
 /** The deletion lists of prunes. */

@@ -34,6 +34,7 @@ import { addSyncCommand } from './objects/sync.ts';
 import { warnOfRepeatedOptions } from './options/repeated-options.ts';
 import { addScheduleCommands } from './schedules/schedule.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
+import { addStandbyCommands } from './standby.ts';
 import { addTopCommand } from './top/top.ts';
 import { addTransferCommands } from './transfer/commands.ts';
 import { forCommandLine, usageError } from './usage-errors.ts';
@@ -122,6 +123,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addTopCommand(program, session);
   addJobCommands(program, session);
   addScheduleCommands(program, session);
+  addStandbyCommands(program, session);
   addTrashCommands(program, session);
   addGcCommands(program, session);
   addScrubCommands(program, session);

@@ -23,6 +23,7 @@ import { type ScheduleOptions, scheduleHandlers } from '../../services/schedules
 import { scrubHandlers } from '../../services/scrub/handlers.ts';
 import { snapshotDamage } from '../../services/scrub/snapshot-damage.ts';
 import { siteHandlers } from '../../services/site/handlers.ts';
+import { standbyHandlers } from '../../services/standby/handlers.ts';
 import { accessHandlers } from '../../services/tokens/access.ts';
 import { auditHandlers } from '../../services/tokens/audit.ts';
 import { tokenHandlers } from '../../services/tokens/handlers.ts';
@@ -76,6 +77,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...backupHandlers(options.backupProcesses),
     ...siteHandlers(cluster, options, options.backupProcesses),
     ...scheduleHandlers(cluster, options),
+    ...standbyHandlers(cluster, options),
     ...cacheHandlers(cluster),
     ...scrubHandlers(cluster, options.config, options.runJob),
     ...clusterHandlers(cluster, options),

@@ -30,6 +30,7 @@ import { SubstituteOwners } from '../../services/nodes/substitute-owners.ts';
 import { BackupWorkerHost } from '../../services/schedules/backups/host.ts';
 import { ScheduleWorker } from '../../services/schedules/worker.ts';
 import { ScrubWorker } from '../../services/scrub/worker.ts';
+import { StandbyWorker } from '../../services/standby/worker.ts';
 import { TrashExpiry } from '../../services/trash/expiry.ts';
 import { ExportSnapshots } from '../../services/volumes/export-snapshots.ts';
 import { ShrinkSweeper } from '../../services/volumes/shrink-sweeper.ts';
@@ -90,6 +91,7 @@ export function createServices(options: ServicesOptions) {
     new SealWorker({ ...context, sealLogs: (seals) => request('sealLogs', { seals }) }),
     new BackupSweeper(context),
     new ShrinkSweeper(context),
+    new StandbyWorker(context),
   ]);
 
   const backupWorkers = new BackupWorkerHost(context);

@@ -12,6 +12,7 @@ export const NODE_JOBS: JobLoaders = {
   backup: async () => (await import('../../services/backups/job.ts')).serveBackup,
   'object-transfer': async () => (await import('../../services/backups/object-job.ts')).serveObjectTransfer,
   'backup-worker': async () => (await import('../../services/schedules/backups/job.ts')).serveBackupWorker,
+  standby: async () => (await import('../../services/standby/follower/job.ts')).serveStandby,
   adoption: async () => (await import('../../recovery/adoption/job.ts')).serveAdoption,
 };
 

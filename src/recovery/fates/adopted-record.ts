@@ -41,6 +41,7 @@ const FIELD_FEATURES: Partial<Record<Field, Feature | null>> = {
   image: 'lineage',
   ancestorIds: 'lineage',
   restoredFrom: 'siteBackups',
+  replica: 'standby',
 } satisfies Record<Exclude<OptionalField, IgnoredField>, Feature | null>;
 
 /** Returns the record for the `adopt` command of a registry at `level`. */

@@ -34,6 +34,17 @@ export const FATES = {
       restoredFrom: ['keep', 'copy', 'translate', same('clusterId', 'id', 'backup')],
       scheduled: ['keep', 'copy', 'omit', same('scheduleId', 'startedAt', 'name')],
 
+      replica: ['keep', 'copy', 'omit', {
+        ...same('state', 'clusterId', 'schedule', 'volumeId', 'backup', 'run', 'snapshotId', 'snapshotAt'),
+        ...same('content', 'family'),
+        // The next run of the followed cluster replaces them.
+        settings: {
+          ...same('name', 'labels', 'accountId', 'protected', 'createdAt'),
+          limits: same('iops', 'bandwidth', 'burstSeconds'),
+          access: same('client', 'readOnly', 'snapshots'),
+          restoredFrom: same('clusterId', 'id', 'backup'),
+        },
+      }],
       // Reserved labels have their own rules.
       labels: ['keep', 'merge', 'restore'],
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
@@ -123,6 +134,8 @@ export const FATES = {
     pruningSuspended: ['keep', 'reset', 'omit'],
     createdAt: ['keep', 'ignore', 'omit'],
     resumedAt: ['keep', 'ignore', 'omit'],
+    // The next run notices a promotion again.
+    promotions: ['keep', 'ignore', 'omit', same('id', 'clusterId', 'noticedAt', 'isAccepted')],
     runningSince: ['keep', 'ignore', 'omit'],
     lastSuccessAt: ['keep', 'ignore', 'omit'],
     last: ['keep', 'ignore', 'omit', {
@@ -136,6 +149,14 @@ export const FATES = {
     ...same('startedAt', 'clusterId', 'isComplete', 'isConfirmed', 'scheduleIds', 'tokenIds', 'adoptedClusterIds'),
   }],
 
+  // If the lost history has promoted it, its volumes are adopted as ordinary ones, and no promotion replaces them.
+  standby: ['keep', 'ignore', 'omit', {
+    ...same('standbyId', 'schedule', 'clusterId', 'createdAt', 'isWaiting', 'wantedPass', 'finishedPass'),
+    target: same('location', 'id', 'encrypted'),
+    applied: same('run', 'startedAt', 'appliedAt', 'allowedLagMs'),
+    problem: error,
+    promotion: same('promotedAt', 'isRecorded'),
+  }],
   // The recovering node registers as at any start. All others become removed nodes.
   node: ['drop', 'ignore', 'omit', {
     ...same('name', 'peerId', 'controlAddresses', 'dataAddresses', 'livenessEpoch', 'alive', 'version'),

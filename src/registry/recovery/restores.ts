@@ -39,7 +39,7 @@ const stagingSource = z.union([
 
 export type StagingSource = Frozen<z.output<typeof stagingSource>>;
 
-const publication = z.strictObject({
+export const publication = z.strictObject({
   id: volumeId,
   name: z.string(),
   labels,
@@ -115,7 +115,7 @@ export const restoreCommands = {
       if (members.length === 0 || repeats('id') || repeats('name'))
         throw refusal('invalid-argument', 'a restore needs distinct volumes and distinct names');
       for (const member of members) checkPublication(state, member);
-      return members.map((member) => publish(state, member));
+      return members.map((member) => applySettings(state, member));
     },
     FEATURES.siteBackups,
   ),
@@ -127,10 +127,15 @@ function createFrom(state: State, fields: StagingSource & { name: string; create
   return volumeCommands.create.execute(state, { ...fields, labels: {}, importer: null }, term);
 }
 
-function checkPublication(state: State, { id, name, labels, accountId, access, createdAt, lostAt }: Publication): void {
+function checkPublication(state: State, member: Publication): void {
+  const { id, name } = member;
   const { record } = volumeOf(state, id);
   if (record.importer === null) throw refusal('conflict', `${record.kind} ${quote(record.name)} is not being restored`);
   if (name !== record.name) checkNew(state, name);
+  checkSettings(state, member);
+}
+
+export function checkSettings(state: State, { name, labels, accountId, access, createdAt, lostAt }: Publication): void {
   checkVolumeLabels(state.level, labels);
   checkTime(createdAt);
   if (lostAt !== null) checkTime(lostAt);
@@ -143,7 +148,7 @@ function checkPublication(state: State, { id, name, labels, accountId, access, c
   }
 }
 
-function publish(state: State, member: Publication): VolumeRecord {
+export function applySettings(state: State, member: Publication): VolumeRecord {
   const { id, name, limits, createdAt, restoredFrom, lostAt } = member;
   const volume = volumeOf(state, id);
   const { staged: _, ...imported } = volume.record;

@@ -5,7 +5,7 @@ import { counter, errorBody, type Frozen, labels, type scheduleRun, time } from 
 const count = z.int().min(1).exactOptional();
 const flag = z.literal(true).exactOptional();
 
-const scheduleTarget = z.strictObject({
+export const scheduleTarget = z.strictObject({
   location: z.string(),
   /** Distinguishes the target from another directory at the same path. */
   id: z.string(),
@@ -91,6 +91,9 @@ export const runOutcome = z.strictObject({
 
 export const backupDamage = runOutcome.shape.verification.unwrap().omit({ cursor: true, at: true, chunks: true });
 
+/** Another cluster has promoted its standby of a schedule. */
+export const promotionNotice = z.strictObject({ id: z.string(), clusterId: z.string(), noticedAt: time });
+
 export const scheduleRecord = z.strictObject({
   ...basics,
   /** The start of the unfinished run, which every new leader continues. */
@@ -104,6 +107,8 @@ export const scheduleRecord = z.strictObject({
   paused: flag,
   /** The end of a pause, until a run has finished. The runs that were due before it do not count as missed. */
   resumedAt: time.exactOptional(),
+  /** Level 6. One that is not accepted keeps the schedule paused. */
+  promotions: z.array(promotionNotice.extend({ isAccepted: z.boolean() })).exactOptional(),
 });
 
 export type OptionalSetting = z.output<typeof optionalSetting>;

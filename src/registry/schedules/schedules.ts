@@ -257,7 +257,7 @@ function snapshotsOf(state: State, id: VolumeId): VolumeRecord[] {
   return state.indexes.byOrigin.ids(id).map((snapshotId) => state.volume(snapshotId)!.record);
 }
 
-function scheduleOf(state: State, scheduleId: string): Schedule {
+export function scheduleOf(state: State, scheduleId: string): Schedule {
   const schedule = state.schedules.get(scheduleId);
   if (schedule === undefined) throw refusal('not-found', 'the schedule was removed');
   return schedule;

@@ -13,7 +13,7 @@ import { isBackupSnapshot } from './backup-snapshots.ts';
 import { doubtOf } from './doubt.ts';
 
 /** The properties by which records are looked up. Only `hidden` and `revoked` include hidden records. */
-type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested' | 'shrinking';
+type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested' | 'shrinking' | 'replica';
 
 /** Totals over the records that users see: hidden records and unfinished imports are left out. */
 export interface VolumeTotals {
@@ -115,6 +115,7 @@ export class VolumeIndexes {
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
+    if (record.replica !== undefined && importer === null) this.traits.set('replica', id, isMember);
     if (record.sealBelow !== undefined) this.traits.set('sealRequested', id, isMember);
     if (record.zeroFromBytes !== null) this.traits.set('shrinking', id, isMember);
     for (const writer of record.writers ?? []) this.writerNodes.set(writer.node, id, isMember);

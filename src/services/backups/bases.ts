@@ -1,4 +1,5 @@
 /** Finds the snapshots against which a backup can be incremental. Labels name their manifests. */
+import type { SnapshotIdentity } from '../../api/backups/sessions.ts';
 import { BACKUP_ID } from '../../api/backups/views.ts';
 import { BACKUP_BASE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
@@ -9,6 +10,8 @@ const MAX_BASES = 4;
 export interface Base {
   readonly backup: string;
   readonly record: VolumeRecord;
+  /** Identifies the data of a replica, whose manifest names a snapshot of another cluster. */
+  readonly content?: string;
 }
 
 /** Returns the snapshots of the same volume, the newest first. */
@@ -16,8 +19,13 @@ export function siblingsOf(registry: Registry, { id, originId }: VolumeRecord): 
   return registry.byIds(originId === null ? [id] : registry.indexes.byOrigin.ids(originId)).sort((a, b) => b.id - a.id);
 }
 
-export const findBases = (registry: Registry, snapshot: VolumeRecord, targetKey: string): Base[] =>
-  labelled(siblingsOf(registry, snapshot), [BACKUP_BASE_LABEL + targetKey]);
+/** Until its first backup, the volume of a promoted standby continues from the backup that its replica has. */
+export function findBases(registry: Registry, snapshot: VolumeRecord, targetKey: string): Base[] {
+  const own = labelled(siblingsOf(registry, snapshot), [BACKUP_BASE_LABEL + targetKey]);
+  const [origin] = own.length > 0 ? [] : registry.byIds(snapshot.ancestorIds?.slice(0, 1) ?? []);
+  if (origin?.replica === undefined || doubtOf(origin) !== null) return own;
+  return [{ record: origin, backup: origin.replica.backup, content: origin.replica.content }];
+}
 
 /** Returns the backed-up snapshots that share blocks with this one: of its volume, its ancestors, or other clones. */
 export async function findRelatives(registry: Registry, snapshot: VolumeRecord, targetKey: string): Promise<Base[]> {
@@ -47,4 +55,8 @@ function labelled(records: readonly VolumeRecord[], keys: readonly string[]): Ba
     .flatMap((record) => keys.map((key) => ({ record, backup: record.labels[key] ?? '' })))
     .filter(({ backup }) => BACKUP_ID.test(backup))
     .slice(0, MAX_BASES);
+}
+
+export function identityOf({ id, root, createdAt }: VolumeRecord): SnapshotIdentity {
+  return { id: String(id), root: root && `${root.generation}/${root.sequence}/${root.checksum}`, createdAt };
 }

@@ -43,7 +43,8 @@ export class KeySharing {
   }
 
   private encryptedTargetAt(location: string) {
-    return Array.from(this.cluster.registry.schedules.values(), ({ target }) => target).find(
+    const { schedules, standby } = this.cluster.registry;
+    return [...Array.from(schedules.values(), ({ target }) => target), standby?.target].find(
       (target) => target?.encrypted && isSameLocation(target.location, location),
     );
   }

@@ -4,7 +4,6 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
-import type { SnapshotIdentity } from '../../api/backups/sessions.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
 import { counterpartOf } from '../../backup/create/bases.ts';
@@ -25,7 +24,7 @@ import { unixNbdUri } from '../../nbd/uri.ts';
 import { isBackupSnapshot, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
 import { takeSnapshot } from '../volumes/handlers.ts';
-import { type Base, findBases, findRelatives, siblingsOf } from './bases.ts';
+import { type Base, findBases, findRelatives, identityOf, siblingsOf } from './bases.ts';
 import { settingsOf } from './descriptions.ts';
 import { beginBackupGroup } from './groups.ts';
 import { holdSnapshot, releaseSnapshot, skipKnownIds } from './snapshots.ts';
@@ -76,7 +75,9 @@ class BackupSessions {
     const isPart = body.part !== undefined;
     const baseLabel = (isPart ? BACKUP_PART_LABEL : BACKUP_BASE_LABEL) + body.targetKey;
     const bases = isPart ? [] : findBases(registry, snapshot, body.targetKey);
-    const relatives = bases.length > 0 ? [] : await findRelatives(registry, snapshot, body.targetKey);
+    const relatives = bases.some(({ content }) => content === undefined)
+      ? []
+      : await findRelatives(registry, snapshot, body.targetKey);
     const session = { snapshot, baseLabel, bases, relatives, isPart, isFinished: false };
     this.open.set(id, session);
     const job = startJob('backup', source.name, async ({ signal }) => {
@@ -163,7 +164,7 @@ class BackupSessions {
     const subject = isPart ? snapshot : volume;
     const group = snapshot.labels[GROUP_LABEL];
     const uriOf = (record: VolumeRecord) => unixNbdUri(config.nbd.socket, `id:${record.id}`);
-    const describeBase = ({ backup, record }: Base) => ({ backup, snapshot: identityOf(record), uri: uriOf(record) });
+    const describeBase = ({ record, ...base }: Base) => ({ ...base, snapshot: identityOf(record), uri: uriOf(record) });
     return {
       id,
       clusterId: config.clusterId,
@@ -186,8 +187,4 @@ class BackupSessions {
       relatives: relatives.map(describeBase),
     };
   }
-}
-
-function identityOf({ id, root, createdAt }: VolumeRecord): SnapshotIdentity {
-  return { id: String(id), root: root && `${root.generation}/${root.sequence}/${root.checksum}`, createdAt };
 }

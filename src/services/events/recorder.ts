@@ -2,6 +2,7 @@
  * Derives the events from the log entries that this node applies, so every node has the same events under the same ids.
  * The history is kept in memory. A node that has loaded a state instead of applying entries copies it from its peers.
  */
+
 import { ArchipelagoError, type Clock, CoalescedRuns, type Log, pause, retryUntil } from '../../base/index.ts';
 import type { HistoryRequest, HistoryResponse } from '../../cluster/history-messages.ts';
 import type { AppliedCommand, Command, Registry } from '../../registry/index.ts';
@@ -12,6 +13,7 @@ import { EventHistory, seriesOf } from './history.ts';
 import { LostOwners } from './lost-owners.ts';
 import { SCHEDULE_EVENTS } from './schedule-events.ts';
 import { SITE_EVENTS } from './site-events.ts';
+import { STANDBY_EVENTS } from './standby-events.ts';
 import { TRASH_EVENTS } from './trash-events.ts';
 import { VOLUME_EVENTS } from './volume-events.ts';
 
@@ -23,6 +25,7 @@ const DESCRIBERS: Describers = {
   ...SCHEDULE_EVENTS,
   ...HEALTH_EVENTS,
   ...SITE_EVENTS,
+  ...STANDBY_EVENTS,
 };
 /** Each history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
 const LIMITS = { capacity: 10_000, pageEvents: 500 };

@@ -32,8 +32,9 @@ type VolumeChange<Type extends Command['type']> = DescriptionContext & {
   readonly command: AppliedCommand<Type>['command'];
 };
 
-export function isVisible({ name, importer }: VolumeRecord): boolean {
-  return !isHidden(name) && importer === null;
+export function isVisible({ name, importer, replica }: VolumeRecord): boolean {
+  // A standby replaces its replicas with every run.
+  return !isHidden(name) && importer === null && replica === undefined;
 }
 
 /** Describes a command by the last volume that it changed. That volume becomes the subject of the event. */

@@ -6,6 +6,7 @@ import { DOUBT_LABEL, type VolumeId } from '../../base/index.ts';
 import { doubtOf, type Registry } from '../../registry/index.ts';
 import { scheduleViews } from '../schedules/views.ts';
 import { scrubResults } from '../scrub/handlers.ts';
+import { standbySummary } from '../standby/views.ts';
 import { isListed } from '../volumes/filters.ts';
 
 export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'clocks' | 'leader'>;
@@ -18,6 +19,7 @@ export function registryFacts(registry: Registry, nowMs: number): RegistryFacts 
     ...volumeFacts(registry),
     isIndexDoubtful: index !== null && doubtOf(index) !== null,
     isRestoreUnconfirmed: registry.siteRestore?.isConfirmed === false,
+    standby: standbySummary(registry, nowMs),
     liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
     scrub: scrubResults(registry),
     schedules: scheduleViews(registry, nowMs),

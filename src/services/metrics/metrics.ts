@@ -27,6 +27,8 @@ import { FAILURES, IO_NAMES, type SeriesReport } from '../../volume/index.ts';
 import type { AccountList } from '../accounts/handlers.ts';
 import { scheduleMetrics } from '../schedules/metrics.ts';
 import { scrubMetrics } from '../scrub/metrics.ts';
+import { standbyMetrics } from '../standby/metrics.ts';
+import { standbySummary } from '../standby/views.ts';
 import { trashMetrics } from '../trash/metrics.ts';
 import { coverageMetric } from '../volume-lists/metrics.ts';
 import type { ControlCounts } from './counts.ts';
@@ -129,6 +131,7 @@ export class NodeMetrics {
       ...this.gcMetrics(),
       ...trashMetrics(this.sources.registry),
       ...scheduleMetrics([...this.sources.registry.schedules.values()]),
+      ...standbyMetrics(standbySummary(this.sources.registry, this.sources.clock.wallMs())),
       coverage,
       ...scrubMetrics(this.sources.registry),
     ];

@@ -1,4 +1,5 @@
 /** The handlers for schedules. The leader's `Scheduler` performs their runs. */
+
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Principal, requireRole } from '../../api/roles.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
@@ -6,6 +7,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { forecastOf } from './forecast.ts';
 import { awaitsRestore, incompleteRestore } from './incomplete-restore.ts';
+import { acceptPromotions, supersededError } from './promotions.ts';
 import { repeatRun } from './repeat.ts';
 import { beginRun } from './run.ts';
 import { volumesOf } from './selection.ts';
@@ -41,15 +43,20 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       requireFeature(registry.level, 'scheduleOptions', 'pausing a schedule');
       return view(await cluster.propose({ type: 'pauseSchedule', scheduleId }));
     },
-    async resumeSchedule({ name }, { principal }) {
+    async resumeSchedule({ name, query }, { principal }) {
       const schedule = await findToChange(cluster, name, principal);
       const { scheduleId } = schedule;
       requireFeature(registry.level, 'scheduleOptions', 'resuming a schedule');
       if (schedule.paused && awaitsRestore(registry, schedule)) throw incompleteRestore();
+      const superseded = supersededError(schedule, 'conflict');
+      if (superseded !== null && !query.force) throw superseded;
+      await acceptPromotions(cluster, schedule);
       return details(await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() }));
     },
     async runSchedule({ name, query }, { principal }) {
       const schedule = await findToChange(cluster, name, principal);
+      const superseded = supersededError(schedule, 'conflict');
+      if (superseded !== null) throw superseded;
       if (query.failed) requireFeature(registry.level, 'scheduleOptions', 'repeating a run');
       return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule));
     },

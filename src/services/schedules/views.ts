@@ -1,6 +1,8 @@
 /** Schedules as the admin API shows them. */
+
 import type { ScheduleView } from '../../api/admin.ts';
 import type { Registry, Schedule } from '../../registry/index.ts';
+import { openPromotionsOf } from '../../registry/index.ts';
 import { dueMs, nextMatchMs, overdueMs } from './cron.ts';
 import { repeatMs } from './repeat.ts';
 
@@ -11,6 +13,7 @@ export function scheduleViews({ schedules }: Registry, wallMs: number): Schedule
 export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
   const { scheduleId, name, labels, cron, target, createdAt, runningSince, lastSuccessAt, paused = false } = schedule;
   const repeatAtMs = repeatMs(schedule);
+  const promotion = openPromotionsOf(schedule).at(-1);
   return {
     id: scheduleId,
     name,
@@ -33,6 +36,7 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
     verifyDays: schedule.verifyDays ?? null,
     createdAt,
     paused,
+    ...(promotion && { supersededBy: { clusterId: promotion.clusterId, noticedAt: promotion.noticedAt } }),
     nextRunAt: new Date(paused ? nextMatchMs(schedule, wallMs) : dueMs(schedule, wallMs)).toISOString(),
     repeatAt: repeatAtMs === Infinity ? null : new Date(repeatAtMs).toISOString(),
     runningSince,

@@ -9,6 +9,7 @@ import type { RaftNode } from '../../raft/index.ts';
 import type { RegistryChange, RunOutcome, Schedule } from '../../registry/index.ts';
 import { runBackups } from './backups/run.ts';
 import { dueMs } from './cron.ts';
+import { supersededError } from './promotions.ts';
 import { repeatMs, repeatRun } from './repeat.ts';
 import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, targetChanged } from './run.ts';
 import { runSnapshots } from './snapshot-run.ts';
@@ -78,7 +79,7 @@ export class ScheduleWorker implements LeaderWorker {
     }
     const running = this.jobs.get(id);
     if (running !== undefined) {
-      if (isPausedBackup(schedule)) running.job.cancel(schedulePaused());
+      if (isPausedBackup(schedule)) running.job.cancel(schedulePaused(schedule));
       if (!hasSameTarget(schedule, running.schedule)) running.job.cancel(targetChanged());
       // The end of the job calls this method again.
       return;
@@ -128,7 +129,7 @@ export class ScheduleWorker implements LeaderWorker {
     this.runs.add(run);
     try {
       tenure?.admitRun();
-      if (isPausedBackup(schedule)) throw schedulePaused();
+      if (isPausedBackup(schedule)) throw schedulePaused(schedule);
       await (target === null ? runSnapshots(run) : runBackups(run, this.options.raft().status().term));
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
@@ -151,7 +152,8 @@ export class ScheduleWorker implements LeaderWorker {
 /** A run of snapshots ends soon by itself. */
 const isPausedBackup = ({ paused, target }: Schedule) => paused && target !== null;
 
-const schedulePaused = () => new ArchipelagoError('cancelled', 'the schedule was paused');
+const schedulePaused = (schedule: Schedule) =>
+  supersededError(schedule, 'cancelled') ?? new ArchipelagoError('cancelled', 'the schedule was paused');
 
 const scheduleRemoved = () => new ArchipelagoError('cancelled', 'the schedule was removed');
 

@@ -60,10 +60,12 @@ async function restoreSchedule(
   master: MasterKey | null,
   dryRun: boolean,
 ): Promise<Outcome> {
-  const { schedules } = cluster.registry;
+  const { schedules, standby } = cluster.registry;
   if (schedules.has(stored.scheduleId)) return ['present'];
   if ([...schedules.values()].some(({ name }) => name === stored.name))
-    return ['conflict', 'another schedule has this name'];
+    return standby?.promotion && standby.schedule === stored.name
+      ? ['skipped', 'the schedule that was created after the promotion stays']
+      : ['conflict', 'another schedule has this name'];
   const { data: schedule } = scheduleDefinition.safeParse(stored);
   if (schedule === undefined) return ['failed', 'its definition is invalid, or needs a newer version'];
   checkCron(schedule.cron, cluster.clock.wallMs());

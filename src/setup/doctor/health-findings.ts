@@ -21,6 +21,7 @@ interface Presentation {
 const SEVERITIES = { critical: 'error', warning: 'warning', note: 'note' } as const;
 const CERTIFICATE: Presentation = { check: 'certificates', reason: 'TLS clients need a valid certificate to connect.' };
 const SCHEDULE: Presentation = { check: 'schedules', reason: 'Volumes may lack recent snapshots or backups.' };
+const STANDBY: Presentation = { check: 'schedules', reason: 'A promotion would lose more data.' };
 const WORKER: Presentation = { check: 'workers', reason: 'Its background work is not done.' };
 const DRAINED: Presentation = { check: 'node', reason: 'The other nodes carry its load.' };
 const UPGRADE: Presentation = { check: 'versions', reason: 'The features of the newer version stay off.' };
@@ -86,6 +87,10 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'restore-unconfirmed': { check: 'schedules' },
   'recovery-unfinished': { check: 'gc' },
   'volumes-doubtful': { check: 'data' },
+  'schedule-superseded': { check: 'schedules', reason: 'Two sites may run the same guests.' },
+  'standby-failing': STANDBY,
+  'standby-lagging': STANDBY,
+  'promotion-unfinished': { check: 'schedules' },
   'schedule-failing': SCHEDULE,
   'schedule-overdue': SCHEDULE,
   'schedule-empty': SCHEDULE,

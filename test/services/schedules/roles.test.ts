@@ -31,7 +31,7 @@ it('an operator manages snapshot schedules, but no backup schedules', async () =
     () => handlers.runSchedule({ name, query: { failed: false } }, context),
     () => handlers.updateSchedule({ name, body: { all: true } }, context),
     () => handlers.pauseSchedule({ name }, context),
-    () => handlers.resumeSchedule({ name }, context),
+    () => handlers.resumeSchedule({ name, query: { force: false } }, context),
     () => handlers.removeSchedule({ name }, context),
   ];
   for (const change of changesOf('snapshots', null)) await change();

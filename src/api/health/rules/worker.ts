@@ -30,8 +30,10 @@ export function checkWorkers(facts: HealthFacts): RuleResults {
   ];
 }
 
-function checkSchedules({ schedules, nowMs }: HealthFacts): RuleResults {
-  if (typeof schedules === 'string') return [];
+function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
+  if (typeof all === 'string') return [];
+  // A superseded one has its own finding, and must not be resumed.
+  const schedules = all.filter(({ supersededBy }) => supersededBy === undefined);
   const failing = schedules.flatMap(({ id, name, lastRun }) =>
     lastRun === null || lastRun.ok ? [] : { id, name, lastRun, error: lastRun.failures[0]?.error.message },
   );

@@ -7,6 +7,7 @@ import { equalsBackup } from '../../source-damage.ts';
 
 export interface BaseExport {
   readonly header: Header;
+  readonly snapshotId: string;
   readonly uri: string | undefined;
 }
 
@@ -35,8 +36,8 @@ export class BaseSnapshot {
   private async connect(): Promise<NbdClient | null> {
     const { client, signal } = this.context;
     if (this.base?.uri === undefined) return null;
-    const { header, uri } = this.base;
-    return equalsBackup(header, await readDamage(client, header.snapshotId, signal))
+    const { header, snapshotId, uri } = this.base;
+    return equalsBackup(header, await readDamage(client, snapshotId, signal))
       ? NbdClient.connect(uri, { signal })
       : null;
   }

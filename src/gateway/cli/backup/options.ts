@@ -1,9 +1,12 @@
 /** The options with which every backup command selects and accesses its target. */
+
 import { Option } from 'commander';
 import type { TargetAccess } from '../../../api/backups/backups.ts';
+import type { AdminClient } from '../../../api/client/client.ts';
 import { parseArgument } from '../../../api/text/arguments.ts';
 import { isNoLimit, parseBandwidth } from '../../../api/text/quantities.ts';
 import { isValidLimit, LIMIT_RANGES } from '../../../api/volumes/io-limits.ts';
+import { parseLocation } from '../../../backup/target/location.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { parseTime } from '../options/durations.ts';
 
@@ -45,4 +48,21 @@ function parseLimit(text: string): number | undefined {
   const limit = parseArgument('--bandwidth', text, parseBandwidth);
   if (isValidLimit('bandwidth', limit)) return limit || undefined;
   throw new ArchipelagoError('invalid-argument', `--bandwidth must be 0, or ${LIMIT_RANGES.bandwidth.text}`);
+}
+
+/** The command reads the file, because the nodes may run on other hosts, and as another user. */
+export async function keyOf(keyFile: unknown): Promise<{ key?: string }> {
+  if (typeof keyFile !== 'string') return {};
+  const { loadKeyFile } = await import('../../../backup/crypto/key-file.ts');
+  return { key: (await loadKeyFile(keyFile)).content.toString('base64') };
+}
+
+/** Connects to a node. For one on this host, it makes the target's path absolute; a remote one refuses another. */
+export async function connectWithTarget<Body extends { target?: string | null | undefined }>(
+  client: () => Promise<AdminClient>,
+  body: Body,
+) {
+  const location = body.target == null ? null : parseLocation(body.target);
+  const node = await client();
+  return { node, body: location?.kind === 'directory' && !node.isRemote ? { ...body, target: location.path } : body };
 }

@@ -1,5 +1,7 @@
 /** The plan or the result of a site restore, as text. */
+
 import type { ObjectProblems, ObjectRestore } from '../../../api/backups/objects.ts';
+import type { RestoredItem } from '../../../api/backups/restore-views.ts';
 import type { SiteRestore } from '../../../api/backups/site.ts';
 import { plural } from '../../../base/index.ts';
 import { table } from '../../../terminal/output.ts';
@@ -13,14 +15,10 @@ const lines = (texts: readonly string[]) => texts.map(visible).join('\n');
 export function siteRestoreReport(restore: SiteRestore, account: string | undefined): string {
   const { run, clusterId, volumes } = restore;
   const source = run === null ? 'the backups' : `run ${run.id} (${formatTime(run.startedAt)})`;
-  const handles = volumes.flatMap(({ name, claim, oldHandle, newHandle }) =>
-    claim && newHandle ? [[name, claim, oldHandle, newHandle]] : [],
-  );
   return [
     visible(`From ${source} of cluster ${clusterId}:`),
     itemTable(restore),
-    handles.length === 0 ? '' : table(['VOLUME', 'CLAIM', 'OLD HANDLE', 'NEW HANDLE'], handles),
-    handles.length === 0 ? '' : 'To give Kubernetes the new handles, see: archipelago kubernetes replacements --help',
+    ...handleSections(volumes),
     keyReport(restore),
     grantReport(restore),
     lines(notes(restore)),
@@ -28,6 +26,18 @@ export function siteRestoreReport(restore: SiteRestore, account: string | undefi
   ]
     .filter((section) => section !== '')
     .join('\n\n');
+}
+
+/** Lists the volumes that Kubernetes knows by another handle. */
+export function handleSections(volumes: readonly RestoredItem[]): string[] {
+  const rows = volumes.flatMap(({ name, claim, oldHandle, newHandle }) =>
+    claim && newHandle ? [[name, claim, oldHandle, newHandle]] : [],
+  );
+  if (rows.length === 0) return [];
+  return [
+    table(['VOLUME', 'CLAIM', 'OLD HANDLE', 'NEW HANDLE'], rows),
+    'To give Kubernetes the new handles, see: archipelago kubernetes replacements --help',
+  ];
 }
 
 function keyReport({ keys }: SiteRestore): string {

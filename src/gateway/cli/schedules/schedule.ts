@@ -1,13 +1,12 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
 
 import { type Command, Option } from 'commander';
-import type { AdminClient, AdminRequest } from '../../../api/client/client.ts';
-import type { ScheduleUpdate, ScheduleView } from '../../../api/schedules.ts';
+import type { AdminRequest } from '../../../api/client/client.ts';
+import type { ScheduleView } from '../../../api/schedules.ts';
 import { KEEP_RULES, newerOptionOf, nounOf } from '../../../api/text/schedules.ts';
-import { parseLocation } from '../../../backup/target/location.ts';
 import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
-import { keyFileOption } from '../backup/options.ts';
+import { connectWithTarget, keyFileOption, keyOf } from '../backup/options.ts';
 import { listFiltered } from '../filtered-lists.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from '../leaf.ts';
@@ -45,14 +44,15 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       return { json: view, text: `Paused schedule '${view.name}'. It neither runs nor prunes until it is resumed.` };
     },
   });
-  addLeaf(group, session, {
+  addLeaf<{ force?: true }>(group, session, {
     usage: 'resume <name>',
     summary: 'Resume a paused schedule',
     details: 'It does not make up for the runs that were due during the pause; `schedule run` does.',
+    options: [new Option('--force', 'resume although another cluster has promoted its standby of this schedule')],
     examples: ['schedule resume nightly'],
-    async run({ args, api }) {
+    async run({ args, api, options: { force } }) {
       await requireOptions(api, '`schedule resume`');
-      const view = await api('resumeSchedule', { name: args[0]! });
+      const view = await api('resumeSchedule', { name: args[0]!, query: { force } });
       return { json: view, text: `Resumed schedule '${view.name}'. ${forecastText(view, 'next')}` };
     },
   });
@@ -109,11 +109,11 @@ function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
       'schedule create site --all --cron @daily --keep-daily 7 --keep-monthly 6 --to /mnt/backups',
     ],
     async run({ args, options, client, asJson }) {
-      const settings = { ...parseSettings(options), ...(await keyOf(options)) };
+      const settings = { ...parseSettings(options), ...(await keyOf(options['keyFile'])) };
       if (!settings.labels && !settings.all) throw usageError('a schedule needs --label or --all', 'give one of them');
       if (!KEEP_RULES.some((name) => settings[name]))
         throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
-      const { node, body: given } = await locate(client, settings);
+      const { node, body: given } = await connectWithTarget(client, settings);
       const body = { name: args[0]!, ...given, cron: given.cron!, paused: options.paused };
       await requireOptions(node.request, newerOptionOf(body, 'create'));
       const view = await node.request('createSchedule', { body });
@@ -146,10 +146,10 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
       'schedule update nightly --to s3://backups/site2',
     ],
     async run({ args, options, client, asJson }) {
-      const settings = { ...parseSettings(options), ...(await keyOf(options)) };
+      const settings = { ...parseSettings(options), ...(await keyOf(options['keyFile'])) };
       if (Object.keys(settings).length === 0)
         throw usageError('there is nothing to change', 'give --cron, --keep or another option');
-      const { node, body } = await locate(client, { ...settings, allowPlain: options.allowPlain });
+      const { node, body } = await connectWithTarget(client, { ...settings, allowPlain: options.allowPlain });
       await requireOptions(node.request, newerOptionOf(body, 'update'));
       const view = await node.request('updateSchedule', { name: args[0]!, body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
@@ -176,13 +176,6 @@ function infoCommand(): LeafCommand<object> {
       return { json: view, text: [scheduleSheet(view, names), ...failureReport(view)].join('\n\n') };
     },
   };
-}
-
-/** Connects to a node. For one on this host, it makes the target's path absolute; a remote one refuses another. */
-async function locate(client: () => Promise<AdminClient>, body: ScheduleUpdate) {
-  const location = body.target == null ? null : parseLocation(body.target);
-  const node = await client();
-  return { node, body: location?.kind === 'directory' && !node.isRemote ? { ...body, target: location.path } : body };
 }
 
 function warnOfUnchecked(nodes: readonly string[] = []): void {
@@ -228,11 +221,4 @@ async function pollRun({ api, clock }: CommandContext<object>, started: Schedule
     if (view.id !== id) throw new ArchipelagoError('not-found', `the schedule '${name}' was removed`);
     if (view.runningSince !== runningSince) return view;
   }
-}
-
-/** The command reads the file, because the nodes may run on other hosts, and as another user. */
-async function keyOf({ keyFile }: SettingOptions): Promise<{ key?: string }> {
-  if (typeof keyFile !== 'string') return {};
-  const { loadKeyFile } = await import('../../../backup/crypto/key-file.ts');
-  return { key: (await loadKeyFile(keyFile)).content.toString('base64') };
 }

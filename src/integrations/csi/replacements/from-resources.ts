@@ -2,7 +2,7 @@
  * Replaces the resources of a Kubernetes cluster that has survived the site. A handle is matched by the identity that
  * the restore recorded, which neither a rename nor a label changes.
  */
-import { ArchipelagoError, plural } from '../../../base/index.ts';
+import { ArchipelagoError, plural, REPLACED_LABEL } from '../../../base/index.ts';
 import { DRIVER_NAME } from '../identity.ts';
 import type { Inventory, InventoryItem } from './inventory.ts';
 import { nodeAffinityOf, Replacements } from './replacements.ts';
@@ -13,11 +13,14 @@ type Content = ResourceOf<'VolumeSnapshotContent'>;
 
 export function replaceResources({ clusterId, items }: Inventory, resources: readonly Resource[]): Replacements {
   const result = new Replacements();
-  const current = new Set(items.map(({ handle }) => handle));
+  const current = new Map(items.map(({ handle, labels }) => [handle, labels]));
   const restored = Map.groupBy(items, ({ oldHandle }) => oldHandle);
   const findRestored = ({ kind, metadata: { name } }: PersistentVolume | Content, handle: string | undefined) => {
-    if (handle === undefined || current.has(handle)) return null;
-    const copies = restored.get(handle) ?? [];
+    if (handle === undefined) return null;
+    // After a failback, the old volume still exists, with outdated data.
+    const successor = current.get(handle)?.[REPLACED_LABEL];
+    if (current.has(handle) && successor === undefined) return null;
+    const copies = restored.get(successor ?? handle) ?? [];
     if (copies.length === 1) return copies[0]!;
     const reason =
       copies.length === 0

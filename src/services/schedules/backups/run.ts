@@ -11,6 +11,7 @@ import {
 import { ArchipelagoError, type Clock, type ErrorBody, plural, supports } from '../../../base/index.ts';
 import type { Maintenance, Survey, Sweep } from '../../../cluster/backup-worker-methods.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { noticePromotions, supersededError } from '../promotions.ts';
 import { hasOnlyVolumeErrors, ranOutOfSpace } from '../repeat.ts';
 import type { ScheduledRun } from '../run.ts';
 import { groupsOf, refuseOversized, volumesOf } from '../selection.ts';
@@ -134,6 +135,10 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const { run } = this;
     const { registry } = run.cluster;
     const survey = await this.pool.perform('survey', {});
+    const marks = supports(registry.level, 'standby') ? (survey.promotions ?? []) : [];
+    const current = await noticePromotions(run.cluster, run.schedule, marks);
+    const superseded = supersededError(current, 'cancelled');
+    if (superseded !== null) throw superseded;
     const isFinished = finishedIn(survey);
     for (const group of this.groups) if (isFinished(group.members)) group.state = 'stored';
     this.done = this.surveyed = this.count('stored');

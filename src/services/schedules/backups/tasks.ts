@@ -1,10 +1,12 @@
 /** The tasks of a backup worker. Each manifest names its schedule and run, so the target records what is done. */
+
 import { targetKeyOf } from '../../../backup/create/bases.ts';
 import { backUpGroup } from '../../../backup/create/batch.ts';
 import { completeGroups } from '../../../backup/groups.ts';
 import { listHeaders } from '../../../backup/history/list.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
+import { listPromotions, scheduleKeyOf } from '../../../backup/standby-marks.ts';
 import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
@@ -48,8 +50,10 @@ async function survey(context: WorkerContext): Promise<Survey> {
     ({ part, clusterId }) => part === undefined && clusterId === context.call.clusterId,
   );
   const ofRun = await dropDamaged(headersOfRun(backups, context), context);
+  const scheduleKey = scheduleKeyOf(context.call.clusterId, context.call.schedule.name);
   return {
     targetKey: await targetKeyOf(context.target),
+    promotions: (await listPromotions(context.target)).filter((mark) => mark.scheduleKey === scheduleKey),
     backupIds: backups.map((backup) => backup.id),
     finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
   };

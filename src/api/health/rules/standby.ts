@@ -1,0 +1,70 @@
+/** The health rules for a standby, and for a primary whose standby was promoted. */
+import { plural } from '../../../base/text.ts';
+import type { StandbySummary } from '../../standby.ts';
+import type { HealthFacts } from '../facts.ts';
+import { argumentOf, problemOf, type RuleResults, sentenceOf, subjectOf } from '../problem.ts';
+
+export function checkStandby({ standby, schedules }: HealthFacts): RuleResults {
+  const superseded = typeof schedules === 'string' ? [] : schedules.filter(({ supersededBy }) => supersededBy);
+  return [
+    problemOf('schedule-superseded', 'schedule', superseded, (_, { supersededBy }) => ({
+      message:
+        `${subjectOf('Schedule', superseded, 'is')} paused, because cluster ${supersededBy!.clusterId} has promoted ` +
+        'its standby. The volumes here are outdated, and what guests write to them has no backup.',
+      hint:
+        'Stop the guests here, and fail back with `archipelago standby follow`. To keep these volumes instead, run ' +
+        `\`archipelago schedule resume ${argumentOf(superseded, 'NAME')} --force\`.`,
+    })),
+    ...(standby?.state === 'following' ? checkFollowing(standby) : []),
+    standby !== undefined && checkPromotion(standby),
+  ];
+}
+
+function checkFollowing({ schedule, problem, lagging, appliedRunAt }: StandbySummary): RuleResults {
+  return [
+    problem !== null && {
+      code: 'standby-failing',
+      message: `The standby cannot apply the runs of schedule ${schedule}. Cause: ${problem.message}.`,
+      hint: `${sentenceOf(problem.hint ?? "find the cause in the leader's log")} The standby then continues by itself.`,
+    },
+    lagging && {
+      code: 'standby-lagging',
+      message:
+        appliedRunAt === null
+          ? `The standby has not applied a whole run of schedule ${schedule} yet.`
+          : `The standby has applied no run of schedule ${schedule} since that of ${appliedRunAt}.`,
+      hint: "Check `archipelago standby status` here, and the schedule's runs at the primary.",
+    },
+  ];
+}
+
+function checkPromotion({ promotion, problem }: StandbySummary): RuleResults[number] {
+  if (promotion === null) return false;
+  const { pendingVolumes, volumesWithoutBackup, recorded } = promotion;
+  const lacks = [
+    pendingVolumes > 0 && [
+      'volumes',
+      `It has not created ${plural(pendingVolumes, 'volume')}.`,
+      'Repeat `archipelago standby promote`.',
+    ],
+    volumesWithoutBackup > 0 && [
+      'backups',
+      `It has left ${plural(volumesWithoutBackup, 'volume')} without a backup.`,
+      'Create a backup schedule, and run it.',
+    ],
+    !recorded && [
+      'record',
+      'The target has no record of it, so a returning primary would continue.',
+      'Make the target reachable.',
+    ],
+  ].filter((lack) => lack !== false);
+  const cause = problem && !recorded ? ` Cause: ${problem.message}.` : '';
+  return (
+    lacks.length > 0 && {
+      code: 'promotion-unfinished',
+      message: `The promotion of the standby is not finished. ${lacks.map(([, message]) => message).join(' ')}${cause}`,
+      hint: lacks.map(([, , hint]) => hint).join(' '),
+      keys: () => lacks.map(([key]) => key!),
+    }
+  );
+}

@@ -1,0 +1,261 @@
+/**
+ * Commands for a standby (docs/design/adr/0063-standby.md). It keeps a replica of each volume of another cluster's
+ * schedule: a protected snapshot with the data of the newest backup. Each command names the standby, so none takes
+ * effect after its end, and no replica changes after its promotion.
+ */
+import { z } from 'zod';
+import { FEATURES, type VolumeId } from '../../base/index.ts';
+import { command } from '../command.ts';
+import { refusal, volumeOf } from '../lookup.ts';
+import { checkTime, quote } from '../names.ts';
+import { counter, errorBody, labels, type Replica, replica, time, volumeId, volumeRecord } from '../records.ts';
+import { applySettings, checkSettings, publication } from '../recovery/restores.ts';
+import type { State } from '../state.ts';
+import { checkVolumeLabels } from '../volumes/labels.ts';
+import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
+import { appliedRun, type Standby, standbyDefinition, standbyRecord } from './records.ts';
+import { currentReplicas, type ReplicaRecord, replicaName, replicasOf } from './replicas.ts';
+
+const standbyId = z.string();
+const ids = z.array(volumeId);
+
+export const standbyCommands = {
+  /** Replaces a standby whose promotion is complete. */
+  followStandby: command(
+    { standby: standbyDefinition },
+    standbyRecord,
+    (state, { standby }) => {
+      checkTime(standby.createdAt);
+      const previous = state.standby;
+      if (previous?.standbyId === standby.standbyId) return previous;
+      if (previous !== null) {
+        if (!previous.promotion?.isRecorded || currentReplicas(state.replicas(), previous).size > 0) {
+          const what = previous.promotion
+            ? 'has an unfinished promotion'
+            : `follows the schedule ${quote(previous.schedule)}`;
+          throw refusal('conflict', `this cluster ${what}`, 'see `archipelago standby status`; `standby stop` ends it');
+        }
+        release(state, previous);
+      }
+      const progress = { applied: null, problem: null, isWaiting: false, wantedPass: 0, finishedPass: 0 };
+      return state.putStandby({ ...standby, ...progress, promotion: null });
+    },
+    FEATURES.standby,
+  ),
+
+  /** The current replicas stay, so that a later standby of the same schedule continues from them. */
+  stopStandby: command(
+    { standbyId, removesReplicas: z.boolean() },
+    standbyRecord,
+    (state, { standbyId, removesReplicas }) => {
+      const standby = standbyOf(state, standbyId);
+      release(state, standby, removesReplicas);
+      state.removeStandby();
+      return standby;
+    },
+    FEATURES.standby,
+  ),
+
+  /** Returns the number that `finishedPass` will reach. */
+  requestStandbyPass: command(
+    { standbyId },
+    counter,
+    (state, { standbyId }) => {
+      const standby = standbyOf(state, standbyId);
+      return state.putStandby({ ...standby, wantedPass: standby.wantedPass + 1 }).wantedPass;
+    },
+    FEATURES.standby,
+  ),
+
+  /** Null leaves `clusterId` and `applied` as they are. The first cluster stays the followed one. */
+  reportStandby: command(
+    {
+      standbyId,
+      clusterId: z.string().nullable(),
+      applied: appliedRun.nullable(),
+      problem: errorBody.nullable(),
+      isWaiting: z.boolean(),
+      finishedPass: counter,
+      isRecorded: z.boolean(),
+    },
+    standbyRecord,
+    (state, { standbyId, clusterId, applied, problem, isWaiting, finishedPass, isRecorded }) => {
+      const standby = standbyOf(state, standbyId);
+      const { promotion } = standby;
+      const followed = standby.clusterId ?? clusterId;
+      return state.putStandby({
+        ...{ ...standby, problem, isWaiting, clusterId: followed },
+        applied: (followed === clusterId && applied) || standby.applied,
+        finishedPass: Math.max(standby.finishedPass, finishedPass),
+        promotion: promotion && { ...promotion, isRecorded: promotion.isRecorded || isRecorded },
+      });
+    },
+    FEATURES.standby,
+  ),
+
+  /** Describes a hidden snapshot, or moves a current replica to a newer backup with the same data. */
+  recordReplica: command(
+    { standbyId, id: volumeId, replica: replica.omit({ state: true }) },
+    z.null(),
+    (state, { standbyId, id, replica }) => {
+      const { clusterId, schedule } = followingStandby(state, standbyId);
+      const volume = volumeOf(state, id);
+      const { record } = volume;
+      const { state: was, volumeId, content, snapshotId = 0 } = record.replica ?? {};
+      const isRenewal =
+        was === 'current' &&
+        volumeId === replica.volumeId &&
+        content === replica.content &&
+        snapshotId <= replica.snapshotId;
+      const isFollowed = replica.clusterId === clusterId && replica.schedule === schedule;
+      if (record.kind !== 'snapshot' || !isFollowed || !(record.importer !== null || isRenewal)) throw overtaken();
+      const protection = record.importer === null && { protected: true as const };
+      state.putVolume({ ...volume, record: { ...record, ...protection, replica: { ...replica, state: 'current' } } });
+      return null;
+    },
+    FEATURES.standby,
+  ),
+
+  /**
+   * Makes the hidden snapshots of a group current, all or none. `expected` are the replicas of all its members that the
+   * proposer has seen, so two leaders cannot mix two instants.
+   */
+  publishReplicas: command(
+    { standbyId, ids, expected: ids },
+    z.null(),
+    (state, { standbyId, ids, expected }) => {
+      const standby = followingStandby(state, standbyId);
+      const all = state.replicas();
+      const current = currentReplicas(all, standby);
+      const currentIds = new Set(Array.from(current.values(), ({ id }) => id));
+      const added = ids.map((id) => volumeOf(state, id).record as ReplicaRecord);
+      if (added.some(({ importer, replica }) => importer === null || replica === undefined)) throw overtaken();
+      const volumeIds = new Set(added.map(({ replica }) => replica.volumeId));
+      const replaced = [...volumeIds].flatMap((id) => current.get(id)?.id ?? []);
+      const isExpected = expected.every((id) => currentIds.has(id)) && replaced.every((id) => expected.includes(id));
+      if (volumeIds.size < ids.length || !isExpected) throw overtaken();
+      for (const record of added) checkNew(state, replicaName(record));
+      for (const old of replicasOf(all, standby))
+        if (volumeIds.has(old.replica.volumeId)) setState(state, old, 'retired');
+      for (const record of added) {
+        const published = { ...record, name: replicaName(record), importer: null, protected: true } as const;
+        state.putVolume({ ...volumeOf(state, record.id), record: published });
+      }
+      return null;
+    },
+    FEATURES.standby,
+  ),
+
+  /** After the promotion, only those that have a volume can retire. */
+  retireReplicas: command(
+    { standbyId, ids },
+    z.null(),
+    (state, { standbyId, ids }) => {
+      const standby = standbyOf(state, standbyId);
+      for (const record of replicasOf(state.replicas(), standby))
+        if (ids.includes(record.id) && (standby.promotion === null || record.replica.state === 'promoted'))
+          setState(state, record, 'retired');
+      return null;
+    },
+    FEATURES.standby,
+  ),
+
+  /** Clones replicas for a drill, all or none, so that the members of a group show one instant. */
+  cloneReplicas: command(
+    { ids, suffix: z.string(), labels, createdAt: time },
+    ids,
+    (state, { ids, suffix, labels, createdAt }, term) => {
+      const records = ids.map((id) => currentReplica(state, id));
+      const names = records.map(({ replica }) => replica.settings.name + suffix);
+      if (new Set(names).size < names.length)
+        throw refusal('conflict', 'two volumes of the standby have one name', 'try again');
+      for (const name of names) checkNew(state, name);
+      checkVolumeLabels(state.level, labels);
+      checkTime(createdAt);
+      return records.map(({ id: snapshotId }, place) => {
+        const clone = volumeCommands.clone.execute(
+          state,
+          { snapshotId, name: names[place]!, sizeBytes: null, createdAt },
+          term,
+        );
+        return state.putVolume({ ...volumeOf(state, clone.id), record: { ...clone, labels: sortedLabels(labels) } }).id;
+      });
+    },
+    FEATURES.standby,
+  ),
+
+  beginPromotion: command(
+    { standbyId, promotedAt: time },
+    standbyRecord,
+    (state, { standbyId, promotedAt }) => {
+      const standby = standbyOf(state, standbyId);
+      checkTime(promotedAt);
+      if (standby.promotion !== null) return standby;
+      return state.putStandby({
+        ...standby,
+        problem: null,
+        isWaiting: false,
+        promotion: { promotedAt, isRecorded: false },
+      });
+    },
+    FEATURES.standby,
+  ),
+
+  /** Creates the volume of the replica `volume.id`, once. */
+  promoteReplica: command(
+    { standbyId, volume: publication },
+    volumeRecord,
+    (state, { standbyId, volume }, term) => {
+      if (standbyOf(state, standbyId).promotion === null) throw refusal('conflict', 'the promotion has not begun');
+      const record = currentReplica(state, volume.id);
+      checkSettings(state, volume);
+      const { name, createdAt } = volume;
+      const { id } = volumeCommands.clone.execute(
+        state,
+        { snapshotId: record.id, name, sizeBytes: null, createdAt },
+        term,
+      );
+      setState(state, record, 'promoted');
+      return applySettings(state, { ...volume, id });
+    },
+    FEATURES.standby,
+  ),
+};
+
+function standbyOf(state: State, id: string): Standby {
+  if (state.standby?.standbyId === id) return state.standby;
+  throw refusal('not-found', 'the standby was stopped');
+}
+
+function followingStandby(state: State, id: string): Standby {
+  const standby = standbyOf(state, id);
+  if (standby.promotion !== null) throw refusal('conflict', 'the standby was promoted');
+  return standby;
+}
+
+function currentReplica(state: State, id: VolumeId): ReplicaRecord {
+  const record = state.volume(id)?.record;
+  if (record?.replica?.state !== 'current' || record.importer !== null || record.trashed) throw overtaken();
+  return record as ReplicaRecord;
+}
+
+const overtaken = () => refusal('stale-epoch', 'another command has changed the replicas of the standby', 'try again');
+
+function setState(
+  state: State,
+  { id, replica }: ReplicaRecord,
+  next: Replica['state'],
+  isProtected = next !== 'retired',
+) {
+  const volume = volumeOf(state, id);
+  const { protected: _, ...record } = volume.record;
+  state.putVolume({
+    ...volume,
+    record: { ...record, ...(isProtected && { protected: true }), replica: { ...replica, state: next } },
+  });
+}
+
+function release(state: State, standby: Standby, retiresAll = false): void {
+  for (const record of replicasOf(state.replicas(), standby))
+    setState(state, record, retiresAll || record.replica.state === 'promoted' ? 'retired' : 'current', false);
+}

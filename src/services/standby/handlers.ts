@@ -1,0 +1,133 @@
+/** The admin operations of a standby. The leader's `StandbyWorker` does the following. */
+import { randomBytes } from 'node:crypto';
+import type { Output } from '../../api/admin.ts';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { startJob } from '../../api/jobs/job.ts';
+import { MAX_DRILL_VOLUMES } from '../../api/standby.ts';
+import { ArchipelagoError, pause, requireFeature, retryUntil } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
+import { targetAt } from '../backups/handlers.ts';
+import { prepareTarget, type ScheduleOptions } from '../schedules/targets.ts';
+import { type PromotionOptions, promote, requireStandby } from './promotion.ts';
+import { chooseCluster } from './source.ts';
+import { standbyView } from './views.ts';
+
+const POLL_MS = 100;
+/** The target may have returned just now. */
+const MIN_SYNC_MS = 5000;
+const DRILL_LABELS = { 'standby-drill': 'true' };
+
+type Options = ScheduleOptions & PromotionOptions;
+
+export function standbyHandlers(cluster: ClusterAccess, options: Options) {
+  const view = () => standbyView(cluster.registry, cluster.clock.wallMs());
+  return {
+    standbyStatus: () => cluster.barrier().then(view),
+    async followStandby({ body }, { signal }) {
+      const warnings = await follow(cluster, options, body, signal);
+      await cluster.barrier();
+      return { ...view(), warnings };
+    },
+    stopStandby: ({ query }) => stop(cluster, query.removeReplicas),
+    syncStandby: () => startJob('standby-sync', null, ({ signal }) => sync(cluster, signal).then(view)),
+    drillStandby: ({ body }) => drill(cluster, body),
+    promoteStandby: ({ body }) => startJob('standby-promote', null, (job) => promote(cluster, options, body, job)),
+  } satisfies Partial<AdminHandlers>;
+}
+
+/** Returns warnings. A repetition only stores the key again. */
+async function follow(
+  cluster: ClusterAccess,
+  options: Options,
+  body: Input<'followStandby'>['body'],
+  signal: AbortSignal,
+) {
+  const { schedule, key, cluster: wanted } = body;
+  await cluster.barrier();
+  requireFeature(cluster.registry.level, 'standby', 'a standby');
+  const request = { target: { ...targetAt(body.target), key }, mustExist: true };
+  const { target, uncheckedNodes, warnings } = await prepareTarget(cluster, options, request, signal);
+  if (uncheckedNodes.length > 0) warnings.push(`the target was not checked from ${uncheckedNodes.join(', ')}`);
+  const { runs } = await options.backupProcesses.run('listRuns', { target }, { signal });
+  const present = cluster.registry.standby;
+  const isSame =
+    present?.target.location === target.location && present.target.id === target.id && present.schedule === schedule;
+  if (isSame && present.promotion === null && (present.clusterId ?? '').startsWith(wanted ?? '')) return warnings;
+  const clusterId = chooseCluster(runs, schedule, options.config.clusterId, wanted);
+  if (clusterId === null) {
+    const names = new Set(
+      runs.flatMap((run) => (run.clusterId === options.config.clusterId ? [] : (run.schedule?.name ?? []))),
+    );
+    const others = names.size === 0 ? '' : `; it has runs of ${[...names].sort().slice(0, 10).join(', ')}`;
+    const lack = `${target.location} has no run of the schedule '${schedule}' of ${wanted ? `cluster ${wanted}` : 'another cluster'}`;
+    if (wanted !== undefined)
+      throw new ArchipelagoError('not-found', lack + others, { hint: 'see `archipelago backup runs`' });
+    warnings.push(`${lack} yet${others}`);
+  }
+  const standby = { standbyId: randomBytes(8).toString('hex'), target, schedule, clusterId, createdAt: cluster.now() };
+  await cluster.propose({ type: 'followStandby', standby });
+  return warnings;
+}
+
+async function stop(cluster: ClusterAccess, removesReplicas: boolean): Promise<Output<'stopStandby'>> {
+  const standby = await requireStandby(cluster);
+  const { size } = currentReplicas(cluster.registry.replicas(), standby);
+  const { promotion } = await cluster.propose({ type: 'stopStandby', standbyId: standby.standbyId, removesReplicas });
+  const isUnrecorded = promotion?.isRecorded === false;
+  const warnings = isUnrecorded
+    ? ['the target has no record of the promotion, so the old primary will not notice it']
+    : [];
+  return { keptReplicas: removesReplicas ? 0 : size, warnings };
+}
+
+async function sync(cluster: ClusterAccess, signal: AbortSignal): Promise<void> {
+  const { registry, clock } = cluster;
+  const { standbyId, promotion } = await requireStandby(cluster);
+  if (promotion !== null) return;
+  const pass = await cluster.propose({ type: 'requestStandbyPass', standbyId });
+  const patientMs = clock.nowMs() + MIN_SYNC_MS;
+  const hasEnded = (standby: Standby | null) =>
+    standby?.standbyId !== standbyId ||
+    standby.promotion !== null ||
+    standby.finishedPass >= pass ||
+    (standby.isWaiting && clock.nowMs() >= patientMs);
+  while (!hasEnded(registry.standby)) {
+    await pause(clock, POLL_MS, signal);
+    signal.throwIfAborted();
+  }
+}
+
+function drill(
+  cluster: ClusterAccess,
+  { suffix, labels = {} }: Input<'drillStandby'>['body'],
+): Promise<Output<'drillStandby'>> {
+  const { registry, clock } = cluster;
+  // The standby may replace a replica between its lookup and the command.
+  return retryUntil(
+    { clock, timeoutMs: 10_000, intervalMs: POLL_MS, retryOn: ({ code }) => code === 'stale-epoch' },
+    async () => {
+      const standby = await requireStandby(cluster);
+      const records = [...currentReplicas(registry.replicas(), standby).values()].filter(({ replica }) =>
+        Object.entries(labels).every(([key, value]) => replica.settings.labels[key] === value),
+      );
+      if (records.length === 0)
+        throw new ArchipelagoError('not-found', 'the standby has no matching volume', {
+          hint: 'see `archipelago standby status`',
+        });
+      if (records.length > MAX_DRILL_VOLUMES)
+        throw new ArchipelagoError('invalid-argument', `a drill has at most ${MAX_DRILL_VOLUMES} volumes`, {
+          hint: 'select some with --label',
+        });
+      for (const record of records) refuseDoubtful(record);
+      const command = { ids: records.map(({ id }) => id), suffix, labels: DRILL_LABELS, createdAt: cluster.now() };
+      const ids = await cluster.propose({ type: 'cloneReplicas', ...command });
+      const volumes = records.map(({ replica }, place) => ({
+        id: String(ids[place]),
+        name: replica.settings.name + suffix,
+        snapshotAt: replica.snapshotAt,
+      }));
+      return { volumes };
+    },
+  );
+}

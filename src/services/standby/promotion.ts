@@ -1,0 +1,219 @@
+/** Turns the replicas of a standby into volumes. It needs only the registry, and a repetition continues it. */
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import type { JobControl } from '../../api/jobs/job.ts';
+import type { Promotion } from '../../api/standby.ts';
+import { filterLabels, handleOf, isBinding, restorableLabels } from '../../backup/volumes/labels.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, CLAIM_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import {
+  currentReplicas,
+  openPromotionsOf,
+  type ReplicaRecord,
+  refuseDoubtful,
+  replicasOf,
+  type Standby,
+} from '../../registry/index.ts';
+import type { AccountOptions } from '../accounts/handlers.ts';
+import { awaitsRestore } from '../schedules/incomplete-restore.ts';
+import { acceptPromotions } from '../schedules/promotions.ts';
+import { accountRestoreHandlers } from '../site/accounts.ts';
+import { giveName } from '../volumes/reserved-names.ts';
+import { findReplaced, replacedName, setAside } from './replaced-volumes.ts';
+import { promotedVolumeOf } from './views.ts';
+
+const PARALLEL_VOLUMES = 16;
+
+export type PromotionOptions = AccountOptions;
+type Request = Input<'promoteStandby'>['body'];
+type Item = Promotion['volumes'][number];
+type Tenant = Awaited<ReturnType<AdminHandlers['restoreAccounts']>>[number];
+
+export async function requireStandby(cluster: ClusterAccess): Promise<Standby> {
+  await cluster.barrier();
+  const { standby, awaitsAdoption } = cluster.registry;
+  if (standby === null)
+    throw new ArchipelagoError('not-found', 'this cluster is not a standby', {
+      hint: 'see `archipelago standby follow --help`',
+    });
+  if (awaitsAdoption)
+    throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
+      hint: 'run `archipelago gc adopt`',
+    });
+  return standby;
+}
+
+export async function promote(
+  cluster: ClusterAccess,
+  options: PromotionOptions,
+  request: Request,
+  job: JobControl,
+): Promise<Promotion> {
+  const { registry } = cluster;
+  const { dryRun } = request;
+  const before = await requireStandby(cluster);
+  refuseLoss(before, request, currentReplicas(registry.replicas(), before).size);
+  job.commit();
+  const { standbyId } = before;
+  const standby = dryRun
+    ? before
+    : await cluster.propose({ type: 'beginPromotion', standbyId, promotedAt: cluster.now() });
+  await cluster.barrier();
+  const records = [
+    ...new Map(replicasOf(registry.replicas(), standby).map((each) => [each.replica.volumeId, each])).values(),
+  ];
+  const promoter = new Promoter(cluster, options, standby, request);
+  const progress = { done: 0, total: records.length, unit: 'volumes' };
+  job.progress = progress;
+  const volumes = records.map((record) => promoter.itemOf(record));
+  const failing = (place: number) => (cause: unknown) => {
+    const { code, message, hint } = ArchipelagoError.from(cause, 'promoting');
+    const state = code === 'exists' || code === 'in-use' ? 'conflict' : 'failed';
+    Object.assign(volumes[place]!, { state, problem: hint === null ? message : `${message}; ${hint}` });
+  };
+  // The volumes may have exchanged their names at the other site, so all old ones go first.
+  for (const step of ['makeRoom', 'create'] as const) {
+    await forEachBounded(records.entries(), PARALLEL_VOLUMES, async ([place, record]) => {
+      if (volumes[place]!.state === 'planned') await promoter[step](record, volumes[place]!).catch(failing(place));
+      if (step === 'create') progress.done++;
+    });
+  }
+  const ok = volumes.every(({ state }) => state !== 'conflict' && state !== 'failed');
+  const resumedSchedules = ok ? await resumeSuperseded(cluster, standby, dryRun) : [];
+  const warnings = standby.applied === null ? ['the standby has applied no whole run, so volumes may be missing'] : [];
+  volumes.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return { ok, dryRun, appliedRun: standby.applied?.run ?? null, volumes, resumedSchedules, warnings };
+}
+
+function refuseLoss({ applied, promotion }: Standby, { run, acceptLoss }: Request, replicas: number): void {
+  const hint = 'run `archipelago standby sync`, and check `standby status`';
+  if (run !== undefined && run !== applied?.run)
+    throw new ArchipelagoError(
+      'conflict',
+      `the standby has applied ${applied ? `run ${applied.run}` : 'no run'}, not ${run}`,
+      { hint },
+    );
+  if (applied !== null || promotion !== null || (acceptLoss && replicas > 0)) return;
+  throw new ArchipelagoError('conflict', 'the standby has not applied a whole run yet', {
+    hint: replicas === 0 ? hint : `${hint}; --i-accept-loss promotes the volumes that it has`,
+  });
+}
+
+/** In a failback, the schedules that the other site has superseded cover the current volumes again. */
+async function resumeSuperseded(cluster: ClusterAccess, { clusterId }: Standby, dryRun: boolean): Promise<string[]> {
+  const { registry } = cluster;
+  const schedules = [...registry.schedules.values()].filter((schedule) => {
+    const open = openPromotionsOf(schedule);
+    return open.length > 0 && open.every((each) => each.clusterId === clusterId) && !awaitsRestore(registry, schedule);
+  });
+  for (const schedule of dryRun ? [] : schedules) {
+    await acceptPromotions(cluster, schedule);
+    await cluster.propose({ type: 'resumeSchedule', scheduleId: schedule.scheduleId, resumedAt: cluster.now() });
+  }
+  return schedules.map(({ name }) => name);
+}
+
+class Promoter {
+  private readonly cluster: ClusterAccess;
+  private readonly options: PromotionOptions;
+  private readonly standby: Standby;
+  private readonly request: Request;
+  private readonly tenants = new Map<string, Promise<Tenant>>();
+  /** The volumes that are set aside, or would be. */
+  private readonly replacedIds = new Set<number>();
+
+  constructor(cluster: ClusterAccess, options: PromotionOptions, standby: Standby, request: Request) {
+    this.cluster = cluster;
+    this.options = options;
+    this.standby = standby;
+    this.request = request;
+  }
+
+  itemOf(record: ReplicaRecord): Item {
+    const { clusterId, volumeId, backup, snapshotAt, settings, state } = record.replica;
+    const id = promotedVolumeOf(this.cluster.registry, record)?.id;
+    return {
+      ...{ name: settings.name, kind: 'volume', backup, snapshotAt, problem: null, lostRanges: [], warnings: [] },
+      state: state === 'promoted' ? 'present' : 'planned',
+      dataBytes: Math.min(record.sizeBytes, (record.root?.blocks ?? 0) * record.blockSizeBytes),
+      oldId: volumeId,
+      oldHandle: handleOf(clusterId, volumeId),
+      claim: settings.labels[CLAIM_LABEL] ?? null,
+      ...this.identify(id),
+    };
+  }
+
+  async makeRoom(record: ReplicaRecord, item: Item): Promise<void> {
+    const { cluster, standby } = this;
+    refuseDoubtful(record);
+    for (const old of findReplaced(cluster.registry, record.replica, this.options.config.clusterId)) {
+      if (!this.request.dryRun) await setAside(cluster, old, standby.standbyId, item.oldHandle);
+      this.replacedIds.add(old.id);
+      item.warnings.push(`the volume that it replaces keeps its data as '${replacedName(old, standby.standbyId)}'`);
+    }
+  }
+
+  async create({ id, replica }: ReplicaRecord, item: Item): Promise<void> {
+    const { cluster, request } = this;
+    const { clusterId, volumeId, backup, settings } = replica;
+    const holder = cluster.registry.byName(settings.name);
+    if (holder !== null && !this.replacedIds.has(holder.id))
+      throw new ArchipelagoError('exists', 'another volume or snapshot has this name', {
+        hint: 'rename it, and repeat the promotion',
+      });
+    const { labels, accountId } = await this.vetLabels(replica, item.warnings);
+    if (settings.access.length > 0) {
+      const clients = settings.access.map(({ client }) => `'${client}'`).join(', ');
+      item.warnings.push(`the NBD access of ${clients} returns; repeat any later revocation`);
+    }
+    if (request.dryRun) return;
+    const volume = {
+      ...settings,
+      id,
+      labels,
+      accountId,
+      restoredFrom: { clusterId, id: volumeId, backup },
+      lostAt: null,
+    };
+    const created = await giveName(cluster, { name: settings.name, force: request.force }, () =>
+      cluster.propose({ type: 'promoteReplica', standbyId: this.standby.standbyId, volume }),
+    );
+    Object.assign(item, { state: 'restored', ...this.identify(created.id) });
+  }
+
+  /** As in a site restore, a volume returns only to the same tenant, and a Ganeti disk has only one volume. */
+  private async vetLabels({ clusterId, settings }: ReplicaRecord['replica'], warnings: string[]) {
+    const { registry } = this.cluster;
+    let labels = restorableLabels(settings.labels, clusterId);
+    const holders = GANETI_LABEL in labels ? registry.indexes.byLabel(GANETI_LABEL).ids(labels[GANETI_LABEL]!) : [];
+    const [holder] = registry.byIds(holders.filter((id) => !this.replacedIds.has(id)));
+    if (holder !== undefined) {
+      labels = filterLabels(labels, (key) => !isBinding(key));
+      warnings.push(`its Ganeti labels were left out, because '${holder.name}' is that disk now`);
+    }
+    const { [ACCOUNT_LABEL]: account, ...others } = labels;
+    if (account === undefined) return { labels, accountId: null };
+    const tenant = settings.accountId === null ? null : await this.claim(account, settings.accountId);
+    if (tenant !== null && tenant.state !== 'conflict') return { labels, accountId: tenant.accountId };
+    warnings.push(
+      `it does not return to account '${account}': ${tenant?.problem ?? 'its backup does not identify the tenant'}`,
+    );
+    return { labels: others, accountId: null };
+  }
+
+  /** Reserves the name for the tenant, whose users a site restore adds later. */
+  private claim(name: string, accountId: string): Promise<Tenant> {
+    const { dryRun, reuse } = this.request;
+    const key = `${name}/${accountId}`;
+    const restore = async () => {
+      const body = { accounts: [{ name, accountId, reuse: reuse.includes(name) }], dryRun };
+      return (await accountRestoreHandlers(this.cluster, this.options).restoreAccounts({ body }))[0]!;
+    };
+    if (!this.tenants.has(key)) this.tenants.set(key, restore());
+    return this.tenants.get(key)!;
+  }
+
+  private identify(id: number | undefined): Pick<Item, 'id' | 'newHandle'> {
+    if (id === undefined) return { id: null, newHandle: null };
+    return { id: String(id), newHandle: handleOf(this.options.config.clusterId, String(id)) };
+  }
+}

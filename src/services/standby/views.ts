@@ -1,0 +1,68 @@
+/** The standby as the admin API, the health assessment and the metrics show it. */
+import type { StandbySummary, StandbyView } from '../../api/standby.ts';
+import {
+  currentReplicas,
+  isBackupBase,
+  type Registry,
+  type ReplicaRecord,
+  replicasOf,
+  type VolumeRecord,
+} from '../../registry/index.ts';
+
+const NONE: StandbySummary = {
+  ...{
+    state: 'none',
+    target: null,
+    targetId: null,
+    schedule: null,
+    sourceClusterId: null,
+    appliedRun: null,
+    appliedRunAt: null,
+  },
+  ...{ lagSeconds: null, lagging: false, problem: null, promotion: null },
+};
+
+export function standbySummary(registry: Registry, wallMs: number): StandbySummary {
+  const { standby } = registry;
+  if (standby === null) return NONE;
+  const { target, schedule, clusterId, applied, problem, promotion } = standby;
+  // The clock of the primary may be ahead.
+  const lagMs = applied && Math.max(0, wallMs - Math.min(Date.parse(applied.startedAt), Date.parse(applied.appliedAt)));
+  const all = promotion === null ? [] : registry.replicas();
+  return {
+    state: promotion === null ? 'following' : 'promoted',
+    ...{ target: target.location, targetId: target.id, schedule, sourceClusterId: clusterId, problem },
+    appliedRun: applied?.run ?? null,
+    appliedRunAt: applied?.startedAt ?? null,
+    lagSeconds: lagMs === null || promotion !== null ? null : Math.round(lagMs / 1000),
+    lagging: promotion === null && (applied === null || lagMs! > applied.allowedLagMs),
+    promotion: promotion && {
+      promotedAt: promotion.promotedAt,
+      recorded: promotion.isRecorded,
+      pendingVolumes: currentReplicas(all, standby).size,
+      volumesWithoutBackup: replicasOf(all, standby).filter((record) => awaitsBackup(registry, record)).length,
+    },
+  };
+}
+
+export function standbyView(registry: Registry, wallMs: number): StandbyView {
+  const records = registry.standby === null ? [] : replicasOf(registry.replicas(), registry.standby);
+  const volumes = records.map(
+    ({ name: snapshot, sizeBytes: size, replica: { settings, backup, snapshotAt, state } }) => {
+      return { name: settings.name, snapshot, backup, snapshotAt, size, promoted: state === 'promoted' };
+    },
+  );
+  return { ...standbySummary(registry, wallMs), volumes: volumes.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+}
+
+/** Returns the volume that a promotion has created from a replica, unless it was removed. */
+export function promotedVolumeOf(registry: Registry, { id }: ReplicaRecord): VolumeRecord | undefined {
+  return registry
+    .byIds(registry.indexes.byOrigin.ids(id))
+    .find(({ restoredFrom, trashed }) => restoredFrom && !trashed);
+}
+
+export function awaitsBackup(registry: Registry, record: ReplicaRecord): boolean {
+  const volume = promotedVolumeOf(registry, record);
+  return volume !== undefined && !registry.byIds(registry.indexes.byOrigin.ids(volume.id)).some(isBackupBase);
+}

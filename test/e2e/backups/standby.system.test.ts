@@ -1,0 +1,83 @@
+/** Two sites with the commands of the guide: following, a drill, a disaster, the site restore and the failback. */
+import { renameSync } from 'node:fs';
+import { expect } from 'vitest';
+import type { Promotion, StandbyView } from '../../../src/api/standby.ts';
+import { MIB } from '../support/backups.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { readSections, stepsOf } from '../support/guide.ts';
+import { newTarget, startSite, statesOf } from '../support/site.ts';
+
+const GUIDE = readSections('docs/guides/standby.md');
+const NAMES = ['db-data', 'db-log'];
+const SOON = { timeout: 60_000, interval: 250 };
+
+daemonTest('follows, is promoted without its target, and fails back without loss', async () => {
+  const target = newTarget('encrypted');
+  const [primary, standby] = await Promise.all([startSite(target), startSite(target)]);
+  type Site = typeof primary;
+  /** Calls `after` with each command and its result. The cron expression never matches, so only the test starts runs. */
+  async function type(section: string, after?: (command: string, result: never) => unknown) {
+    for (const { host, command } of stepsOf(section, GUIDE)) {
+      const line = command.replace('/mnt/backup/site', target.target).replace('/etc/backup.key', target.keyFile!);
+      const words = line.replace('*/5 * * * *', '0 0 1 1 *').match(/'[^']*'|[^\s\\]+/g)!.slice(1);
+      const result = await (host === 1 ? primary : standby).cluster.json(...words.map((word) => word.replaceAll("'", '')));
+      await after?.(command, result as never);
+    }
+  }
+  const hashes = (site: Site, suffix = '') => Promise.all(NAMES.map((name) => site.hash(name + suffix)));
+  const change = (site: Site, offset: number) => Promise.all(NAMES.map((name) => site.write(name, offset, 4096)));
+  const replicas = async (site: Site) => (await site.api('listVolumes', { query: { search: '@standby-' } })).length;
+
+  await primary.addTenant('anna');
+  for (const name of NAMES) await primary.fill(name, { account: 'anna' });
+  await primary.api('limitVolume', { name: 'db-data', body: { iops: 50_000 } });
+  await primary.api('labelVolume', { name: 'db-log', body: { 'ganeti.volume': 'disk1' } });
+  await primary.backUp();
+  await type('Set up');
+  expect(await standby.findings()).not.toContain('standby-lagging');
+
+  await change(primary, MIB);
+  await primary.cluster.json('schedule', 'run', 'mirror');
+  const applied = await hashes(primary);
+  const lastRun = (await primary.cluster.json<{ id: string }[]>('backup', 'runs', ...primary.from)).at(-1)!.id;
+  await expect.poll(() => standby.api('standbyStatus'), SOON).toMatchObject({ appliedRun: lastRun, lagSeconds: expect.any(Number) });
+  await expect.poll(() => replicas(standby), SOON).toBe(2);
+  await type('Run a drill', async (command) => command.includes('standby') && expect(await hashes(standby, '-drill')).toEqual(applied));
+
+  await change(primary, 2 * MIB);
+  const diverged = await hashes(primary);
+  await primary.cluster.killAll();
+  renameSync(target.target, `${target.target}-away`);
+  await type('Take over after a disaster', async (command, result: Promotion) => {
+    if (!command.includes('promote')) return;
+    expect(result).toMatchObject({ ok: true, appliedRun: lastRun, warnings: [expect.stringContaining('newer backups')] });
+    expect(await hashes(standby)).toEqual(applied);
+    expect(await standby.api('standbyStatus')).toMatchObject({ promotion: { recorded: false, volumesWithoutBackup: 2 } });
+    expect(await standby.findings()).toContain('promotion-unfinished');
+    await change(standby, 3 * MIB);
+    renameSync(`${target.target}-away`, target.target);
+    expect(await standby.cluster.json('backup', 'create', 'db-data', '--to', ...standby.from.slice(1))).toMatchObject({ readBytes: 4096 });
+  });
+  await expect.poll(standby.findings, SOON).not.toContain('promotion-unfinished');
+  await expect.poll(() => replicas(standby), SOON).toBe(0);
+  expect(await standby.api('volumeInfo', { name: 'db-data' })).toMatchObject({ limits: { iops: 50_000 }, labels: { vm: 'db', 'archipelago/account': 'anna' } });
+  const restore = await standby.restore('--all');
+  expect([restore.ok, statesOf(restore)]).toMatchObject([true, { 'db-data': 'present', 'anna:admin': 'restored' }]);
+
+  await primary.cluster.up();
+  expect(await primary.cluster.cli(['schedule', 'run', 'mirror'])).toMatchObject({ status: 1 });
+  expect(await primary.findings()).toContain('schedule-superseded');
+  await expect(primary.api('resumeSchedule', { name: 'mirror' })).rejects.toMatchObject({ code: 'conflict' });
+  await type('Fail back', (_, view: StandbyView) => expect(view).toMatchObject({ state: 'following', problem: null }));
+
+  await change(standby, 4 * MIB);
+  const latest = await hashes(standby);
+  await type('Switch as planned');
+  expect(await hashes(primary)).toEqual(latest);
+  const old = await primary.api('listVolumes', { query: { search: '-replaced-', kind: 'volume' } });
+  expect(await Promise.all(old.map(({ name }) => primary.hash(name)))).toEqual(diverged);
+  expect(await primary.api('listVolumes', { query: { label: 'ganeti.volume=disk1' } })).toMatchObject([{ name: 'db-log' }]);
+  expect(await primary.cluster.json('schedule', 'run', 'mirror')).toMatchObject({ lastRun: { ok: true, succeeded: 2 } });
+  await expect.poll(primary.findings, SOON).not.toContain('promotion-unfinished');
+  expect(await standby.cluster.json('standby', 'sync')).toMatchObject({ volumes: NAMES.map((name) => ({ name })) });
+});
