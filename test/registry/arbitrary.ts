@@ -1,6 +1,5 @@
 /** Generators of random commands: arbitrary ones, and plausible ones that include late and invalid proposals. */
 
-import { isStandbyType, STANDBY_TYPES, standbyCommandFor } from './standby/arbitrary.ts';
 import fc from 'fast-check';
 import type { Command } from '../../src/registry/commands.ts';
 import { SCRUB_START } from '../../src/registry/health/scrub.ts';
@@ -9,6 +8,7 @@ import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
 import { anyCharacter } from '../support/arbitrary-text.ts';
 import { creation, definition, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
+import { isStandbyType, STANDBY_TYPES, standbyCommandFor } from './standby/arbitrary.ts';
 
 const counter = fc.nat({ max: 2 ** 31 - 1 });
 const text = fc.string({ unit: anyCharacter, maxLength: 20 });

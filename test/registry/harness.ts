@@ -61,6 +61,7 @@ export function snapshotOf(registry: Registry): unknown {
       invitations: sortedBy(invitations, 'id'),
       tokens: registry.tokens().length === 0 ? undefined : registry.tokens(),
       schedules: registry.schedules.size === 0 ? undefined : sortedBy([...registry.schedules.values()], 'name'),
+      standby: registry.standby ?? undefined,
       held,
       collection,
       files,

@@ -5,7 +5,7 @@ import { type Command, Help, type HelpConfiguration } from 'commander';
 const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   archipelago: {
     'Get started:': ['up', 'down', 'dashboard', 'completion'],
-    'Store and protect volumes:': ['volume', 'backup', 'schedule', 'trash'],
+    'Store and protect volumes:': ['volume', 'backup', 'schedule', 'standby', 'trash'],
     'Store and share objects:': ['account', 'objects', 'sync', 'share', 'key', 'member', 'login', 'logout'],
     'Monitor:': ['status', 'health', 'doctor', 'top', 'events', 'job'],
     'Maintain the cluster:': ['cluster', 'node', 'gc', 'scrub', 'cache'],

@@ -48,7 +48,7 @@ export function addStandbyCommands(program: Command, session: CliSession): void 
       new Option('--suffix <text>', 'append this to the name of each volume').default('-drill'),
       repeatable('--label <key=value>', 'only the volumes that have this label at the primary'),
     ],
-    examples: ['standby drill', 'standby drill --label vm=db --suffix -monday'],
+    examples: ['standby drill', 'standby drill --label vm=db --suffix .monday'],
     async run({ api, options: { suffix, label } }) {
       const drill = await api('drillStandby', { body: { suffix, labels: parseLabels({ ...(label && { label }) }) } });
       const rows = drill.volumes.map(({ name, snapshotAt }) => [name, formatTime(snapshotAt)]);

@@ -1,4 +1,5 @@
 /** The leader's side of one follower process: it starts each pass, and records its outcome. */
+
 import { scheduleKeyOf } from '../../backup/standby-marks.ts';
 import {
   ArchipelagoError,
@@ -9,6 +10,7 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { visitInSlices } from '../../cluster/slices.ts';
 import { doubtOf, replicasOf, type Standby } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
 import { identityOf, siblingsOf } from '../backups/bases.ts';
@@ -90,6 +92,13 @@ export class FollowerHost {
       finishPass: (report) => this.report(report),
       propose: (command) => cluster.propose(command).then(progressed),
       findPredecessor: ({ id }) => findPredecessor(cluster, Number(id) as VolumeId),
+      findSuccessors: async () => {
+        const names: Record<string, string> = {};
+        await visitInSlices(cluster.registry.sortedRecords(), ({ name, kind, restoredFrom: from, trashed }) => {
+          if (kind === 'volume' && from?.clusterId === this.standby.clusterId && !trashed) names[from.id] = name;
+        });
+        return names;
+      },
       noticePromotions: async ({ marks }) => {
         for (const schedule of [...cluster.registry.schedules.values()]) {
           const own = marks.filter(({ scheduleKey }) => scheduleKey === scheduleKeyOf(clusterId, schedule.name));

@@ -47,6 +47,8 @@ const STANDBY_PARENT = {
   finishPass: jobMethod<PassReport>(),
   propose: jobMethod<Extract<Command, { type: 'recordReplica' | 'publishReplicas' | 'retireReplicas' }>>(),
   findPredecessor: jobMethod<{ id: string }, Predecessor | null>(),
+  /** Returns the volumes that were promoted or restored from those of the followed cluster, by the ids there. */
+  findSuccessors: jobMethod<None, Record<string, string>>(),
   noticePromotions: jobMethod<{ marks: readonly PromotionMark[] }>(),
   progressed: jobMethod<None>(),
   waiting: jobMethod<{ problem: string | null }>(),

@@ -47,6 +47,18 @@ const failed = (failures: number, requests: number) => ({
 const clocks = (...offsetsMs: number[]) => ({
   clocks: offsetsMs.map((clockOffsetMs, at) => ({ name: `n${at + 1}`, clockOffsetMs, roundTripMs: 100 })),
 });
+const standby = (change: object) => ({
+  standby: {
+    state: 'following',
+    schedule: 'mirror',
+    appliedRunAt: day(-1),
+    lagging: false,
+    problem: null,
+    promotion: null,
+    ...change,
+  } as never,
+});
+const promoted = (change: object) => standby({ state: 'promoted', promotion: { recorded: true, ...change } });
 const summary = (change: object) => ({ summary: { ...HEALTHY.summary, ...change } });
 
 function schedule(change: Partial<ScheduleView>, run = {}) {
@@ -190,6 +202,16 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['critical schedule-overdue', 'nightly', schedule({ overdue: true, lastSuccessAt: day(365) })],
   ['warning schedule-empty', 'nightly', schedule({}, { succeeded: 0 })],
   ['warning schedule-paused', 'nightly', schedule({ paused: true })],
+  [
+    'critical schedule-superseded',
+    'cluster second',
+    schedule({ paused: true, supersededBy: { clusterId: 'second', noticedAt: day(0) } }),
+  ],
+  ['warning standby-failing', 'the disk has failed', standby({ problem: ERROR })],
+  ['warning standby-lagging', day(-1), standby({ lagging: true })],
+  ['warning promotion-unfinished', 'no record', promoted({ recorded: false })],
+  ['warning promotion-unfinished', '2 volumes without a backup', promoted({ volumesWithoutBackup: 2 })],
+  ['warning promotion-unfinished', 'not created 1 volume', promoted({ pendingVolumes: 1 })],
   [
     'warning backup-damaged',
     'volume db: 2 in s3://offsite',

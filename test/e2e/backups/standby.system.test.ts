@@ -19,8 +19,13 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   async function type(section: string, after?: (command: string, result: never) => unknown) {
     for (const { host, command } of stepsOf(section, GUIDE)) {
       const line = command.replace('/mnt/backup/site', target.target).replace('/etc/backup.key', target.keyFile!);
-      const words = line.replace('*/5 * * * *', '0 0 1 1 *').match(/'[^']*'|[^\s\\]+/g)!.slice(1);
-      const result = await (host === 1 ? primary : standby).cluster.json(...words.map((word) => word.replaceAll("'", '')));
+      const words = line
+        .replace('*/5 * * * *', '0 0 1 1 *')
+        .match(/'[^']*'|[^\s\\]+/g)!
+        .slice(1);
+      const result = await (host === 1 ? primary : standby).cluster.json(
+        ...words.map((word) => word.replaceAll("'", '')),
+      );
       await after?.(command, result as never);
     }
   }
@@ -40,9 +45,14 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   await primary.cluster.json('schedule', 'run', 'mirror');
   const applied = await hashes(primary);
   const lastRun = (await primary.cluster.json<{ id: string }[]>('backup', 'runs', ...primary.from)).at(-1)!.id;
-  await expect.poll(() => standby.api('standbyStatus'), SOON).toMatchObject({ appliedRun: lastRun, lagSeconds: expect.any(Number) });
+  await expect
+    .poll(() => standby.api('standbyStatus'), SOON)
+    .toMatchObject({ appliedRun: lastRun, lagSeconds: expect.any(Number) });
   await expect.poll(() => replicas(standby), SOON).toBe(2);
-  await type('Run a drill', async (command) => command.includes('standby') && expect(await hashes(standby, '-drill')).toEqual(applied));
+  await type(
+    'Run a drill',
+    async (command) => command.includes('standby') && expect(await hashes(standby, '-drill')).toEqual(applied),
+  );
 
   await change(primary, 2 * MIB);
   const diverged = await hashes(primary);
@@ -50,17 +60,28 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   renameSync(target.target, `${target.target}-away`);
   await type('Take over after a disaster', async (command, result: Promotion) => {
     if (!command.includes('promote')) return;
-    expect(result).toMatchObject({ ok: true, appliedRun: lastRun, warnings: [expect.stringContaining('newer backups')] });
+    expect(result).toMatchObject({
+      ok: true,
+      appliedRun: lastRun,
+      warnings: [expect.stringContaining('newer backups')],
+    });
     expect(await hashes(standby)).toEqual(applied);
-    expect(await standby.api('standbyStatus')).toMatchObject({ promotion: { recorded: false, volumesWithoutBackup: 2 } });
+    expect(await standby.api('standbyStatus')).toMatchObject({
+      promotion: { recorded: false, volumesWithoutBackup: 2 },
+    });
     expect(await standby.findings()).toContain('promotion-unfinished');
     await change(standby, 3 * MIB);
     renameSync(`${target.target}-away`, target.target);
-    expect(await standby.cluster.json('backup', 'create', 'db-data', '--to', ...standby.from.slice(1))).toMatchObject({ readBytes: 4096 });
+    expect(await standby.cluster.json('backup', 'create', 'db-data', '--to', ...standby.from.slice(1))).toMatchObject({
+      readBytes: 4096,
+    });
   });
   await expect.poll(standby.findings, SOON).not.toContain('promotion-unfinished');
   await expect.poll(() => replicas(standby), SOON).toBe(0);
-  expect(await standby.api('volumeInfo', { name: 'db-data' })).toMatchObject({ limits: { iops: 50_000 }, labels: { vm: 'db', 'archipelago/account': 'anna' } });
+  expect(await standby.api('volumeInfo', { name: 'db-data' })).toMatchObject({
+    limits: { iops: 50_000 },
+    labels: { vm: 'db', 'archipelago/account': 'anna' },
+  });
   const restore = await standby.restore('--all');
   expect([restore.ok, statesOf(restore)]).toMatchObject([true, { 'db-data': 'present', 'anna:admin': 'restored' }]);
 
@@ -76,8 +97,12 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   expect(await hashes(primary)).toEqual(latest);
   const old = await primary.api('listVolumes', { query: { search: '-replaced-', kind: 'volume' } });
   expect(await Promise.all(old.map(({ name }) => primary.hash(name)))).toEqual(diverged);
-  expect(await primary.api('listVolumes', { query: { label: 'ganeti.volume=disk1' } })).toMatchObject([{ name: 'db-log' }]);
-  expect(await primary.cluster.json('schedule', 'run', 'mirror')).toMatchObject({ lastRun: { ok: true, succeeded: 2 } });
+  expect(await primary.api('listVolumes', { query: { label: 'ganeti.volume=disk1' } })).toMatchObject([
+    { name: 'db-log' },
+  ]);
+  expect(await primary.cluster.json('schedule', 'run', 'mirror')).toMatchObject({
+    lastRun: { ok: true, succeeded: 2 },
+  });
   await expect.poll(primary.findings, SOON).not.toContain('promotion-unfinished');
   expect(await standby.cluster.json('standby', 'sync')).toMatchObject({ volumes: NAMES.map((name) => ({ name })) });
 });

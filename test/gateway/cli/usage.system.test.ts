@@ -185,6 +185,7 @@ describe('completion', () => {
         'top',
         'job',
         'schedule',
+        'standby',
         'trash',
         'gc',
         'scrub',

@@ -1,7 +1,7 @@
 /** The commands of a standby, for the random histories of `../arbitrary.ts`. */
 import type { VolumeId } from '../../../src/base/index.ts';
 import type { Command, Registry } from '../../../src/registry/index.ts';
-import { NOON } from '../support.ts';
+import { NOON } from '../harness.ts';
 import { DEFINITION, publicationOf, replicaOf, STANDBY_ID } from './support.ts';
 
 export const STANDBY_TYPES = [
@@ -35,7 +35,15 @@ export function standbyCommandFor(
     followStandby: { standby: DEFINITION },
     stopStandby: { standbyId, removesReplicas: flag },
     requestStandbyPass: { standbyId },
-    reportStandby: { standbyId, clusterId: 'primary', applied: null, problem: null, isWaiting: flag, finishedPass: 1, isRecorded: flag },
+    reportStandby: {
+      standbyId,
+      clusterId: 'primary',
+      applied: null,
+      problem: null,
+      isWaiting: flag,
+      finishedPass: 1,
+      isRecorded: flag,
+    },
     recordReplica: { standbyId, id: hidden, replica: replicaOf(name, 1) },
     publishReplicas: { standbyId, ids: [hidden], expected: ids },
     retireReplicas: { standbyId, ids },

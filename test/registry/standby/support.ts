@@ -1,5 +1,5 @@
 import type { VolumeId } from '../../../src/base/index.ts';
-import { NOON } from '../support.ts';
+import { NOON } from '../harness.ts';
 
 export const STANDBY_ID = 'ab'.repeat(8);
 export const DEFINITION = {

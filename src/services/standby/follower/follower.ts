@@ -90,10 +90,13 @@ export class Follower {
     replicas: Replicas,
   ): Promise<ErrorBody | null> {
     const { context } = this;
-    const due = groups.filter((group) => isDue(group, replicas));
+    const successors = await context.request('findSuccessors', {});
+    const isOutdated = ({ description }: Member) => Object.hasOwn(successors, description.id);
+    const outdated = groups.flat().find(isOutdated);
+    const due = groups.filter((group) => isDue(group, replicas) && !group.some(isOutdated));
     const runs = due.flat().map(({ header }) => ({ run: runIdOf(header)! }));
     if (runs.length > 0) await this.pin(standby, [...replicas.values(), ...runs]);
-    let problem: ErrorBody | null = null;
+    let problem = outdated ? outdatedError(outdated.description.name, successors[outdated.description.id]!) : null;
     // The first clone of each origin lends its blocks to the others.
     const families = new Set(Array.from(replicas.values(), ({ family }) => family));
     const { first = [], rest = [] } = Object.groupBy(due, ([member]) => {
@@ -131,4 +134,13 @@ function isDue(group: readonly Member[], replicas: Replicas): boolean {
   const pairs = group.map(({ header }) => ({ header, own: replicas.get(header.volumeId) }));
   if (pairs.some(({ header, own }) => own !== undefined && own.snapshotId > Number(header.snapshotId))) return false;
   return pairs.some(({ header, own }) => own?.backup !== header.id || !own.isUsable);
+}
+
+/** Right after a failback, the newest run of the other site is still the one from before its loss. */
+function outdatedError(name: string, successor: string): ErrorBody {
+  return {
+    code: 'conflict',
+    message: `the target has volume '${name}' only from before '${successor}' in this cluster took over from it`,
+    hint: `wait for the first run after the failback, or remove '${successor}' if the other site has kept its volume`,
+  };
 }

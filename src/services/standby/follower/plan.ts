@@ -42,18 +42,14 @@ export async function planFollowing(
   const newest = runs.at(-1);
   if (newest === undefined) return null;
   const catalog = await readCatalog(newest.catalogs.at(-1)!.id, context);
-  const source = { clusterId: newest.view.clusterId, headers, timeline, runs: [{ ...newest, catalog }] };
-  const { volumes } = contentsOf({
-    ...source,
-    requested: new Set(),
-    warnings: [],
-    laterRuns: [],
-    laterHeaders: [],
-    acceptsLoss: false,
-  });
   const coveredIds = new Set(catalog.volumes.flatMap(({ id, kind }) => (kind === 'volume' ? id : [])));
+  // A volume that has left the schedule would count as a missing member of its group.
+  const covered = headers.filter((header) => !isVolumeBackup(header) || coveredIds.has(header.volumeId));
+  const source = { clusterId: newest.view.clusterId, headers: covered, timeline, runs: [{ ...newest, catalog }] };
+  const noCutoff = { requested: new Set<Header>(), warnings: [], laterRuns: [], laterHeaders: [] };
+  const { volumes } = contentsOf({ ...source, ...noCutoff, acceptsLoss: false });
   const members = volumes.flatMap(({ header, description, isSplit }) =>
-    header && isVolumeBackup(header) && !isSplit && coveredIds.has(description.id) ? { header, description } : [],
+    header && isVolumeBackup(header) && !isSplit ? { header, description } : [],
   );
   const groups = [...Map.groupBy(members, ({ header }) => groupKeyOf(header)).values()];
   return { groups, coveredIds, runs, catalog };

@@ -1,0 +1,116 @@
+/** The replicas of a standby under late commands, two leaders and a promotion. */
+import { expect, it } from 'vitest';
+import type { VolumeId } from '../../../src/base/index.ts';
+import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { definition, MIB, NOON, ownedDisk } from '../harness.ts';
+import { DEFINITION, publicationOf, replicaOf, STANDBY_ID as standbyId } from './support.ts';
+
+const version = versionOf(LATEST_LEVEL);
+
+/** The standby has replicas of the group `data` and `log`. */
+function following() {
+  const harness = ownedDisk();
+  for (const node of ['a', 'b']) harness.startNode(node, { version });
+  for (let level = 2; level <= LATEST_LEVEL; level++) harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'followStandby', standby: DEFINITION });
+  const stage = (name: string, instant: number) => {
+    const importer = { node: 'a', livenessEpoch: harness.registry.node('a')!.livenessEpoch };
+    const staging = { source: { sizeBytes: MIB, blockSizeBytes: MIB }, hasOrigin: false, image: null, importer };
+    const volume = harness.do({ type: 'stageVolume', name: `hidden-${name}${instant}`, ...staging, createdAt: NOON });
+    harness.acquire(volume.id, 'a');
+    const { id } = harness.snapshot(volume.id, `${volume.name}@1`);
+    harness.do({ type: 'recordReplica', standbyId, id, replica: replicaOf(name, instant) });
+    return id;
+  };
+  const publish = (ids: VolumeId[], expected: VolumeId[]) =>
+    ({ type: 'publishReplicas', standbyId, ids, expected }) as const;
+  const first = [stage('data', 1), stage('log', 1)];
+  harness.do(publish(first, []));
+  const states = () =>
+    harness
+      .reload()
+      .replicas()
+      .map(({ replica, protected: isProtected = false }) => `${replica.content} ${replica.state} ${isProtected}`);
+  return { harness, stage, publish, first, states };
+}
+
+it('replaces a group as a whole, and not at all if its importer restarts first', () => {
+  const { harness, stage, publish, first, states } = following();
+  const lost = [stage('data', 2), stage('log', 2)];
+  harness.startNode('a', { version });
+  harness.refuse(publish(lost, first), 'not-found');
+  expect(states()).toEqual(['data 1 current true', 'log 1 current true']);
+  harness.do(publish([stage('data', 3), stage('log', 3)], first));
+  expect(states()).toEqual([
+    'data 1 retired false',
+    'log 1 retired false',
+    'data 3 current true',
+    'log 3 current true',
+  ]);
+});
+
+it('lets only one of two leaders change a group, also if each changes another member', () => {
+  const { harness, stage, publish, first } = following();
+  const [data, log] = [stage('data', 2), stage('log', 3)];
+  harness.do(publish([log], first));
+  harness.refuse(publish([data], first), 'stale-epoch');
+  harness.refuse(publish([data], []), 'stale-epoch');
+});
+
+it('moves a replica only to a newer backup with the same data', () => {
+  const { harness, first } = following();
+  const record = (instant: number, content: string) =>
+    ({ type: 'recordReplica', standbyId, id: first[0]!, replica: replicaOf('data', instant, content) }) as const;
+  harness.do(record(5, 'data 1'));
+  harness.refuse(record(4, 'data 1'), 'stale-epoch');
+  harness.refuse(record(6, 'other'), 'stale-epoch');
+});
+
+it('freezes the replicas at the promotion, and creates each volume once', () => {
+  const { harness, stage, publish, first, states } = following();
+  const promote = { type: 'promoteReplica', standbyId, volume: publicationOf(first[0]!, 'data') } as const;
+  harness.refuse(promote, 'conflict', /not begun/);
+  const late = stage('log', 2);
+  harness.do({ type: 'beginPromotion', standbyId, promotedAt: NOON });
+  harness.refuse(publish([late], first), 'conflict', /promoted/);
+  harness.do({ type: 'retireReplicas', standbyId, ids: first });
+  harness.refuse({ ...promote, volume: publicationOf(first[0]!, 'disk') }, 'exists');
+  expect(harness.do(promote)).toMatchObject({ name: 'data', kind: 'volume', originId: first[0], labels: { vm: 'db' } });
+  harness.refuse({ ...promote, volume: publicationOf(first[0]!, 'again') }, 'stale-epoch');
+  expect(states()).toEqual(['data 1 promoted true', 'log 1 current true']);
+  harness.refuse({ type: 'followStandby', standby: { ...DEFINITION, standbyId: 'next' } }, 'conflict', /unfinished/);
+});
+
+it('clones all members for a drill or none', () => {
+  const { harness, stage, publish, first } = following();
+  const drill = { type: 'cloneReplicas', ids: first, suffix: '-drill', labels: {}, createdAt: NOON } as const;
+  harness.create('log-drill');
+  harness.refuse(drill, 'exists');
+  expect(harness.registry.byIds(harness.do({ ...drill, suffix: '-2' })).map(({ name }) => name)).toEqual([
+    'data-2',
+    'log-2',
+  ]);
+  harness.do(publish([stage('log', 2)], first));
+  harness.refuse({ ...drill, suffix: '-3' }, 'stale-epoch');
+});
+
+it('keeps the replicas of a stopped standby, and refuses its late commands', () => {
+  const { harness, stage, publish, first, states } = following();
+  const late = stage('log', 2);
+  harness.do({ type: 'stopStandby', standbyId, removesReplicas: false });
+  harness.do({ type: 'followStandby', standby: { ...DEFINITION, standbyId: 'next' } });
+  harness.refuse(publish([late], first), 'not-found');
+  harness.refuse({ type: 'stopStandby', standbyId, removesReplicas: true }, 'not-found');
+  expect(states()).toEqual(['data 1 current false', 'log 1 current false']);
+});
+
+it('pauses a schedule for each promotion that was not accepted', () => {
+  const { harness } = following();
+  const { scheduleId } = harness.do({ type: 'createSchedule', schedule: definition('mirror') });
+  const notice = (id: string) =>
+    harness.do({ type: 'noticePromotion', scheduleId, promotion: { id, clusterId: 'second', noticedAt: NOON } }).paused;
+  const resume = () => harness.do({ type: 'resumeSchedule', scheduleId, resumedAt: NOON });
+  expect([notice('one'), resume().paused, notice('one')]).toEqual([true, undefined, true]);
+  harness.do({ type: 'acceptPromotions', scheduleId, ids: ['one'] });
+  expect([resume().paused, notice('one'), notice('two')]).toEqual([undefined, undefined, true]);
+});
