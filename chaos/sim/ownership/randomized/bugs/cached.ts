@@ -141,7 +141,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'cache-reads-into-callers-buffer',
     mistake: "the cache disk reads into the caller's buffer, and so overwrites it after the deadline",
-    seed: 7,
+    seed: 8,
     caughtBy: 'buffers-are-released',
     data: atArrival(({ buffer, request }) => {
       const { offset, bytes } = request.ranges[0]!;
