@@ -1,6 +1,6 @@
 /** `archipelago cache …`: the read caches on the nodes' local disks. */
 import type { Command } from 'commander';
-import type { DiskCacheProbe } from '../../api/probes.ts';
+import type { DiskCacheProbe, NodeProbes } from '../../api/probes.ts';
 import { hitRatioText } from '../../api/text/disk-cache.ts';
 import { table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -21,10 +21,7 @@ export function addCacheCommands(program: Command, session: CliSession): void {
       'the memory cache did not serve. See docs/guides/disk-cache.md.',
     examples: ['cache status', 'cache status --json'],
     async run({ api }) {
-      const rows = (await api('clusterStatus')).nodes.map(({ name, probes }): CacheRow => {
-        const isKnown = probes?.dataProcess.state === 'serving';
-        return { node: name, ...(probes?.diskCache ?? { state: isKnown ? 'off' : 'unknown' }) };
-      });
+      const rows = (await api('clusterStatus')).nodes.map(({ name, probes }) => cacheRow(name, probes));
       return { json: rows, text: statusText(rows) };
     },
   });
@@ -45,6 +42,12 @@ export function addCacheCommands(program: Command, session: CliSession): void {
       return { json: view, text };
     },
   });
+}
+
+export function cacheRow(node: string, probes?: Pick<NodeProbes, 'diskCache' | 'objectIndex'> | null): CacheRow {
+  // A data process serves before its first probe. That probe also reports the object index.
+  const isProbed = (probes?.objectIndex.state ?? 'unknown') !== 'unknown';
+  return { node, ...(probes?.diskCache ?? { state: isProbed ? 'off' : 'unknown' }) };
 }
 
 function statusText(rows: readonly CacheRow[]): string {

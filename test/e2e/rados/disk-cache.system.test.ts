@@ -94,6 +94,10 @@ requireTools([...CEPH_TOOLS, ...STALLING_DISK_TOOLS])('the disk cache', () => {
     await restartAsOwner(cluster, 'disk');
     expect(await verify(cluster, 'disk', 'n1', second)).toBeGreaterThan(0);
 
+    await eventually('n1 has probed its new data process', async () => {
+      const { nodes } = await cluster.admin('n1').request('clusterStatus');
+      return nodes.find(({ name }) => name === 'n1')?.probes?.diskCache !== undefined;
+    });
     const [watch, drop] = blocksOf(GUIDE, 'sh');
     const { stdout } = await pipeline(cluster, `set -e; ${watch}`);
     expect(stdout).toMatch(new RegExp(`^n1 +ok +\\S+ +32M .* ${own}$`, 'm'));
