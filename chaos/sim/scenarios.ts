@@ -10,6 +10,7 @@ import { MODEL_LIMITS } from './model/limits.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MODEL_STALLS } from './model/stalls.ts';
+import { MODEL_STANDBY } from './model/standby/scenario.ts';
 import { MULTIPART } from './multipart/scenario.ts';
 import { OWNERSHIP_AGED } from './ownership/aged.ts';
 import { OWNERSHIP_CACHED } from './ownership/cached.ts';
@@ -45,6 +46,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL_KEYS,
   MODEL_LIMITS,
   OWNERSHIP_CACHED,
+  MODEL_STANDBY,
 ];
 
 export function scenarioOf(name: string): Scenario {

@@ -41,14 +41,14 @@ export interface Execution {
   readonly error: Error | null;
 }
 
-export function planOf(seed: number, mix = OPERATIONS): Plan {
+export function planOf(seed: number, mix = OPERATIONS, opening = OPENING): Plan {
   // A prelude may name an operation that the mix lacks.
   const operationNamed = (name: string) =>
     [...mix, ...OPERATIONS].find((operation) => operation.name === name) ?? broken(`there is no operation '${name}'`);
   const random = new Prng(seed).fork();
   // Each run favours other operations, which reaches states that an even mix rarely does.
   const weights = mix.map(({ weight }) => weight * [0.3, 1, 1, 3][random.below(4)]!);
-  const operations = OPENING.map(operationNamed);
+  const operations = opening.map(operationNamed);
   while (operations.length < STEPS) {
     const operation = mix[drawWeighted(random, weights)]!;
     const prelude = (operation.prelude ?? []).filter(() => random.chance(0.5));
@@ -126,13 +126,13 @@ export async function execute(plan: Plan): Promise<Execution> {
 }
 
 /** Leaves out steps for as long as the run fails in the same way. */
-export async function reduce(plan: Plan, failed: Execution): Promise<Execution> {
+export async function reduce(plan: Plan, failed: Execution, executePlan = execute): Promise<Execution> {
   const kindOf = ({ error }: Execution) => error?.message.replace(/\d+/g, 'N');
   let [steps, smallest] = [plan.steps, failed];
   for (let length = steps.length >> 1; length > 0; length >>= 1) {
     for (let at = steps.length - length; at >= 0; at -= length) {
       const fewer = steps.toSpliced(at, length);
-      const execution = await execute({ ...plan, steps: fewer });
+      const execution = await executePlan({ ...plan, steps: fewer });
       if (kindOf(execution) === kindOf(failed)) [steps, smallest] = [fewer, execution];
     }
   }

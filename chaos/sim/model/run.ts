@@ -31,6 +31,10 @@ export type Property =
   | 'refused'
   /** An acknowledged backup stays complete until its removal, and a site returns with its settings and relations. */
   | 'restorable'
+  /** The replicas of a group show one instant. */
+  | 'one-instant'
+  /** A replica is never older than its predecessor, or than the applied run. */
+  | 'never-older'
   /** The leader skips a periodic GC scan only if that would delete nothing. */
   | 'skips-no-garbage'
   /** A request fails only because of a fault. */

@@ -7,11 +7,16 @@ import type { ModelBug } from './planting.ts';
 
 export const MODEL = modelScenario('model', planOf, BUGS);
 
-export function modelScenario(name: string, planOfSeed: (seed: number) => Plan, bugs: readonly ModelBug[]): Scenario {
+export function modelScenario(
+  name: string,
+  planOfSeed: (seed: number) => Plan,
+  bugs: readonly ModelBug[],
+  executePlan = execute,
+): Scenario {
   const runSeed: Scenario['run'] = async (seed, bugName, level) => {
     const plan = { ...planOfSeed(seed), ...(level && { level }) };
     const restore = bugs.find(({ name }) => name === bugName)?.plant();
-    const execution = await execute(plan).finally(restore);
+    const execution = await executePlan(plan).finally(restore);
     if (execution.error === null) {
       const { history, counts } = execution.run;
       const {
@@ -22,7 +27,7 @@ export function modelScenario(name: string, planOfSeed: (seed: number) => Plan, 
       return { totals: { events: history.length, crashes, elections, acknowledgedWrites }, counts };
     }
     // A search for a planted bug would spend most of its time on reductions.
-    const { run, error } = bugName === null ? await reduce(plan, execution) : execution;
+    const { run, error } = bugName === null ? await reduce(plan, execution, executePlan) : execution;
     const history =
       `\n\n${bugName === null ? 'The steps that lead to it' : 'The history'} (# is the position in the registry's ` +
       `log):\n${run.history.join('\n')}\n`;

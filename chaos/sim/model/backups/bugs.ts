@@ -1,6 +1,6 @@
 /** Mistakes in backups and restores that their model scenario must find. */
 import { SizeChecker } from '../../../../src/backup/chunks/sizes.ts';
-import { BackupWriter } from '../../../../src/backup/create/writer.ts';
+import { LayeredSource } from '../../../../src/backup/create/layers/source.ts';
 import { PreviousParts } from '../../../../src/backup/objects/previous.ts';
 import { Pruner } from '../../../../src/backup/prune/pruner.ts';
 import { HiddenVolume } from '../../../../src/backup/volumes/hidden-volume.ts';
@@ -10,13 +10,15 @@ import { type ModelBug, replace } from '../planting.ts';
 export const BACKUP_BUGS: readonly ModelBug[] = [
   {
     name: 'backup-misses-last-change',
-    mistake: 'an incremental backup does not read its last changed chunk',
+    mistake: 'an incremental backup does not read the last changed chunk of a region',
     seed: 1,
     caughtBy: 'correct-or-error',
     plant: () =>
-      replace(BackupWriter.prototype, BackupWriter.prototype['streamOf'], (original, source) =>
-        original(source.unchanged.size === 0 ? source : { ...source, changed: source.changed.slice(0, -1) }),
-      ),
+      replace(LayeredSource.prototype, LayeredSource.prototype['planLayers'], (original, changes, sink) => {
+        const { touched } = changes.candidates;
+        touched.delete(Math.max(...touched));
+        return original(changes, sink);
+      }),
   },
   {
     name: 'backup-checks-only-names',

@@ -21,6 +21,14 @@ import type { Run } from '../run.ts';
 /** Each delay costs a turn of the simulation, and a few of them already reorder parallel requests. */
 const DELAY_CHANCE = 0.05;
 
+interface Export {
+  readonly uri?: string | undefined;
+}
+
+export interface Session extends Export {
+  readonly bases?: readonly Export[];
+}
+
 const copyOf = <Value>(value: Value): Value => (value === undefined ? value : JSON.parse(JSON.stringify(value)));
 
 const send = ({ request }: LocalAdmin, id: string, input?: object): Promise<unknown> =>
@@ -36,8 +44,8 @@ export class BackupProcess {
   /** Selects that request. */
   suspendsAt: (request: string) => boolean = () => false;
   isTargetDown = false;
+  readonly host: Host;
   private readonly run: Run;
-  private readonly host: Host;
   private readonly random: Prng;
   private resumed: PromiseWithResolvers<void> | null = null;
   private readonly calls = new Set<Promise<unknown>>();
@@ -45,9 +53,9 @@ export class BackupProcess {
   private readonly closers = new Set<() => unknown>();
   private readonly nodeLost = new AbortController();
 
-  constructor(run: Run) {
+  constructor(run: Run, node = run.anyNode()) {
     this.run = run;
-    this.node = run.anyNode();
+    this.node = node;
     this.host = new Host('backup', run.cluster.time.scheduler, 1, () => undefined);
     this.random = new Prng(run.random.next32());
   }
@@ -89,7 +97,7 @@ export class BackupProcess {
     this.closers.clear();
   }
 
-  private async gate(request: string): Promise<void> {
+  protected async gate(request: string): Promise<void> {
     if (this.resumed === null && this.suspendsAt(request)) {
       this.resumed = Promise.withResolvers();
       void pause(this.host.clock, 1)
@@ -119,7 +127,7 @@ export class BackupProcess {
     this.call(id, async (): Promise<AdminStream<unknown>> => {
       const [connection, ended] = [new AbortController(), new AbortController()];
       const admin = localAdmin(this.node.handlers, connection.signal);
-      const { value, job } = (await send(admin, id, input)) as Stream<{ uri?: string }>;
+      const { value, job } = await this.begin(id, input, () => send(admin, id, input) as Promise<Stream<Session>>);
       const close = () => {
         connection.abort();
         job.cancel(new ArchipelagoError('unavailable', 'the client disconnected'));
@@ -127,15 +135,22 @@ export class BackupProcess {
       const end = () => connection.signal.aborted || ended.abort(new ArchipelagoError('unavailable', 'the job ended'));
       job.result.then(end, end);
       this.closers.add(close);
-      if (id === 'beginBackup') this.recordBackup(value as Output<'beginBackup'>);
-      if (id === 'beginRestore') this.recordRestore(value.uri!);
+      const attachable = (disk: Export) => ({ ...copyOf(disk), uri: () => this.attach(disk.uri!) });
       return {
-        value: { ...copyOf(value), uri: () => this.attach(value.uri!) },
+        value: { ...attachable(value), bases: value.bases?.map(attachable) },
         jobId: this.node.services.jobs.add(job, { caller: SOCKET_CLIENT.name, role: 'admin' }),
         lost: AbortSignal.any([ended.signal, this.nodeLost.signal]),
         close,
       };
     });
+
+  /** Starts a session, and records it in the model. */
+  protected async begin(id: string, _input: object, start: () => Promise<Stream<Session>>): Promise<Stream<Session>> {
+    const stream = await start();
+    if (id === 'beginBackup') this.recordBackup(stream.value as Output<'beginBackup'>);
+    if (id === 'beginRestore') this.recordRestore(stream.value.uri!);
+    return stream;
+  }
 
   /** No other operation runs while a call is in flight, so the model has the content of the snapshot. */
   private recordBackup({ id, snapshot, volumeId }: Output<'beginBackup'>): void {

@@ -60,7 +60,8 @@ export class TargetModel {
       },
       async *list(directory, namePrefix = '') {
         await gate(`list ${directory}`);
-        const keys = [...files.keys()].filter((key) => key.startsWith(`${directory}/${namePrefix}`)).sort();
+        const prefix = `${directory}/${namePrefix}`;
+        const keys = [...files.keys()].filter((key) => key.startsWith(prefix)).sort();
         for (const [key, status] of new Map(keys.map((each) => [each, statusOf(each)])))
           yield { key, stat: async () => status };
       },

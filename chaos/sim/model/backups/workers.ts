@@ -22,13 +22,16 @@ export function simulateWorkers(run: Run, beforeBackup: BackupHook): () => void 
     return process
       .start((context) => {
         const client = withHook(run, context.client, beforeBackup);
-        return serve(parent, { ...context, ...worker, client } as unknown as WorkerContext);
+        return serveTasks(parent, { ...context, ...worker, client } as unknown as WorkerContext);
       })
       .finally(() => process.kill()) as never;
   });
 }
 
-async function serve(parent: Handlers<WorkerParent>, context: WorkerContext): Promise<void> {
+export async function serveTasks(
+  parent: Pick<Handlers<WorkerParent>, 'nextAssignment' | 'finished'>,
+  context: WorkerContext,
+): Promise<void> {
   const running: Promise<unknown>[] = [];
   for (let next = await parent.nextAssignment({}); next !== null; next = await parent.nextAssignment({}))
     for (const { number, kind, input } of next.tasks)

@@ -21,7 +21,7 @@ export interface NodeCall {
 
 export class Cluster {
   readonly settings: Settings;
-  readonly time = new Time();
+  readonly time: Time;
   readonly faults = new FaultyStore();
   readonly log = new RegistryLog();
   /** The running nodes. */
@@ -36,7 +36,9 @@ export class Cluster {
   private readonly localBases = new Map<string, BackupParts>();
   private namesUsed = 0;
 
-  constructor(settings: Settings) {
+  /** Clusters that run at the same time share `time`. */
+  constructor(settings: Settings, time = new Time()) {
+    this.time = time;
     this.settings = settings;
     this.lags = settings.lagSeed === undefined ? null : new Prng(settings.lagSeed);
   }
