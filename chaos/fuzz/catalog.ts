@@ -4,6 +4,7 @@ import type { FuzzTarget } from './oracle.ts';
 type Entry = readonly [summary: string, load: () => Promise<FuzzTarget>];
 
 const backups = () => import('./targets/backups.ts');
+const backupIndex = () => import('./targets/backup-index.ts');
 const links = () => import('./targets/links.ts');
 const maps = () => import('./targets/maps.ts');
 const metadata = () => import('./targets/metadata.ts');
@@ -23,6 +24,7 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   'object-index': ['its pages, cells and journal records', async () => (await metadata()).fuzzObjectIndex],
   'registry-backup': ['registry backups and their entries', async () => (await metadata()).fuzzRegistryBackup],
   manifest: ['backup manifests and chunk files', async () => (await backups()).fuzzManifest],
+  'backup-index': ['manifests of version 2 with their index nodes', async () => (await backupIndex()).fuzzIndex],
   catalog: ['the catalogs of site backups', async () => (await backups()).fuzzCatalog],
   'object-rows': ['the object records of site backups', async () => (await backups()).fuzzObjectRows],
   envelope: ['encrypted backup files', async () => (await backups()).fuzzEnvelope],

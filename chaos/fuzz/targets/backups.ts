@@ -6,6 +6,7 @@ import type { ChunkReader } from '../../../src/backup/chunks/reader.ts';
 import type { TargetContext } from '../../../src/backup/context.ts';
 import { prefixSize } from '../../../src/backup/crypto/cipher.ts';
 import { MasterKey } from '../../../src/backup/crypto/master-key.ts';
+import type { IndexRoot } from '../../../src/backup/layers/format.ts';
 import { encodeManifest, type Header, readHeader, viewOf } from '../../../src/backup/manifest.ts';
 import { END_OF_KEYS, readSection, type Section } from '../../../src/backup/objects/parts.ts';
 import { CHUNK_BYTES, type StoredRow } from '../../../src/backup/objects/rows.ts';
@@ -28,7 +29,7 @@ import { CATALOG, HEADER, ID, RUN_SUMMARY, sampleRows } from './backup-samples.t
 const initialized = new MemoryFiles();
 await initialized.connect().identity.initialize();
 
-class DamagedTarget extends MemoryFiles {
+export class DamagedTarget extends MemoryFiles {
   readonly context: TargetContext = {
     target: this.connect(),
     clock: systemClock,
@@ -42,17 +43,19 @@ class DamagedTarget extends MemoryFiles {
   }
 
   /** Pads the content with zeros, and returns its hash. */
-  addChunk(content: string, lengthBytes: number): string {
+  addChunk(content: string | Buffer, lengthBytes: number, probability = 0.05): string {
     const data = Buffer.concat([Buffer.from(content)], lengthBytes);
     const hash = sha256(data);
-    this.files.set(chunkKey(`${hash}.${ID}`), this.mutator.bytes(zstdCompressSync(data), 0.05));
+    this.files.set(chunkKey(`${hash}.${ID}`), this.mutator.bytes(zstdCompressSync(data), probability));
     return hash;
   }
 
-  addManifest(fields: Partial<Header>, hashes: string[], probability: number): void {
+  addManifest(fields: Partial<Header>, body: string[] | IndexRoot, probability: number): void {
     const { mutator } = this;
     const header = { ...HEADER, ...fields };
-    const [first, , ...lines] = encodeManifest({ header, table: new Map(hashes.entries()) })
+    const [first, , ...lines] = encodeManifest(
+      Array.isArray(body) ? { header, table: new Map(body.entries()) } : { header, root: body },
+    )
       .toString()
       .split('\n');
     const table = mutator.text(lines.join('\n'), probability / 3);
