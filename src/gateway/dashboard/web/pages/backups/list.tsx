@@ -29,6 +29,7 @@ import { backupJobs, MAX_ROWS, useListing } from './listing.ts';
 import { Objects } from './objects.tsx';
 import { showGroupRestore, showRestore, showRestoreByName } from './restore-dialogs.tsx';
 import { Runs } from './runs.tsx';
+import { StandbyCard, useStandby } from './standby.tsx';
 
 const VIEWS = [
   [null, 'Volumes'],
@@ -37,7 +38,8 @@ const VIEWS = [
 ] as const;
 
 export function BackupsPage() {
-  const targets = [...new Set(useSchedules().data?.flatMap(({ target }) => target ?? []))];
+  const standby = useStandby().data;
+  const targets = [...new Set([...(useSchedules().data ?? []), standby].flatMap((each) => each?.target ?? []))];
   const target = query.value.get('target') ?? targets[0] ?? '';
   const source = { target, keyFile: query.value.get('keyFile') ?? undefined };
   const key = JSON.stringify(source);
@@ -66,6 +68,7 @@ export function BackupsPage() {
       description="Incremental copies of volumes and objects, in an S3 bucket or a directory outside the cluster."
     >
       <ConfirmationReminder />
+      <StandbyCard standby={standby} />
       <SourceForm key={key} source={source} targets={targets} />
       {running.map((job) => (
         <Card key={job.id}>

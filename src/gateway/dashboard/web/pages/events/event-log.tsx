@@ -23,6 +23,7 @@ const TONES: Partial<Record<EventView['type'], Tone>> = {
   'scrub.damaged': 'danger',
   'scrub.blocksDamaged': 'danger',
   'node.failed': 'danger',
+  'schedule.superseded': 'danger',
   'gc.failed': 'warning',
   'schedule.failed': 'warning',
   'scrub.stalled': 'warning',
@@ -38,7 +39,7 @@ const KINDS = [
   ['volumes', 'Volumes', (type) => type.startsWith('volume.')],
   ['cluster', 'Nodes and cluster', (type) => /^(node|cluster|health)\./.test(type)],
   ['maintenance', 'GC and scrub', (type) => /^(gc|scrub)\./.test(type)],
-  ['schedules', 'Schedules', (type) => type.startsWith('schedule.')],
+  ['schedules', 'Schedules and standby', (type) => /^(schedule|standby)\./.test(type)],
   ['access', 'Users and tokens', (type) => /^(user|token|invitation)\.|secretRotated/.test(type)],
 ] as const satisfies readonly (readonly [string, string, (type: string) => boolean])[];
 const KIND_OPTIONS = KINDS.map(([value, text]) => [value, text] as const);

@@ -1,12 +1,25 @@
 /** The dialog with the facts and the result of one job. */
 
 import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
-import { formatBytes, formatCount, formatDuration, plural } from '../../../../web/format.ts';
+import type { Promotion } from '../../../../../api/standby.ts';
+import { formatBytes, formatCount, formatDuration, formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { hasRole } from '../../session.ts';
 import { jobs } from '../../stream.ts';
-import { Button, closeDialog, Dialog, describeError, download, Facts, Loaded, Name, Notice, Time } from '../../ui.ts';
+import {
+  Button,
+  closeDialog,
+  Dialog,
+  describeError,
+  download,
+  type Fact,
+  Facts,
+  Loaded,
+  Name,
+  Notice,
+  Time,
+} from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { type Outcome, warningFact } from './outcome.ts';
 import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
@@ -75,6 +88,15 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
       facts: [['Freed', formatBytes(freedBytes)], ...warnings.map(warningFact)],
     }),
   ],
+  [
+    'standby-sync',
+    ({ appliedRun, problem }: Output<'syncStandby'>) => ({
+      facts: [appliedRunFact(appliedRun)],
+      problems: problem === null ? [] : [describeError(problem)],
+      advice: 'The standby continues by itself once the cause is resolved.',
+    }),
+  ],
+  ['standby-promote', describePromotion],
   ['objects-check', describeIndex],
   ['objects-repair', describeIndex],
   ['drain', ({ moved }: Output<'drainNode'>) => ({ facts: [['Volumes moved', formatCount(moved)]] })],
@@ -95,6 +117,24 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
     }),
   ],
 ]);
+
+const appliedRunFact = (run: string | null): Fact => ['Applied run', run ? <span class="mono">{run}</span> : 'None'];
+
+function describePromotion({ appliedRun, dryRun, volumes, resumedSchedules, warnings }: Promotion): Outcome {
+  const problems = volumes.flatMap(({ name, problem }) => (problem === null ? [] : `${name}: ${problem}`));
+  const all = [...warnings, ...volumes.flatMap(({ name, warnings }) => warnings.map((text) => `${name}: ${text}`))];
+  return {
+    facts: [
+      appliedRunFact(appliedRun),
+      [dryRun ? 'Would promote' : 'Promoted', plural(volumes.length - problems.length, 'volume')],
+      resumedSchedules.length > 0 && [dryRun ? 'Would resume' : 'Resumed', formatList(resumedSchedules)],
+      ...all.slice(0, MAX_PROBLEMS).map(warningFact),
+      all.length > MAX_PROBLEMS && warningFact(`The download lists ${all.length - MAX_PROBLEMS} more.`),
+    ],
+    problems,
+    advice: 'Resolve these problems, and repeat the promotion: it skips what is done.',
+  };
+}
 
 function describeIndex({ objects, pages, repaired, problems }: IndexCheckView): Outcome {
   return {

@@ -31,6 +31,8 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['object-restore', ['Object restore', 'The restored objects stay. Repeat the restore to resume it.']],
   ['backup-verify', ['Backup verification', 'No backup is changed.']],
   ['backup-remove', ['Backup removal', 'The backups may be gone already. The next removal frees their space.']],
+  ['standby-sync', ['Standby sync', 'Only the waiting ends. The standby keeps following.']],
+  ['standby-promote', ['Standby promotion', 'The standby keeps following.']],
   ['usage', ['Space measurement', 'A measurement changes nothing.']],
 ]);
 
@@ -42,7 +44,7 @@ export function JobState({ job: { kind, state, ok, cancelledBy } }: { job: JobVi
   if (state === 'running') return <Status tone="info">{cancelledBy === null ? 'Running' : 'Cancelling'}</Status>;
   if (state === 'failed') return <Status tone="danger">Failed</Status>;
   if (state === 'cancelled') return <Status tone="neutral">Cancelled</Status>;
-  if (ok === false && kind.startsWith('site-')) return <Status tone="warning">Incomplete</Status>;
+  if (ok === false && /^(site|standby)-/.test(kind)) return <Status tone="warning">Incomplete</Status>;
   return ok === false ? <Status tone="warning">Found damage</Status> : <Status tone="good">Done</Status>;
 }
 

@@ -10,7 +10,7 @@ export function selectionText({ all, labels, groupBy }: ScheduleDetails): string
 }
 
 export function showDetails(schedule: ScheduleDetails, notes: readonly string[] = []): void {
-  const { name, cron, timeZone, forecast, paused, nextRunAt } = schedule;
+  const { name, cron, timeZone, forecast, paused, nextRunAt, supersededBy } = schedule;
   const nextRuns = (forecast?.nextRuns ?? [nextRunAt]).map((time) => (
     <div>
       <Time exact value={time} />
@@ -29,6 +29,7 @@ export function showDetails(schedule: ScheduleDetails, notes: readonly string[] 
           ['Cron', <Name wrap text={`${cron} (${timeZone ?? 'UTC'})`} />],
           forecast !== undefined && ['Runs', describeInterval(forecast)],
           ['Next runs (your time)', paused ? 'None while paused' : nextRuns],
+          supersededBy !== undefined && ['Superseded by', <Name wrap text={`Cluster ${supersededBy.clusterId}`} />],
           ['Keeps', describeRetention(schedule)],
           forecast !== undefined && ['Span kept', describeSpan(forecast)],
           ...backupFacts(schedule),

@@ -98,12 +98,24 @@ export function confirmPause(schedule: ScheduleView): void {
 }
 
 export function confirmResumption(schedule: ScheduleView): void {
-  const { name } = schedule;
+  const { name, supersededBy } = schedule;
+  const force = supersededBy !== undefined;
   confirmAction({
     title: `Resume ${name}?`,
-    body: <p>Its runs keep {describeRetention(schedule)} of each volume, and permanently remove its others.</p>,
-    action: 'Resume',
-    run: () => api('resumeSchedule', { name }),
+    body: (
+      <>
+        {force && (
+          <p>
+            Another cluster has taken over these volumes, and the copies here lack its writes. Resume only to keep both
+            as separate volumes. A failback resumes the schedule by itself.
+          </p>
+        )}
+        <p>Its runs keep {describeRetention(schedule)} of each volume, and permanently remove its others.</p>
+      </>
+    ),
+    action: force ? 'Resume anyway' : 'Resume',
+    danger: force,
+    run: () => api('resumeSchedule', { name, query: { force } }),
   });
 }
 

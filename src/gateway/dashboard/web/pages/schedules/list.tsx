@@ -22,6 +22,7 @@ import {
   Time,
   type Tone,
 } from '../../ui.ts';
+import { StandbyCard, useStandby } from '../backups/standby.tsx';
 import { selectionText, showDetails } from './details.tsx';
 import { confirmPause, confirmRemoval, confirmResumption, confirmRun, showCreate, showEdit } from './dialogs.tsx';
 
@@ -32,6 +33,7 @@ export const useSchedules = () =>
   useResource((signal) => api('listSchedules', {}, signal), [], { refreshOn: 'schedule.', everyMs: REFRESH_MS });
 
 const STATES: Record<Exclude<ReturnType<typeof stateOf>, 'ok'>, readonly [Tone, string]> = {
+  superseded: ['danger', 'Superseded'],
   paused: ['warning', 'Paused'],
   running: ['info', 'Running'],
   failed: ['danger', 'Failed'],
@@ -77,6 +79,7 @@ const COLUMNS: Column<ScheduleView>[] = [
 
 export function SchedulesPage() {
   const schedules = useSchedules();
+  const standby = useStandby();
   const create = (
     <Button kind="primary" icon="plus" onClick={showCreate}>
       Create schedule
@@ -99,8 +102,10 @@ export function SchedulesPage() {
       <Card flush>
         <Loaded resource={schedules}>{table}</Loaded>
       </Card>
+      {schedules.data?.map(supersededNotice)}
       {schedules.data?.map(damageNotice)}
       {schedules.data?.map(failureCard)}
+      <StandbyCard standby={standby.data} />
     </Page>
   );
 }
@@ -172,6 +177,16 @@ function actions(schedule: ScheduleView) {
   );
 }
 
+function supersededNotice({ name, supersededBy }: ScheduleView) {
+  if (supersededBy === undefined) return null;
+  return (
+    <Notice tone="danger">
+      <Name wrap text={`Cluster ${supersededBy.clusterId} has promoted its standby of ${name}.`} /> The volumes here are
+      outdated, and get no backups. Stop their guests, and fail back with <code>archipelago standby follow</code>.
+    </Notice>
+  );
+}
+
 function damageNotice({ name, lastRun }: ScheduleView) {
   const { damagedBackups = 0, damagedVolumes = [] } = lastRun?.verification ?? {};
   if (damagedBackups === 0) return null;
@@ -184,8 +199,9 @@ function damageNotice({ name, lastRun }: ScheduleView) {
   );
 }
 
-function failureCard({ id, name, lastRun, repeatAt }: ScheduleView) {
-  if (lastRun === null || lastRun.ok) return null;
+function failureCard({ id, name, lastRun, repeatAt, supersededBy }: ScheduleView) {
+  // The run that notices a promotion fails with the text of `supersededNotice`.
+  if (lastRun === null || lastRun.ok || supersededBy !== undefined) return null;
   const { failed, succeeded, failures } = lastRun;
   const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
   return (

@@ -1,0 +1,66 @@
+/** A standby and its superseded primary, in Chromium. */
+import { renameSync } from 'node:fs';
+import { expect } from 'vitest';
+import { requireTools } from '../../support/tools.ts';
+import { openDashboard, shareBrowser } from '../support/browser.ts';
+import { temporaryDirectory } from '../support/clients.ts';
+import { startCluster } from '../support/cluster.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { expectPresentable, visit } from '../support/dashboard-pages.ts';
+import { createMirroredVolume, follow, MIRROR, mirror } from '../support/standby.ts';
+
+const HOSTILE = '<img src=x onerror=alert(1)>';
+const SOON = { timeout: 60_000 };
+
+requireTools(['chromium'])('the pages of two sites', () => {
+  const browser = shareBrowser();
+
+  daemonTest('show the standby, its promotion and the superseded schedule', async () => {
+    const [primary, standby] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1 })]);
+    const [old, { request }] = [primary.admin('n1'), standby.admin('n1')];
+    const target = `${temporaryDirectory()}/target`;
+    await createMirroredVolume(primary, HOSTILE);
+    await mirror(primary, target);
+    let page = await openDashboard(browser(), standby, { route: '#/schedules' });
+    const card = page.getByRole('region', { name: 'Standby' });
+    const expectBothWidths = async () => {
+      await expectPresentable(page, 375, 'dark');
+      await expectPresentable(page, 1440, 'light');
+    };
+    await page.getByText('No schedules yet').waitFor();
+    expect(await card.count()).toBe(0);
+
+    await follow(standby, target);
+    const { appliedRun } = await request('standbyStatus');
+    for (const text of [/^Following$/, appliedRun!, HOSTILE]) await card.getByText(text).waitFor(SOON);
+    await card.getByRole('link', { name: target }).click();
+    await page.getByRole('heading', { name: 'Backups', exact: true }).waitFor();
+    await card.getByText('Lag', { exact: true }).waitFor();
+    await expectBothWidths();
+
+    await visit(page, '#/schedules');
+    renameSync(target, `${target}-away`);
+    await request('syncStandby');
+    await card.getByText('Failing', { exact: true }).waitFor(SOON);
+    await request('promoteStandby', { body: {} });
+    for (const text of ['Promotion unfinished', '1 volume without a backup', 'no record of the promotion'])
+      await card.getByText(text).waitFor(SOON);
+    await expectBothWidths();
+    await visit(page, '#/jobs');
+    await page.getByRole('button', { name: 'Details of Standby promotion' }).click();
+    await page.getByRole('dialog').getByText('1 volume', { exact: true }).waitFor();
+    await expectBothWidths();
+
+    renameSync(`${target}-away`, target);
+    await expect.poll(() => request('standbyStatus'), SOON).toMatchObject({ promotion: { recorded: true } });
+    await old.request('runSchedule', { name: MIRROR });
+    page = await openDashboard(browser(), primary, { route: '#/schedules' });
+    await page.getByText('Superseded', { exact: true }).waitFor(SOON);
+    await page.getByText(`has promoted its standby of ${MIRROR}`).waitFor();
+    await expectBothWidths();
+    for (const name of [`Actions for ${MIRROR}`, 'Resume', 'Resume anyway'])
+      await page.getByRole('button', { name, exact: true }).click();
+    await page.getByText('Superseded', { exact: true }).waitFor({ state: 'detached' });
+    expect(await old.request('scheduleInfo', { name: MIRROR })).toMatchObject({ paused: false });
+  });
+});
