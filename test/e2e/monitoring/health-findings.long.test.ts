@@ -26,6 +26,7 @@ import {
   UPGRADE_WITHOUT_PROBES,
 } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
+import { STANDBY_FAULTS } from '../support/health/standby-faults.ts';
 import {
   failedWriteBack,
   KILLED_OSD,
@@ -111,6 +112,8 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
     });
     testFaults([...objectFaults(() => service), ...WORKER_FAULTS, LONELY_JOIN], cluster);
   });
+
+  describe('of a standby', () => testFaults(STANDBY_FAULTS, () => startCluster(SINGLE)));
 
   describe('of a disk', () => {
     let disk: OvercommittedDisk;
