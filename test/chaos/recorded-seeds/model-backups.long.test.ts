@@ -34,3 +34,5 @@ itRunsClean(MODEL_BACKUPS, [859804841]);
 itRunsClean(MODEL_BACKUPS, [735000903]);
 // Another first backup creates the target after this one has found the location empty.
 itRunsClean(MODEL_BACKUPS, [582322128]);
+// A backup has a chunk that a layer has changed when the next one must repair a lost chunk.
+itRunsClean(MODEL_BACKUPS, [5003]);

@@ -2,10 +2,11 @@
 import { releaseBases } from '../../../../src/backup/create/bases.ts';
 import { createBackup } from '../../../../src/backup/create/create.ts';
 import { listBackups } from '../../../../src/backup/history/list.ts';
-import { readManifest } from '../../../../src/backup/manifest.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { removeWithParts } from '../../../../src/backup/site/retention.ts';
+import type { Target } from '../../../../src/backup/target/target.ts';
 import { verifyBackups } from '../../../../src/backup/verify/verify.ts';
+import { piecesIn, requireManifest } from '../../../../src/backup/volumes/reading.ts';
 import { ZEROS } from '../cells.ts';
 import { checkDisk, isInternal } from '../checks.ts';
 import { OPERATIONS } from '../operations/index.ts';
@@ -110,6 +111,15 @@ function removeDuringBackups(run: Run): Promise<void> {
   return removeSome(run, { points: REMOVAL_POINTS, meanwhile });
 }
 
+/** The disk no longer has the data of a chunk that a layer has changed, so no backup can repair that one. */
+async function findCurrentChunks(target: Target, id: string) {
+  const manifest = await requireManifest(target, id);
+  const hashes: string[] = [];
+  for (const [index, hash] of manifest.table)
+    if ((await piecesIn(manifest, index)).every((piece) => piece.hash === hash)) hashes.push(hash);
+  return { header: manifest.header, hashes };
+}
+
 /** The next backup of unchanged data must repair the chunk, for the older backups too. */
 async function damageChunk(run: Run): Promise<void> {
   const { files } = run.model.target;
@@ -117,8 +127,8 @@ async function damageChunk(run: Run): Promise<void> {
   const disk = anyDisk(run);
   const id = disk && (await backUpDisk(run, undefined, disk));
   if (!id) return;
-  const { header, table } = (await quietCommand(run, ({ target }) => readManifest(target, id)))!;
-  const hash = run.pick(table.values());
+  const { header, hashes } = await quietCommand(run, ({ target }) => findCurrentChunks(target, id));
+  const hash = run.pick(hashes);
   if (hash === undefined) return;
   const isLost = run.random.chance(0.3);
   run.note(isLost ? 'lost chunk' : 'truncated chunk', hash.slice(0, 8));
