@@ -19,7 +19,7 @@ export function compare(site: Site, what: string, found: Image, expected: Image)
   if (difference !== null) site.violate('correct-or-error', `${what} at site ${site.name} ${difference}`);
 }
 
-export const readDisk = (site: Site, id: VolumeId) => withDevice(site.anyNode(), { id }, readImage);
+const readDisk = (site: Site, id: VolumeId) => withDevice(site.anyNode(), { id }, readImage);
 
 export async function checkDisk(site: Site, id: VolumeId, expected: Image): Promise<void> {
   compare(site, `${site.registry.byId(id)?.name} (id ${id})`, await site.succeed(readDisk(site, id)), expected);

@@ -63,7 +63,7 @@ export async function runSchedule(site: Site): Promise<void> {
 }
 
 /** Returns the start of a run that began after this call. No fault may be active. */
-export async function completeRun(site: Site): Promise<string> {
+async function completeRun(site: Site): Promise<string> {
   const sinceMs = site.pair.nowMs;
   await site.expectWithin(120, 'the end of its run', () => isIdle(site));
   await site.cluster.time.pass(1000);

@@ -9,7 +9,7 @@ import { killNode } from './jobs.ts';
 import { imageOf, type Pair, SCHEDULE, type Site } from './sites.ts';
 import { addVolume, create, remove, write } from './volumes.ts';
 
-export const nodeNamesOf = ({ name }: Site) => [`${name}1`, `${name}2`];
+const nodeNamesOf = ({ name }: Site) => [`${name}1`, `${name}2`];
 
 /** Right after a failback, the applied run may still be one from before the loss of the primary. */
 function canPromote({ isFollowing, primary, secondary }: Pair): boolean {
