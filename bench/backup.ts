@@ -16,7 +16,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
-import { open, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Cluster } from '../chaos/process/cluster.ts';
@@ -29,9 +29,9 @@ import { readManifest } from '../src/backup/manifest.ts';
 import { withTarget } from '../src/backup/target/target.ts';
 import { systemClock } from '../src/daemon/clock.ts';
 import type { BenchResult } from './main.ts';
-import { timed, useServer } from './support/backup/setup.ts';
+import { resticAt, timed, useServer, writeBoth } from './support/backup/setup.ts';
 import { figure, note } from './support/figures.ts';
-import { BLOCK_BYTES, withNbd } from './support/nbd.ts';
+import { BLOCK_BYTES } from './support/nbd.ts';
 import { inDirectory, withCluster } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
@@ -98,10 +98,10 @@ async function backUp(cluster: Cluster, setup: Setup, results: BenchResult[]): P
   const round = async (offsets: readonly number[], lengthBytes = BLOCK_BYTES) => {
     await writeBoth(cluster, image, offsets, lengthBytes);
     const [ours, backup] = await timed(() => cluster.jsonVia('n1', 'backup', 'create', 'disk', '--to', setup.target));
-    const [peer] = await timed(() => restic(setup, 'backup', image));
+    const [peer] = await timed(() => resticAt(setup, 'backup', image));
     return { ours, peer, ...(backup as CreatedBackup) };
   };
-  await restic(setup, 'init');
+  await resticAt(setup, 'init');
   await execute('truncate', ['--size', String(sizeBytes), image]);
   await cluster.jsonVia('n1', 'volume', 'create', 'disk', '--size', String(sizeBytes));
   const offsets = Array.from(
@@ -161,16 +161,16 @@ async function encrypt(cluster: Cluster, setup: Setup, results: BenchResult[]): 
   const backup = (...args: string[]) =>
     timed(() => cluster.jsonVia('n1', 'backup', ...args, '--key-file', keyFile) as Promise<CreatedBackup>);
   await Promise.all([writeFile(image, ''), writeFile(keyFile, randomBytes(32))]);
-  await Promise.all([restic(setup, 'init'), backup('init', target)]);
+  await Promise.all([resticAt(setup, 'init'), backup('init', target)]);
   await cluster.jsonVia('n1', 'volume', 'create', 'disk', '--size', String(sizeBytes));
   const blocks = Array.from({ length: sizeBytes / BLOCK_BYTES }, (_, place) => place * BLOCK_BYTES);
   await writeBoth(cluster, image, blocks, BLOCK_BYTES);
 
   const [first, { id }] = await backup('create', 'disk', '--to', target);
-  const [peerFirst] = await timed(() => restic(setup, 'backup', image));
+  const [peerFirst] = await timed(() => resticAt(setup, 'backup', image));
   results.push(figure(`${title}: first backup`, first, peerFirst, 's', AS_FAST));
   const [restored] = await backup('restore', id, 'copy', '--from', target);
-  const [peerRestored] = await timed(() => restic(setup, 'restore', 'latest', '--target', join(directory, 'copy')));
+  const [peerRestored] = await timed(() => resticAt(setup, 'restore', 'latest', '--target', join(directory, 'copy')));
   const [peerSync] = await timed(() => execute('sync', [join(directory, 'copy', image)]));
   await execute('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', image, cluster.uri('copy', 'n1')]);
   results.push(figure(`${title}: restore, identical`, restored, peerRestored + peerSync, 's', AS_FAST));
@@ -186,7 +186,7 @@ async function encrypt(cluster: Cluster, setup: Setup, results: BenchResult[]): 
     Array.from({ length: pages / 1000 }, () => randomInt(pages) * PAGE_BYTES),
     PAGE_BYTES,
   );
-  const [peer, output] = await timed(() => restic(setup, 'backup', '--json', image));
+  const [peer, output] = await timed(() => resticAt(setup, 'backup', '--json', image));
   const peerPercent = (100 * Number(/"data_added":(\d+)/.exec(output)![1])) / sizeBytes;
   for (const [chunks, options] of Object.entries({ '1M': ['--to', target], '64K': smallChunks })) {
     const [seconds, { transferredBytes }] = await backup('create', 'disk', ...options);
@@ -195,20 +195,4 @@ async function encrypt(cluster: Cluster, setup: Setup, results: BenchResult[]): 
       figure(`${title}: data sent, ${chunks} chunks`, (100 * transferredBytes) / sizeBytes, peerPercent, '%', null),
     );
   }
-}
-
-function restic({ repository, directory }: Setup, ...args: string[]): Promise<string> {
-  return execute('restic', ['--repo', repository, '--cache-dir', join(directory, 'cache'), '--quiet', ...args]);
-}
-
-/** Writes the same random data to the volume and to its image file. */
-async function writeBoth(cluster: Cluster, image: string, offsets: readonly number[], lengthBytes: number) {
-  const file = await open(image, 'r+');
-  await withNbd(cluster.uri('disk', 'n1'), async (disk) => {
-    for (const offset of offsets) {
-      const data = randomBytes(lengthBytes);
-      await Promise.all([disk.write(offset, data), file.write(data, 0, data.length, offset)]);
-    }
-    await Promise.all([disk.flush(), file.sync()]);
-  }).finally(() => file.close());
 }

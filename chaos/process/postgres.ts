@@ -25,15 +25,25 @@ export class Postgres {
 
   /** Creates an image with an empty database, and mounts it. */
   async create(image: string, sizeBytes: number, settings: string, initdbOptions: string[] = []): Promise<void> {
-    const options = `lazy_itable_init=0,lazy_journal_init=0,root_owner=${NOBODY}:${NOBODY}`;
-    await run('mkfs.ext4', ['-q', '-b', '4096', '-E', options, image, `${sizeBytes / 1024}k`]);
-    await this.mount(image);
+    await this.format(image, sizeBytes);
     await this.execute(['initdb', '--no-sync', ...initdbOptions]);
     appendFileSync(join(this.dataDirectory, 'postgresql.conf'), `listen_addresses = ''\n${settings}`);
   }
 
-  async mountExport(uri: string): Promise<void> {
-    const [mountPoint, pidFile] = [join(this.directory, 'fuse'), join(this.directory, 'nbdfuse.pid')];
+  /** Creates a file system, and mounts it at `name` in `directory`. */
+  async format(image: string, sizeBytes: number, name = 'disk'): Promise<void> {
+    const options = `lazy_itable_init=0,lazy_journal_init=0,root_owner=${NOBODY}:${NOBODY}`;
+    await run('mkfs.ext4', ['-q', '-b', '4096', '-E', options, image, `${sizeBytes / 1024}k`]);
+    await this.mount(image, name);
+  }
+
+  async mountExport(uri: string, name = 'disk'): Promise<void> {
+    await this.mount(await this.attachExport(uri, name), name);
+  }
+
+  /** Returns the file through which nbdfuse provides the export. */
+  async attachExport(uri: string, name = 'disk'): Promise<string> {
+    const [mountPoint, pidFile] = [join(this.directory, `${name}.fuse`), join(this.directory, `${name}.pid`)];
     mkdirSync(mountPoint);
     let ended: Ended | undefined;
     // In its own session, nbdfuse survives Ctrl-C until the file system above it is unmounted.
@@ -43,7 +53,7 @@ export class Postgres {
     await eventually('nbdfuse has started', () => ended ?? existsSync(pidFile));
     if (ended) throw new Error(`nbdfuse has ended: ${ended.stderr}`);
     this.atEnd(() => run('umount', ['--lazy', mountPoint]));
-    await this.mount(join(mountPoint, 'nbd'));
+    return join(mountPoint, 'nbd');
   }
 
   async start(): Promise<void> {
@@ -67,8 +77,8 @@ export class Postgres {
     return run('setpriv', [...user, ...environment, ...command], { directory, ...(signal && { signal }) });
   }
 
-  private async mount(image: string): Promise<void> {
-    const mountPoint = join(this.directory, 'disk');
+  private async mount(image: string, name: string): Promise<void> {
+    const mountPoint = join(this.directory, name);
     mkdirSync(mountPoint);
     const device = (await run('losetup', ['--find', '--show', '--direct-io=on', image])).trim();
     this.atEnd(() => run('losetup', ['--detach', device]));

@@ -10,6 +10,7 @@ const MAIN = join(ROOT, 'bench/main.ts');
 const TIMEOUT_MS = 300_000;
 const RUNS = [
   'backup --target directory --data 16 --size 32',
+  'backup-increments --runs 4 --data 16',
   'backup-night --volumes 6 --data 8',
   'backup-serve --data 16',
   'cloud 12 12 1',
@@ -42,6 +43,7 @@ const RUNS = [
   'scale --machines 20 --disks 60 --seconds 1',
   'site --records 1000',
   'snapshots --snapshots 500',
+  'standby --volumes 2 --minutes 0 --seconds 10',
   'sync --files 20 --turns 1',
   'versions --only file/flush --turns 1 --seconds 0.2',
 ];
