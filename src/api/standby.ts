@@ -21,6 +21,7 @@ const standbySummary = (z: Zod) =>
     sourceClusterId: z.string().nullable().describe('the followed cluster; null until the target has a run'),
     appliedRun: backupId(z).nullable().describe('every volume has the data of this run, or of a later one'),
     appliedRunAt: timestamp(z).nullable().describe('its start'),
+    pendingRun: backupId(z).nullable().describe('a newer run that is unfinished, or could not be applied'),
     lagSeconds: z.number().nullable().describe('its age; null before the first run, and after the promotion'),
     lagging: z.boolean().describe('no run was applied, or two later ones are overdue'),
     problem: errorBody(z).nullable().describe('why the last pass over the target has failed, or is waiting'),

@@ -435,7 +435,7 @@ const TYPES: [Command['type'], number][] = [
   ['confirmSiteRestore', 2],
   ['recordHealing', 1],
   ['dropCaches', 1],
-  ...STANDBY_TYPES.map((type) => [type, 2] as const),
+  ...STANDBY_TYPES.map((type) => [type, 2] as [typeof type, number]),
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],

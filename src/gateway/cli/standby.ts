@@ -172,6 +172,7 @@ function summaryOf(view: StandbyView): [string, string][] {
     target,
     schedule: `${schedule} of ${sourceClusterId ? `cluster ${sourceClusterId}` : 'a cluster that has no run yet'}`,
     'applied run': appliedRun ? `${appliedRun} of ${formatTime(appliedRunAt!)}` : 'none yet',
+    'pending run': view.pendingRun,
     lag: lagSeconds !== null && (lagSeconds < 120 ? `${lagSeconds} s` : `${Math.round(lagSeconds / 60)} min`),
     'in the target': promotion && (promotion.recorded ? 'recorded' : 'not recorded yet'),
     'without a backup': promotion && plural(promotion.volumesWithoutBackup, 'volume'),

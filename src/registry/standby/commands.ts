@@ -3,6 +3,7 @@
  * schedule: a protected snapshot with the data of the newest backup. Each command names the standby, so none takes
  * effect after its end, and no replica changes after its promotion.
  */
+
 import { z } from 'zod';
 import { FEATURES, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
@@ -10,6 +11,7 @@ import { refusal, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
 import { counter, errorBody, labels, type Replica, replica, time, volumeId, volumeRecord } from '../records.ts';
 import { applySettings, checkSettings, publication } from '../recovery/restores.ts';
+import { openPromotionsOf } from '../schedules/promotions.ts';
 import type { State } from '../state.ts';
 import { checkVolumeLabels } from '../volumes/labels.ts';
 import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
@@ -37,7 +39,14 @@ export const standbyCommands = {
         }
         release(state, previous);
       }
-      const progress = { applied: null, problem: null, isWaiting: false, wantedPass: 0, finishedPass: 0 };
+      const progress = {
+        applied: null,
+        newestRun: null,
+        problem: null,
+        isWaiting: false,
+        wantedPass: 0,
+        finishedPass: 0,
+      };
       return state.putStandby({ ...standby, ...progress, promotion: null });
     },
     FEATURES.standby,
@@ -73,18 +82,19 @@ export const standbyCommands = {
       standbyId,
       clusterId: z.string().nullable(),
       applied: appliedRun.nullable(),
+      newestRun: z.string().nullable(),
       problem: errorBody.nullable(),
       isWaiting: z.boolean(),
       finishedPass: counter,
       isRecorded: z.boolean(),
     },
     standbyRecord,
-    (state, { standbyId, clusterId, applied, problem, isWaiting, finishedPass, isRecorded }) => {
+    (state, { standbyId, clusterId, applied, newestRun, problem, isWaiting, finishedPass, isRecorded }) => {
       const standby = standbyOf(state, standbyId);
       const { promotion } = standby;
       const followed = standby.clusterId ?? clusterId;
       return state.putStandby({
-        ...{ ...standby, problem, isWaiting, clusterId: followed },
+        ...{ ...standby, newestRun, problem, isWaiting, clusterId: followed },
         applied: (followed === clusterId && applied) || standby.applied,
         finishedPass: Math.max(standby.finishedPass, finishedPass),
         promotion: promotion && { ...promotion, isRecorded: promotion.isRecorded || isRecorded },
@@ -191,11 +201,12 @@ export const standbyCommands = {
       const standby = standbyOf(state, standbyId);
       checkTime(promotedAt);
       if (standby.promotion !== null) return standby;
+      const earlierIds = [...state.schedules.values()].flatMap(openPromotionsOf).map(({ id }) => id);
       return state.putStandby({
         ...standby,
         problem: null,
         isWaiting: false,
-        promotion: { promotedAt, isRecorded: false },
+        promotion: { promotedAt, isRecorded: false, earlierIds: earlierIds.sort() },
       });
     },
     FEATURES.standby,

@@ -26,13 +26,22 @@ export const appliedRun = z.strictObject({
 export const standbyRecord = standbyDefinition.extend({
   /** The newest run of which every volume has its data here, or newer data. */
   applied: appliedRun.nullable(),
+  /** As of the last pass. It may be unfinished. */
+  newestRun: z.string().nullable(),
   /** Why the last pass has failed, or why the present one makes no progress. */
   problem: errorBody.nullable(),
   isWaiting: z.boolean(),
   /** A request raises the first. The second reaches it when a pass that started afterwards has ended. */
   wantedPass: counter,
   finishedPass: counter,
-  promotion: z.strictObject({ promotedAt: time, isRecorded: z.boolean() }).nullable(),
+  promotion: z
+    .strictObject({
+      promotedAt: time,
+      isRecorded: z.boolean(),
+      /** The promotions that had superseded this cluster's schedules when this one began. A failback reverses them. */
+      earlierIds: z.array(z.string()),
+    })
+    .nullable(),
 });
 
 export type AppliedRun = Frozen<z.output<typeof appliedRun>>;

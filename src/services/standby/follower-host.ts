@@ -150,6 +150,7 @@ export class FollowerHost {
     const fields = {
       clusterId: report.clusterId ?? null,
       applied: isNewRun ? { ...report.applied!, appliedAt: cluster.now() } : null,
+      newestRun: report.newestRun ?? current.newestRun,
       problem: report.problem === undefined ? null : shorten(report.problem),
       isWaiting: during?.isWaiting ?? false,
       finishedPass: during || isBinding ? current.finishedPass : wantedPass,
@@ -158,6 +159,7 @@ export class FollowerHost {
     const hasNews =
       isNewRun ||
       isBinding ||
+      fields.newestRun !== current.newestRun ||
       fields.problem?.message !== current.problem?.message ||
       fields.isWaiting !== current.isWaiting ||
       fields.finishedPass > current.finishedPass ||

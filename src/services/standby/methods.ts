@@ -29,6 +29,7 @@ export interface PassState {
 export interface PassReport {
   readonly clusterId?: string | undefined;
   readonly applied?: Omit<AppliedRun, 'appliedAt'> | undefined;
+  readonly newestRun?: string | undefined;
   readonly problem?: ErrorBody | undefined;
   readonly isRecorded?: boolean;
 }

@@ -1,25 +1,19 @@
 /** Turns the replicas of a standby into volumes. It needs only the registry, and a repetition continues it. */
+
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import type { JobControl } from '../../api/jobs/job.ts';
 import type { Promotion } from '../../api/standby.ts';
 import { filterLabels, handleOf, isBinding, restorableLabels } from '../../backup/volumes/labels.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, CLAIM_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import {
-  currentReplicas,
-  openPromotionsOf,
-  type ReplicaRecord,
-  refuseDoubtful,
-  replicasOf,
-  type Standby,
-} from '../../registry/index.ts';
+import { currentReplicas, type ReplicaRecord, refuseDoubtful, replicasOf, type Standby } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
-import { awaitsRestore } from '../schedules/incomplete-restore.ts';
 import { acceptPromotions } from '../schedules/promotions.ts';
 import { accountRestoreHandlers } from '../site/accounts.ts';
 import { giveName } from '../volumes/reserved-names.ts';
+import { findSuperseded, strayWarnings } from './failback.ts';
 import { findReplaced, replacedName, setAside } from './replaced-volumes.ts';
-import { promotedVolumeOf } from './views.ts';
+import { pendingRunOf, promotedVolumeOf } from './views.ts';
 
 const PARALLEL_VOLUMES = 16;
 
@@ -78,8 +72,14 @@ export async function promote(
     });
   }
   const ok = volumes.every(({ state }) => state !== 'conflict' && state !== 'failed');
-  const resumedSchedules = ok ? await resumeSuperseded(cluster, standby, dryRun) : [];
-  const warnings = standby.applied === null ? ['the standby has applied no whole run, so volumes may be missing'] : [];
+  const superseded = ok ? findSuperseded(registry, standby) : [];
+  for (const schedule of dryRun ? [] : superseded) {
+    await acceptPromotions(cluster, schedule);
+    await cluster.propose({ type: 'resumeSchedule', scheduleId: schedule.scheduleId, resumedAt: cluster.now() });
+  }
+  const resumedSchedules = superseded.map(({ name }) => name);
+  const knownIds = new Set([...promoter.replacedIds, ...volumes.map(({ id }) => Number(id))]);
+  const warnings = [...runWarnings(standby), ...superseded.flatMap((each) => strayWarnings(registry, each, knownIds))];
   volumes.sort((a, b) => (a.name < b.name ? -1 : 1));
   return { ok, dryRun, appliedRun: standby.applied?.run ?? null, volumes, resumedSchedules, warnings };
 }
@@ -92,24 +92,16 @@ function refuseLoss({ applied, promotion }: Standby, { run, acceptLoss }: Reques
       `the standby has applied ${applied ? `run ${applied.run}` : 'no run'}, not ${run}`,
       { hint },
     );
-  if (applied !== null || promotion !== null || (acceptLoss && replicas > 0)) return;
+  if (promotion !== null || (replicas > 0 && (applied !== null || acceptLoss))) return;
   throw new ArchipelagoError('conflict', 'the standby has not applied a whole run yet', {
     hint: replicas === 0 ? hint : `${hint}; --i-accept-loss promotes the volumes that it has`,
   });
 }
 
-/** In a failback, the schedules that the other site has superseded cover the current volumes again. */
-async function resumeSuperseded(cluster: ClusterAccess, { clusterId }: Standby, dryRun: boolean): Promise<string[]> {
-  const { registry } = cluster;
-  const schedules = [...registry.schedules.values()].filter((schedule) => {
-    const open = openPromotionsOf(schedule);
-    return open.length > 0 && open.every((each) => each.clusterId === clusterId) && !awaitsRestore(registry, schedule);
-  });
-  for (const schedule of dryRun ? [] : schedules) {
-    await acceptPromotions(cluster, schedule);
-    await cluster.propose({ type: 'resumeSchedule', scheduleId: schedule.scheduleId, resumedAt: cluster.now() });
-  }
-  return schedules.map(({ name }) => name);
+function runWarnings(standby: Standby): string[] {
+  if (standby.applied === null) return ['the standby has applied no whole run, so volumes may be missing'];
+  const pending = pendingRunOf(standby);
+  return pending === null ? [] : [`the newer run ${pending} was not applied as a whole, so its writes may be missing`];
 }
 
 class Promoter {
@@ -119,7 +111,7 @@ class Promoter {
   private readonly request: Request;
   private readonly tenants = new Map<string, Promise<Tenant>>();
   /** The volumes that are set aside, or would be. */
-  private readonly replacedIds = new Set<number>();
+  readonly replacedIds = new Set<number>();
 
   constructor(cluster: ClusterAccess, options: PromotionOptions, standby: Standby, request: Request) {
     this.cluster = cluster;

@@ -6,6 +6,7 @@ import {
   type Registry,
   type ReplicaRecord,
   replicasOf,
+  type Standby,
   type VolumeRecord,
 } from '../../registry/index.ts';
 
@@ -18,9 +19,12 @@ const NONE: StandbySummary = {
     sourceClusterId: null,
     appliedRun: null,
     appliedRunAt: null,
+    pendingRun: null,
   },
   ...{ lagSeconds: null, lagging: false, problem: null, promotion: null },
 };
+
+export const pendingRunOf = ({ newestRun, applied }: Standby) => (newestRun === applied?.run ? null : newestRun);
 
 export function standbySummary(registry: Registry, wallMs: number): StandbySummary {
   const { standby } = registry;
@@ -34,6 +38,7 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
     ...{ target: target.location, targetId: target.id, schedule, sourceClusterId: clusterId, problem },
     appliedRun: applied?.run ?? null,
     appliedRunAt: applied?.startedAt ?? null,
+    pendingRun: pendingRunOf(standby),
     lagSeconds: lagMs === null || promotion !== null ? null : Math.round(lagMs / 1000),
     lagging: promotion === null && (applied === null || lagMs! > applied.allowedLagMs),
     promotion: promotion && {

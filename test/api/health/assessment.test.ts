@@ -51,7 +51,7 @@ const standby = (change: object) => ({
   standby: {
     state: 'following',
     schedule: 'mirror',
-    appliedRunAt: day(-1),
+    appliedRunAt: day(-1), pendingRun: null,
     lagging: false,
     problem: null,
     promotion: null,

@@ -93,7 +93,12 @@ daemonTest('follows, is promoted without its target, and fails back without loss
 
   await change(standby, 4 * MIB);
   const latest = await hashes(standby);
-  await type('Switch as planned');
+  await primary.api('createVolume', { body: { name: 'stray', size: MIB, labels: { site: 'mirror' } } });
+  await type('Switch as planned', async (command, result: Promotion) => {
+    if (!command.includes('promote')) return;
+    expect(result).toMatchObject({ resumedSchedules: ['mirror'], warnings: [expect.stringMatching(/had: 'stray'$/)] });
+    await primary.cluster.json('volume', 'rm', 'stray');
+  });
   expect(await hashes(primary)).toEqual(latest);
   const old = await primary.api('listVolumes', { query: { search: '-replaced-', kind: 'volume' } });
   expect(await Promise.all(old.map(({ name }) => primary.hash(name)))).toEqual(diverged);
@@ -105,4 +110,11 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   });
   await expect.poll(primary.findings, SOON).not.toContain('promotion-unfinished');
   expect(await standby.cluster.json('standby', 'sync')).toMatchObject({ volumes: NAMES.map((name) => ({ name })) });
+
+  // A repeated promotion must not resume a schedule that the other site has superseded since.
+  await standby.cluster.json('standby', 'promote', '--yes');
+  await expect.poll(() => standby.api('standbyStatus'), SOON).toMatchObject({ promotion: { recorded: true } });
+  expect(await primary.cluster.cli(['schedule', 'run', 'mirror'])).toMatchObject({ status: 1 });
+  expect(await primary.api('promoteStandby', { body: {} })).toMatchObject({ resumedSchedules: [] });
+  expect(await primary.findings()).toContain('schedule-superseded');
 });

@@ -10,7 +10,7 @@ import type { Standby } from '../../../registry/index.ts';
 import type { FollowerContext, PassReport, PassState, ReplicaState } from '../methods.ts';
 import { chooseCluster } from '../source.ts';
 import { applyGroup } from './apply.ts';
-import { appliedRunOf, type FollowPlan, type Member, planFollowing } from './plan.ts';
+import { appliedRunOf, DAMAGE_HINT, type FollowPlan, type Member, planFollowing, shortfallOf } from './plan.ts';
 import { familyOf } from './seeds.ts';
 
 const PARALLEL_GROUPS = 4;
@@ -49,7 +49,7 @@ export class Follower {
     const { context } = this;
     const { request, clock } = context;
     await request('noticePromotions', { marks: await listPromotions(context.target) });
-    const { headers, timeline } = await listHeaders(context);
+    const { headers, timeline, unreadable } = await listHeaders(context);
     const clusterId =
       standby.clusterId ??
       chooseCluster(
@@ -70,14 +70,12 @@ export class Follower {
     const isSettled =
       settled?.digest === digest() && clock.nowMs() < settled.untilMs && standby.wantedPass === standby.finishedPass;
     const plan = isSettled ? null : await planFollowing(own, timeline, context);
-    const problem = plan && (await this.apply(plan, standby, replicas));
+    const failure = plan && (await this.apply(plan, standby, replicas));
     await this.pin(standby, replicas.values());
     if (isSettled) return settled.report;
-    const report = {
-      clusterId,
-      applied: plan ? appliedRunOf(plan, replicas) : undefined,
-      problem: problem ?? undefined,
-    };
+    const applied = plan ? appliedRunOf(plan, replicas) : undefined;
+    const problem = failure ?? (plan ? shortfallOf(plan, applied?.run, unreadable) : undefined);
+    const report = { clusterId, applied, problem, newestRun: plan?.runs.at(-1)?.view.id };
     const waitMs = problem ? (problem.code === 'corrupt' ? RETRY_DAMAGED_MS : 0) : Infinity;
     this.settled = { digest: digest(), report, untilMs: clock.nowMs() + waitMs };
     return report;
@@ -109,16 +107,19 @@ export class Follower {
       await forEachBounded(some, PARALLEL_GROUPS, (group) =>
         applyGroup(group, standby, replicas, context).catch((cause: unknown) => {
           context.signal.throwIfAborted();
-          const error = ArchipelagoError.from(cause, 'applying a backup');
-          problem ??= { ...error.toBody(), message: `volume '${group[0]!.description.name}': ${error.message}` };
+          const { code, message, hint } = ArchipelagoError.from(cause, 'applying a backup');
+          const { name } = group[0]!.description;
+          problem ??= { code, message: `volume '${name}': ${message}`, hint: code === 'corrupt' ? DAMAGE_HINT : hint };
         }),
       );
     }
+    // The replicas of a group that has failed still need their departed peers.
+    if (problem !== null || coveredIds.size === 0) return problem;
     for (const { id, volumeId } of [...replicas.values()].filter(({ volumeId }) => !coveredIds.has(volumeId))) {
       await context.request('propose', { type: 'retireReplicas', standbyId: standby.standbyId, ids: [id] });
       replicas.delete(volumeId);
     }
-    return problem;
+    return null;
   }
 
   private async pin({ standbyId }: Standby, users: Iterable<{ readonly run: string }>): Promise<void> {

@@ -1,19 +1,23 @@
 /** Chooses the backups that a standby should have, as a restore of the schedule's volumes would. */
+import type { BackupList } from '../../../api/backups/views.ts';
 import type { VolumeDescription } from '../../../api/volumes/descriptions.ts';
 import type { TargetContext } from '../../../backup/context.ts';
-import { completeGroups, groupKeyOf } from '../../../backup/groups.ts';
+import { completeGroups, groupKeyOf, hasGoodData } from '../../../backup/groups.ts';
 import { isVolumeBackup, type Timeline } from '../../../backup/history/timeline.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { type Catalog, readCatalog } from '../../../backup/site/catalog.ts';
 import { contentsOf } from '../../../backup/site/contents.ts';
 import { type Run, runsOf } from '../../../backup/site/runs.ts';
-import { ArchipelagoError, DAY_MS } from '../../../base/index.ts';
+import { describeBackup } from '../../../backup/volumes/items.ts';
+import { ArchipelagoError, DAY_MS, type ErrorBody } from '../../../base/index.ts';
 import { scheduleDefinition } from '../../../registry/index.ts';
 import { nextMatchMs } from '../../schedules/cron.ts';
 import type { PassReport, ReplicaState } from '../methods.ts';
 
 /** An election at either site may take this long. */
 const MIN_ALLOWED_LAG_MS = 5 * 60_000;
+
+export const DAMAGE_HINT = 'run `archipelago backup verify` at the primary, and then its schedule';
 
 export interface Member {
   readonly header: Header;
@@ -23,7 +27,7 @@ export interface Member {
 export interface FollowPlan {
   /** Each has the backups of one instant. */
   readonly groups: readonly (readonly Member[])[];
-  /** The volumes that the newest run covers. */
+  /** The volumes that the newest run covers, and those that still belong to the newest whole one. */
   readonly coveredIds: ReadonlySet<string>;
   /** Oldest first. They have only the backups of whole groups. */
   readonly runs: readonly Run[];
@@ -51,8 +55,36 @@ export async function planFollowing(
   const members = volumes.flatMap(({ header, description, isSplit }) =>
     header && isVolumeBackup(header) && !isSplit ? { header, description } : [],
   );
-  const groups = [...Map.groupBy(members, ({ header }) => groupKeyOf(header)).values()];
+  const departed = departedMembers(runs, coveredIds, new Set(members.map(({ description }) => description.name)));
+  for (const { description } of departed) coveredIds.add(description.id);
+  const groups = [...Map.groupBy([...members, ...departed], ({ header }) => groupKeyOf(header)).values()];
   return { groups, coveredIds, runs, catalog };
+}
+
+const hasAllVolumes = ({ view }: Run) => view.finishedAt !== null && view.volumes > 0 && view.backups >= view.volumes;
+
+/** A volume that has left the schedule stays until a whole run lacks it, or until a backup of another has its name. */
+function departedMembers(runs: readonly Run[], coveredIds: ReadonlySet<string>, names: ReadonlySet<string>): Member[] {
+  const backups = runs.findLast(hasAllVolumes)?.manifests.filter(isVolumeBackup).filter(hasGoodData) ?? [];
+  return [...new Map(backups.map((header) => [header.volumeId, header])).values()]
+    .filter(({ volumeId, volume }) => !coveredIds.has(volumeId) && !names.has(volume))
+    .map((header) => ({ header, description: describeBackup(header) }));
+}
+
+/** Says why the newest finished run is not the applied one, although every group of the plan was applied. */
+export function shortfallOf(
+  { runs }: FollowPlan,
+  appliedRun: string | undefined,
+  unreadable: BackupList['unreadable'],
+): ErrorBody | undefined {
+  const view = runs.findLast(({ view }) => view.finishedAt !== null)?.view;
+  if (view === undefined || view.id === appliedRun) return undefined;
+  const hint = `see \`archipelago schedule info ${view.schedule!.name}\` at the primary`;
+  if (view.volumes === 0) return { code: 'not-found', message: `run ${view.id} covers no volumes`, hint };
+  const message = `run ${view.id} lacks a usable backup of some volumes`;
+  const [first] = unreadable;
+  if (first === undefined) return { code: 'not-found', message, hint };
+  return { code: 'corrupt', message: `${message}, and a manifest is unreadable: ${first.problem}`, hint: DAMAGE_HINT };
 }
 
 /** Returns the newest finished run of which all volumes have their data, or newer data, in these replicas. */
@@ -60,8 +92,7 @@ export function appliedRunOf(plan: FollowPlan, replicas: ReadonlyMap<string, Rep
   const isApplied = ({ volumeId, snapshotId }: Header) =>
     !plan.coveredIds.has(volumeId) || (replicas.get(volumeId)?.snapshotId ?? -1) >= Number(snapshotId);
   const run = plan.runs.findLast(
-    ({ view, manifests }) =>
-      view.finishedAt !== null && view.backups >= view.volumes && manifests.filter(isVolumeBackup).every(isApplied),
+    (each) => hasAllVolumes(each) && each.manifests.filter(isVolumeBackup).every(isApplied),
   );
   if (run === undefined) return undefined;
   const { id, startedAt, schedule } = run.view;

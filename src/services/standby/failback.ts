@@ -1,0 +1,26 @@
+/** In a failback, the schedules that the other site has superseded cover the current volumes again. */
+import { abbreviate } from '../../base/index.ts';
+import { openPromotionsOf, type Registry, type Schedule, type Standby } from '../../registry/index.ts';
+import { awaitsRestore } from '../schedules/incomplete-restore.ts';
+import { volumesOf } from '../schedules/selection.ts';
+
+const MAX_NAMES_CHARACTERS = 400;
+
+/** Returns the schedules that this promotion resumes. A repetition never reverses a later promotion of the other site. */
+export function findSuperseded(registry: Registry, { clusterId, promotion }: Standby): Schedule[] {
+  return [...registry.schedules.values()].filter((schedule) => {
+    const open = openPromotionsOf(schedule);
+    const isReversed = open.every(
+      (each) => each.clusterId === clusterId && (promotion?.earlierIds.includes(each.id) ?? true),
+    );
+    return open.length > 0 && isReversed && !awaitsRestore(registry, schedule);
+  });
+}
+
+/** Names the volumes of a schedule that the promotion has neither created nor replaced. */
+export function strayWarnings(registry: Registry, schedule: Schedule, knownIds: ReadonlySet<number>): string[] {
+  const names = volumesOf(registry, schedule).flatMap(({ id, name }) => (knownIds.has(id) ? [] : `'${name}'`));
+  if (names.length === 0) return [];
+  const list = abbreviate(names.join(', '), MAX_NAMES_CHARACTERS);
+  return [`the schedule '${schedule.name}' also covers volumes that the other site has removed or never had: ${list}`];
+}
