@@ -21,7 +21,7 @@ export function totalLength(geometry: Geometry, indexes: Iterable<number>): numb
   return bytes;
 }
 
-export const ascending = (numbers: Iterable<number>): number[] => [...Float64Array.from(numbers).sort()];
+const ascending = (numbers: Iterable<number>): number[] => [...Float64Array.from(numbers).sort()];
 
 export function encodeTable(table: ChunkHashes): string {
   return Array.from(ascending(table.keys()), (index) => `${index} ${table.get(index)}\n`).join('');

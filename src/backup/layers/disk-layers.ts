@@ -44,7 +44,7 @@ export class DiskLayers {
   }
 }
 
-export async function readOverlay(refs: readonly NodeRef[], geometry: Geometry, reader: IndexReader) {
+async function readOverlay(refs: readonly NodeRef[], geometry: Geometry, reader: IndexReader) {
   return new Overlay(await Promise.all(refs.map((ref) => reader.layer(ref, geometry))), regionPages(geometry));
 }
 

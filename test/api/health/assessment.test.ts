@@ -51,7 +51,7 @@ const standby = (change: object) => ({
   standby: {
     state: 'following',
     schedule: 'mirror',
-    appliedRunAt: day(-1), pendingRun: null,
+    appliedRunAt: day(-1),
     lagging: false,
     problem: null,
     promotion: null,

@@ -1,5 +1,5 @@
 /** The health rules for a standby, and for a primary whose standby was promoted. */
-import { plural } from '../../../base/text.ts';
+import { plural } from '../../../base/index.ts';
 import type { StandbySummary } from '../../standby.ts';
 import type { HealthFacts } from '../facts.ts';
 import { argumentOf, problemOf, type RuleResults, sentenceOf, subjectOf } from '../problem.ts';

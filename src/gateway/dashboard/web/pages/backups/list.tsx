@@ -29,7 +29,7 @@ import { backupJobs, MAX_ROWS, useListing } from './listing.ts';
 import { Objects } from './objects.tsx';
 import { showGroupRestore, showRestore, showRestoreByName } from './restore-dialogs.tsx';
 import { Runs } from './runs.tsx';
-import { StandbyCard, useStandby } from './standby.tsx';
+import { StandbyCard, useStandby } from '../standby/card.tsx';
 
 const VIEWS = [
   [null, 'Volumes'],

@@ -22,7 +22,7 @@ import {
   Time,
   type Tone,
 } from '../../ui.ts';
-import { StandbyCard, useStandby } from '../backups/standby.tsx';
+import { StandbyCard, useStandby } from '../standby/card.tsx';
 import { selectionText, showDetails } from './details.tsx';
 import { confirmPause, confirmRemoval, confirmResumption, confirmRun, showCreate, showEdit } from './dialogs.tsx';
 
