@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { isZero } from '../../base/index.ts';
 import { PAGE_BYTES } from '../layers/format.ts';
-import { pageAt } from './pages.ts';
+import { pageAt } from '../layers/pages.ts';
 import { countWindows, type StoredDisk, sampleOf, type Window } from './reading.ts';
 
 const PROBES = 8;

@@ -12,11 +12,11 @@ import { ChunkCache } from '../chunks/cache.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import { type ClusterContext, parallelChunks } from '../context.ts';
 import { wholeChunk } from '../layers/overlay.ts';
+import { commonPages, differingRuns } from '../layers/pages.ts';
 import { awaitCleanup, inJob, type JobContext } from '../session.ts';
 import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../table.ts';
 import { randomId } from '../target/format.ts';
 import { joinRanges, readBackup, UNKNOWN } from './fetching.ts';
-import { commonPages, differingRuns } from './pages.ts';
 import { chunkKeyOf, countWindows, readWindow, type StoredDisk, type Window, windowKey } from './reading.ts';
 
 /** Early flushes let the store write back while later chunks are fetched. */

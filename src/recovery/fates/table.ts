@@ -151,11 +151,12 @@ export const FATES = {
 
   // If the lost history has promoted it, its volumes are adopted as ordinary ones, and no promotion replaces them.
   standby: ['keep', 'ignore', 'omit', {
-    ...same('standbyId', 'schedule', 'clusterId', 'createdAt', 'isWaiting', 'wantedPass', 'finishedPass'),
+    ...same('standbyId', 'schedule', 'clusterId', 'createdAt'),
+    ...same('newestRun', 'isWaiting', 'wantedPass', 'finishedPass'),
     target: same('location', 'id', 'encrypted'),
     applied: same('run', 'startedAt', 'appliedAt', 'allowedLagMs'),
     problem: error,
-    promotion: same('promotedAt', 'isRecorded'),
+    promotion: same('promotedAt', 'isRecorded', 'earlierIds'),
   }],
   // The recovering node registers as at any start. All others become removed nodes.
   node: ['drop', 'ignore', 'omit', {

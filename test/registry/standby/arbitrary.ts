@@ -40,7 +40,7 @@ export function standbyCommandFor(
       clusterId: 'primary',
       applied: null,
       problem: null,
-      newestRun: fc.constant(null),
+      newestRun: null,
       isWaiting: flag,
       finishedPass: 1,
       isRecorded: flag,

@@ -2,7 +2,7 @@
 import { forEachBounded, isZero } from '../../../base/index.ts';
 import { PARALLEL_REQUESTS } from '../../context.ts';
 import { DATA, PAGE_BYTES, UNCHANGED, ZERO } from '../../layers/format.ts';
-import { pageAt } from '../../volumes/pages.ts';
+import { pageAt } from '../../layers/pages.ts';
 
 /** Reading this many unwanted pages costs about as much as another request. */
 const MAX_GAP_PAGES = 4;

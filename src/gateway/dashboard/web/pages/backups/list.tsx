@@ -24,12 +24,12 @@ import {
 import { JobSummary } from '../jobs/parts.tsx';
 import { UnconfirmedNotice } from '../jobs/restore-outcomes.tsx';
 import { useSchedules } from '../schedules/list.tsx';
+import { StandbyCard, useStandby } from '../standby/card.tsx';
 import { confirmRemoval, type Source, showCreate, titleOf, unreadableNotice, verify } from './dialogs.tsx';
 import { backupJobs, MAX_ROWS, useListing } from './listing.ts';
 import { Objects } from './objects.tsx';
 import { showGroupRestore, showRestore, showRestoreByName } from './restore-dialogs.tsx';
 import { Runs } from './runs.tsx';
-import { StandbyCard, useStandby } from '../standby/card.tsx';
 
 const VIEWS = [
   [null, 'Volumes'],

@@ -1,7 +1,7 @@
 /** Compares data in pages, the unit of copy-on-write (ADR 41). */
 
 import { isZero } from '../../base/index.ts';
-import { PAGE_BYTES } from '../layers/format.ts';
+import { PAGE_BYTES } from './format.ts';
 
 export const pageAt = (data: Uint8Array, start: number) => data.subarray(start, start + PAGE_BYTES);
 
