@@ -1,4 +1,4 @@
-/** The files through which a standby and its primary learn of each other. They are empty, so a full target takes them. */
+/** The files by which a standby and its primary learn of each other. They are empty, so a full target takes them. */
 import { EMPTY } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { FOLLOWED, listNames, PROMOTIONS, sha256 } from './target/format.ts';

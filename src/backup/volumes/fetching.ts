@@ -169,7 +169,7 @@ class Fetcher {
     const problem = `${cause} (offset ${pieces[0]!.offset})`;
     if (this.options.onLoss === undefined)
       throw new ArchipelagoError('corrupt', `cannot restore backup ${id} from ${target.name}: ${problem}`, {
-        hint: '`archipelago backup verify` shows which backups are intact; --i-accept-loss restores the rest of this one',
+        hint: '`archipelago backup verify` shows which backups are intact; --i-accept-loss restores the rest',
       });
     for (const { offset, length } of pieces) this.options.onLoss({ offset, length }, problem);
   }

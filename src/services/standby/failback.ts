@@ -6,7 +6,7 @@ import { volumesOf } from '../schedules/selection.ts';
 
 const MAX_NAMES_CHARACTERS = 400;
 
-/** Returns the schedules that this promotion resumes. A repetition never reverses a later promotion of the other site. */
+/** Returns the schedules that this promotion resumes. A repetition never reverses a later promotion elsewhere. */
 export function findSuperseded(registry: Registry, { clusterId, promotion }: Standby): Schedule[] {
   return [...registry.schedules.values()].filter((schedule) => {
     const open = openPromotionsOf(schedule);

@@ -60,7 +60,8 @@ async function follow(
       runs.flatMap((run) => (run.clusterId === options.config.clusterId ? [] : (run.schedule?.name ?? []))),
     );
     const others = names.size === 0 ? '' : `; it has runs of ${[...names].sort().slice(0, 10).join(', ')}`;
-    const lack = `${target.location} has no run of the schedule '${schedule}' of ${wanted ? `cluster ${wanted}` : 'another cluster'}`;
+    const source = wanted ? `cluster ${wanted}` : 'another cluster';
+    const lack = `${target.location} has no run of the schedule '${schedule}' of ${source}`;
     if (wanted !== undefined)
       throw new ArchipelagoError('not-found', lack + others, { hint: 'see `archipelago backup runs`' });
     warnings.push(`${lack} yet${others}`);

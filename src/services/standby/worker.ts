@@ -91,13 +91,14 @@ export class StandbyWorker implements LeaderWorker {
   private async cleanUp(tenure: Tenure): Promise<void> {
     const { registry, clock } = this.options.cluster;
     while (tenure.isActive) {
-      if (registry.replicas().every(({ replica }) => replica.state === 'current')) await this.wait(IDLE_MS);
       await pause(clock, CLEANUP_MS, tenure.signal);
       if (!tenure.isActive) return;
       await this.removeUnneeded().then(
         () => tenure.succeeded(),
         (error: unknown) => tenure.failed(error),
       );
+      const isTidy = registry.replicas().every(({ replica }) => replica.state === 'current');
+      if (isTidy && tenure.isActive) await this.wait(IDLE_MS);
     }
   }
 

@@ -21,11 +21,13 @@ export class BaseSnapshot {
     this.context = context;
   }
 
-  /** Returns null on any error: the snapshot may have been removed, or may be shorter or damaged. */
+  /** Returns null on any error. The backup then stores whole chunks. */
   async read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array | null> {
+    // The snapshot may have been removed.
     this.connection ??= this.connect().catch(() => null);
     const disk = await this.connection;
     if (disk === null || offsetBytes + lengthBytes > disk.sizeBytes) return null;
+    // The snapshot may be damaged.
     return disk.read(offsetBytes, lengthBytes).catch(() => null);
   }
 

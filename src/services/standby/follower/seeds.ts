@@ -22,7 +22,7 @@ export async function isIntact({ id, isUsable }: ReplicaState, { client, signal 
   return isUsable && equalsBackup({}, await readDamage(client, String(id), signal));
 }
 
-/** Prefers the volume's replica, then the volume that it has replaced in this cluster, and then a relative's replica. */
+/** Prefers the volume's replica, then the volume that it has replaced here, and then a relative's replica. */
 export async function withSeed<Result>(
   { header, description }: Member,
   replicas: ReadonlyMap<string, ReplicaState>,
