@@ -26,7 +26,7 @@ export function supersededError(schedule: Schedule, code: 'conflict' | 'cancelle
   if (promotion === undefined) return null;
   const message = `cluster ${promotion.clusterId} has promoted its standby of the schedule '${schedule.name}'`;
   return new ArchipelagoError(code, `${message}, so the volumes here are outdated`, {
-    hint: `fail back with \`archipelago standby follow\`, or keep them with \`schedule resume ${schedule.name} --force\``,
+    hint: `fail back with \`archipelago standby follow\`, or keep them: \`schedule resume ${schedule.name} --force\``,
   });
 }
 
