@@ -1,12 +1,13 @@
 /** The files of the disk cache, behind an interface that a simulated disk implements too. */
 import { subtle } from 'node:crypto';
 import { constants, read } from 'node:fs';
-import { type FileHandle, mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hex16, isSystemError } from '../../base/index.ts';
 import type { ReadHelper } from '../file/reads/read-helper.ts';
 import { ReadRing } from '../file/reads/read-ring.ts';
 import type { Reader } from '../file/system/transfer.ts';
+import { keepMount, readIfPresent } from './mount.ts';
 
 /** A stalled disk must leave threads for the rest of the process. */
 const MAX_READ_THREADS = 4;
@@ -63,7 +64,9 @@ export class CacheDirectory implements CacheDisk {
   }
 
   async list(): Promise<number[]> {
-    const files = [...(await listDirectory(this.location)), ...(await listDirectory(this.digestDirectory))];
+    const digests = await listDirectory(this.digestDirectory);
+    await keepMount(this.location, join(this.digestDirectory, 'mount'));
+    const files = [...(await listDirectory(this.location)), ...digests];
     const names = files.flatMap((name) => FILE_NAME.exec(name)?.groups?.['segment'] ?? []);
     const numbers = Array.from(new Set(names), (name) => Number.parseInt(name, 16));
     return numbers.filter((number) => number < 2 ** 52).sort((a, b) => a - b);
@@ -115,13 +118,6 @@ async function listDirectory(path: string): Promise<string[]> {
     if (!isSystemError(error, 'EEXIST')) throw error;
   });
   return readdir(path);
-}
-
-function readIfPresent(path: string): Promise<Buffer | null> {
-  return readFile(path).catch((error: unknown) => {
-    if (!isSystemError(error, 'ENOENT')) throw error;
-    return null;
-  });
 }
 
 /** Hashes in the thread pool: a full index would block the event loop for milliseconds. */

@@ -1,5 +1,5 @@
 /** The disk cache on a real file system. */
-import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -10,8 +10,8 @@ import { CacheDirectory, DiskCache, openMemoryStore } from '../../../src/blocker
 import { expectBytes, generationOf, pattern, readOf } from '../../contract/store-support.ts';
 import { CHUNK, GUEST, MIB } from './support.ts';
 
-function temporaryDirectory(): string {
-  const parent = mkdtempSync(join(tmpdir(), 'disk-cache-'));
+function temporaryDirectory(root = tmpdir()): string {
+  const parent = mkdtempSync(join(root, 'disk-cache-'));
   onTestFinished(() => rmSync(parent, { recursive: true }));
   return parent;
 }
@@ -55,7 +55,7 @@ it('keeps private files across a restart, and touches no others', async () => {
 
   await openCache(directory, 'other').close();
   expect(readdirSync(directory)).toEqual(['notes.index']);
-  expect(readdirSync(digestsOf(directory))).toEqual([]);
+  expect(readdirSync(digestsOf(directory)).filter((name) => name !== 'mount')).toEqual([]);
 });
 
 it('drops what it has cached since the point to which the store and the node were rolled back', async () => {
@@ -114,4 +114,19 @@ it('creates no missing parent, which is probably a mount', async () => {
   await cache.close();
   expect(cache.status().problem).toMatch('ENOENT');
   expect(readdirSync(parent)).toEqual([]);
+});
+
+it('writes nothing below the mount point of a disk that it has used before', async () => {
+  const parent = temporaryDirectory();
+  const mount = join(parent, 'ssd');
+  const disk = new CacheDirectory(join(mount, 'n1'), join(parent, 'digests'), null);
+  // A link to another file system looks like a mount point, and needs no privileges.
+  symlinkSync(temporaryDirectory(statSync(parent).dev === statSync('/dev/shm').dev ? '/var/tmp' : '/dev/shm'), mount);
+  await disk.list();
+  rmSync(mount);
+  mkdirSync(mount);
+  await expect(disk.list()).rejects.toThrow(`${mount} is not mounted`);
+  expect(readdirSync(mount)).toEqual([]);
+  rmSync(join(parent, 'digests/mount'));
+  expect(await disk.list()).toEqual([]);
 });

@@ -197,6 +197,18 @@ static void ring_ready(uv_poll_t* poll, int status, int events) {
   napi_close_handle_scope(env, scope);
 }
 
+// Some kernels omit a signal of the eventfd, and others do not wake those who poll the ring. So both are polled.
+static void poll_ring_too(napi_env env) {
+  uv_poll_t* poll = calloc(1, uv_handle_size(UV_POLL));
+  uv_loop_t* loop;
+  if (poll == NULL || napi_get_uv_event_loop(env, &loop) || uv_poll_init(loop, poll, ring.fd)) {
+    free(poll);
+    return;
+  }
+  uv_poll_start(poll, UV_READABLE, ring_ready);
+  uv_unref(poll);
+}
+
 static napi_value open_ring(napi_env env, napi_callback_info info) {
   napi_value values[2];
   size_t count = 2, length;
@@ -223,6 +235,7 @@ static napi_value open_ring(napi_env env, napi_callback_info info) {
   ring.env = env;
   uv_poll_start(ring.poll, UV_READABLE, ring_ready);
   uv_unref(ring.poll);
+  poll_ring_too(env);
   return to_number(env, 0);
 }
 
