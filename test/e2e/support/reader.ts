@@ -28,7 +28,7 @@ interface Adaptations {
 
 /** What differs between runs: times, durations, addresses, keys and ids, version ids, and sizes after compression. */
 const VARYING =
-  /\d{4}-\d\d-\d\d[T ][\d:.]+Z?|[\d.]+ m?s\b|127(\.\d+){3}:\d+|\b[\da-f]{16,}\b|\b1\d{9}\b|(?<=sent )\d+K/g;
+  /\d{4}-\d\d-\d\d[T ][\d:.]+Z?|[\d.]+ m?s\b|127(\.\d+){3}:\d+|\b[\da-f]{16,}\b|\b1\d{9}\b|(?<=sent )[\d.]+K/g;
 
 /** The shell inherits no variables, so that no client finds credentials or a server outside of the test. */
 export function startReader(cluster: Cluster): Reader {
