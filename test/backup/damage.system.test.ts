@@ -82,7 +82,7 @@ it.each<[string, string, (path: string) => void]>([
   ['has lost a line', 'corrupt', (path) => edit(path, /^2 .*\n/m, '')],
   ['has a changed header', 'corrupt', (path) => edit(path, 'disk', 'dusk')],
   ['is empty', 'corrupt', (path) => truncateSync(path, 0)],
-  ['is newer', 'unsupported-version', (path) => edit(path, '"version":1', '"version":2')],
+  ['is newer', 'unsupported-version', (path) => edit(path, '"version":1', '"version":3')],
   ['was renamed', 'corrupt', (path) => renameSync(path, `${path}.old`)],
   ['is a dangling link', 'corrupt', (path) => [rmSync(path), symlinkSync('absent', path)]],
 ])('deletes no chunk while a manifest %s', async (_, code, damage) => {
@@ -115,7 +115,7 @@ it('reports a manifest that is listed but cannot be opened', async () => {
 it('removes a damaged backup, but nothing of a newer format', async () => {
   const { root, target, context, id, chunks, manifest } = await start();
   const newer = failure('unsupported-version');
-  edit(manifest, '"version":1', '"version":2');
+  edit(manifest, '"version":1', '"version":3');
   expect(await listBackups(context)).toMatchObject({ backups: [], unreadable: [{ id }] });
   expect(await verifyBackups([], context)).toMatchObject({ ok: false });
   await expect(removeBackups([id], context)).rejects.toMatchObject(newer);
