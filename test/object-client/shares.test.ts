@@ -1,12 +1,12 @@
 /** `archipelago share`: how it changes the grants of a path, and what it lists. */
 import { describe, expect, it } from 'vitest';
+import { SortedTable } from '../../chaos/fixtures/sorted-table.ts';
 import { changeGroup } from '../../src/object-client/groups.ts';
 import { parseLocation } from '../../src/object-client/location.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { changeShare, listShares, type ShareChange } from '../../src/object-client/shares.ts';
 import type { CredentialService } from '../../src/objects/auth/credential-service.ts';
 import { newWorld } from '../gateway/swift/world.ts';
-import { SortedTable } from '../objects/sorted-table.ts';
 import { startGateway } from './support.ts';
 
 const BOX = 'object:/demo/box';

@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { SortedTable } from '../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { FEATURES } from '../../src/base/index.ts';
 import { LISTED_AT_ONCE } from '../../src/objects/calls.ts';
@@ -12,7 +13,6 @@ import { objectEntry } from '../../src/objects/object-codec.ts';
 import { objectsIn } from '../../src/objects/packed-list.ts';
 import { longOnly } from '../support/long-only.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
-import { SortedTable } from './sorted-table.ts';
 
 const query = (fields: Partial<ListQuery> = {}): ListQuery => ({
   limit: LISTED_AT_ONCE,

@@ -6,6 +6,7 @@
  *     drop     no policy; every client reads, and every user writes
  */
 import { createHmac, createSecretKey, hash } from 'node:crypto';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SSO_KEY } from '../../../src/base/index.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
@@ -17,7 +18,6 @@ import { s3KeysOf } from '../../../src/objects/auth/access-keys.ts';
 import type { CredentialService } from '../../../src/objects/auth/credential-service.ts';
 import { findKey } from '../../../src/objects/auth/user-keys.ts';
 import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
-import { SortedTable } from '../../objects/sorted-table.ts';
 import type { RequestHeaders } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld, type World } from '../swift/world.ts';

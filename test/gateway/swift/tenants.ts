@@ -8,12 +8,13 @@
  *     open      objects `report` and `listed-name`; every client may read, every user may write
  *     snapshots one snapshot, named `ACCOUNT-disk`
  */
+
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { SnapshotObjects, type SnapshotObjectsOptions } from '../../../src/services/disk-objects/snapshot-objects.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
-import { SortedTable } from '../../objects/sorted-table.ts';
 import { type Request, type RequestHeaders, type Response, send } from './client.ts';
 import { Users } from './users.ts';
 import { newWorld, type World } from './world.ts';

@@ -5,11 +5,11 @@
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type ErrorCode, type Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore, storeCall } from '../../../src/blocker/index.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
-import { SortedTable } from '../../objects/sorted-table.ts';
 import { type Request, send } from './client.ts';
 import { Users } from './users.ts';
 import { newWorld } from './world.ts';

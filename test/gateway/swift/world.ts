@@ -1,5 +1,6 @@
 /** The Swift handler over an index and a store in memory, with one snapshot in a virtual container. */
 
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { type Clock, type Generation, supports } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
@@ -17,7 +18,6 @@ import {
 } from '../../../src/objects/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
-import { SortedTable } from '../../objects/sorted-table.ts';
 
 export const users: UserRecord[] = [];
 const authentication = new Authentication(

@@ -4,11 +4,11 @@
  */
 
 import { expect, test } from 'vitest';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { type Generation, Prng } from '../../../src/base/index.ts';
 import type { ScanQuery, TableEntry } from '../../../src/mapper/table/core/types.ts';
 import type { Table } from '../../../src/mapper/table/types.ts';
-import { SortedTable } from '../../objects/sorted-table.ts';
 import { openTable } from './support.ts';
 
 /** Keys with long and short common prefixes, some of them prefixes of others, using all byte values. */

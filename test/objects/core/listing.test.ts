@@ -1,7 +1,7 @@
 /** Listings in the style of a directory (Swift's `path` parameter), and the number of scans that a listing needs. */
 import { describe, expect, it } from 'vitest';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { Listing, type ListQuery, listRows } from '../../../src/objects/core/listing.ts';
-import { SortedTable } from '../sorted-table.ts';
 
 const SCOPE = Buffer.from('o\0');
 const queryOf = (fields: Partial<ListQuery>): ListQuery => ({

@@ -1,6 +1,7 @@
 /** The rules of the object service one by one: metadata, conditions, copies, expiry and tombstones. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import {
   ArchipelagoError,
   AssertionFailure,
@@ -14,7 +15,6 @@ import { ObjectService } from '../../../src/objects/index/object-service.ts';
 import { storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
 import { SnapshotsInMemory } from '../kept-snapshots.ts';
-import { SortedTable } from '../sorted-table.ts';
 import { Interceptor, settle, stateOf, TestClock } from '../support.ts';
 
 const MINUTE_MS = 60_000;

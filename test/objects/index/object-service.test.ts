@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { FEATURES, type Generation, type VolumeId } from '../../../src/base/index.ts';
 import type { UploadCommit } from '../../../src/objects/calls.ts';
@@ -11,7 +12,6 @@ import { ObjectService } from '../../../src/objects/index/object-service.ts';
 import { findDisk, storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
 import { SnapshotsInMemory } from '../kept-snapshots.ts';
-import { SortedTable } from '../sorted-table.ts';
 
 const HOUR_MS = 3_600_000;
 const account = 'demo';

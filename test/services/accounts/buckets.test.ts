@@ -1,7 +1,7 @@
 /** The listings of buckets and objects in the admin API. */
 import { expect, it } from 'vitest';
+import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { objectKey } from '../../../src/objects/core/keys.ts';
-import { SortedTable } from '../../objects/sorted-table.ts';
 import { newAccountCluster } from './account-cluster.ts';
 
 const account = 'demo';
