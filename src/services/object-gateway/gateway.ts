@@ -100,9 +100,14 @@ export class ObjectGateway {
         status: (query) => child.request('task', query),
         isHarmless: true,
       });
-    throw new ArchipelagoError('unavailable', 'this node runs no object gateway', {
-      hint: "use another node, or set 'objects.listen' in node.toml",
-    });
+    const { name, file } = this.options.config;
+    throw new ArchipelagoError(
+      'unavailable',
+      `node ${name} runs no object gateway, which it needs to clone an object`,
+      {
+        hint: `use another node, or set listen = "127.0.0.1:8080" under [objects] in ${file} and restart this one`,
+      },
+    );
   }
 
   /** Resolves when all processes have responded or failed. The blocks of those that failed wait for a later cycle. */

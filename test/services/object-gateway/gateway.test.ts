@@ -5,9 +5,11 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { GatewayStatistics } from '../../../src/cluster/objects-methods.ts';
 import { NbdSockets } from '../../../src/daemon/front/nbd-sockets.ts';
 import { GatewayTotals } from '../../../src/services/metrics/gateway-totals.ts';
+import { ObjectGateway } from '../../../src/services/object-gateway/gateway.ts';
 import { GatewaySocket } from '../../../src/services/object-gateway/socket.ts';
 
 /** The other program offers to share its port. */
@@ -53,6 +55,17 @@ it('refuses an NBD port that is in use, instead of passing on an unbound socket'
   });
   const endpoints = { socket: join(directory, 'nbd.sock'), access: { group: null, mode: 0o600 }, listen: address };
   await expect(sockets.bind(endpoints)).rejects.toMatchObject({ code: 'in-use' });
+});
+
+it('names the node, its file and the setting when a clone needs a gateway', async () => {
+  const config = { name: 'n3', file: '/srv/n3/node.toml', objects: null };
+  const unused = null as never;
+  const gateway = new ObjectGateway({ config, clock: new ManualClock() } as never, unused, unused, unused);
+  await expect(gateway.layOut(unused, unused)).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('node n3'),
+    hint: expect.stringMatching(/127\.0\.0\.1:8080.*\/srv\/n3\/node\.toml.*restart/),
+  });
 });
 
 /** Every counter is `count`, and every gauge is `gauge`. */
