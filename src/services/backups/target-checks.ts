@@ -7,6 +7,7 @@ import type { Target } from '../../backup/target/target.ts';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { resolvedPath } from '../../daemon/layout.ts';
 import { mounts } from '../../integrations/host-device/mounts.ts';
+import { quoted } from '../../terminal/text.ts';
 import type { TargetCall, TargetReference } from './methods.ts';
 
 /** The sources of the bind mounts for PrivateTmp and ProtectHome. */
@@ -59,7 +60,14 @@ function accessHint(error: ArchipelagoError, { node, target }: TargetCall): stri
     const command = target.id === undefined ? 'pass' : 'run `archipelago schedule update` with';
     return `${command} --key-file, or put the key file into ${node.keysDirectory}, readable for the node`;
   }
-  return parseLocation(target.location).kind === 's3'
-    ? `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, or from its own AWS_* environment`
-    : `the directory must belong to uid ${process.getuid?.()}; a confined node cannot write to /usr, /boot or /etc`;
+  const location = parseLocation(target.location);
+  if (location.kind === 's3')
+    return `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, or from its own AWS_* environment`;
+  if (isSystemError(error.cause, 'EROFS'))
+    return 'mount the directory read-write; a confined node cannot write to /usr, /boot or /etc';
+  const uid = process.getuid?.();
+  return (
+    `the directory must exist and belong to the node's user, with all its files; that user needs the same uid on all ` +
+    `hosts. If the directory holds only this target, run \`chown -R ${uid} ${quoted(location.path)}\``
+  );
 }
