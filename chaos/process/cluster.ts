@@ -171,15 +171,15 @@ export class Cluster {
   async start(name: string): Promise<void> {
     const paths = nodePaths(this.directory, name);
     const node = { paths, config: loadConfig(paths.config), running: null };
-    const command = [...(this.surroundings.get(name) ?? []), process.execPath, ...CONTROL_NODE_FLAGS, this.launcher];
-    await startDaemon(node, { clock: systemClock, command, note: () => undefined });
+    await startDaemon(node, { clock: systemClock, command: this.commandOf(name), note: () => undefined });
   }
 
   /** Starts the front of a stopped node. From then on, a clean restart of the node closes no NBD connection. */
   async startFront(name: string): Promise<void> {
     const { directory, config, log } = nodePaths(this.directory, name);
     const { descriptor, close } = openLog(log);
-    const child = spawn(process.execPath, [...CONTROL_NODE_FLAGS, this.launcher, 'node', 'front', '--config', config], {
+    const [program, ...args] = this.commandOf(name);
+    const child = spawn(program!, [...args, 'node', 'front', '--config', config], {
       cwd: directory,
       detached: true,
       stdio: ['ignore', descriptor, descriptor],
@@ -187,6 +187,10 @@ export class Cluster {
     child.unref();
     close();
     await eventually(`the front of node ${name} responds`, () => hasFront(directory));
+  }
+
+  private commandOf(name: string): string[] {
+    return [...(this.surroundings.get(name) ?? []), process.execPath, ...CONTROL_NODE_FLAGS, this.launcher];
   }
 
   /** Resolves when the named nodes, or all nodes, respond, have a leader and hold a lease. */

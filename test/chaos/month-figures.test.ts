@@ -2,6 +2,8 @@ import { expect, it } from 'vitest';
 import { drawChart } from '../../chaos/process/month/figures/chart.ts';
 import { type DayRecord, FIGURE_NAMES, type FigureName, findGrowth } from '../../chaos/process/month/figures/series.ts';
 
+const FIXED: FigureName[] = ['raftFiles', 'diskCaches'];
+
 /** All other figures are constant. A null is a day without a measurement. */
 function monthWith(name: FigureName, valueOn: (day: number) => number | null): DayRecord[] {
   return Array.from({ length: 30 }, (_, index) => {
@@ -19,13 +21,13 @@ it('accepts 1.2 times day 15, and names the part that exceeds it', () => {
   ]);
 });
 
-it.each(FIGURE_NAMES.filter((name) => name !== 'raftFiles'))('detects the steady growth of %s', (name) => {
+it.each(FIGURE_NAMES.filter((name) => !FIXED.includes(name)))('detects the steady growth of %s', (name) => {
   expect(findGrowth(monthWith(name, (day) => 50 + day))).toEqual([expect.stringContaining('1.23 times')]);
 });
 
-it('compares the LevelDB files with a fixed size', () => {
-  expect(findGrowth(monthWith('raftFiles', (day) => day << 20))).toEqual([]);
-  expect(findGrowth(monthWith('raftFiles', (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
+it.each(FIXED)('compares %s with a fixed size', (name) => {
+  expect(findGrowth(monthWith(name, (day) => day << 20))).toEqual([]);
+  expect(findGrowth(monthWith(name, (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
 });
 
 it('ignores the days before the retention is reached', () => {

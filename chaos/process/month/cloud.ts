@@ -7,11 +7,14 @@ import type { DailyFaults } from './faults/index.ts';
 import type { Figures } from './figures/index.ts';
 import { Database } from './guests/database.ts';
 import { Fleet, type FleetContext } from './guests/fleet.ts';
+import { runGreedyGuest } from './guests/greedy.ts';
 import type { Phases } from './phases.ts';
 import { Schedules } from './schedules.ts';
 import { configureHosts, upgradeNodes } from './site.ts';
+import { drillStandby, startStandby } from './standby.ts';
+import { GreedyTenant } from './tenants/greedy.ts';
 import { Tenants } from './tenants/index.ts';
-import { awaitTrashExpiry, collectGarbage, scrub } from './upkeep.ts';
+import { awaitTrashExpiry, checkDiskCaches, collectGarbage, scrub } from './upkeep.ts';
 
 /** For each disk, once in the morning and once during the fault. */
 const REQUESTS = 6;
@@ -19,7 +22,7 @@ const WORKDAY_MS = 16_000;
 const DATABASE_BATCHES = 4;
 const VERIFY_DAYS = 5;
 /** On these days, each kind of fault hits an additional site backup. */
-const DAYTIME_BACKUP_DAYS = [6, 7, 8, 9, 10];
+const DAYTIME_BACKUP_DAYS = [7, 8, 9, 10, 11, 12];
 const MAX_BACKUP_LEAD_SECONDS = 12;
 
 export interface CloudContext extends FleetContext {
@@ -33,11 +36,13 @@ export interface Cloud {
   readonly fleet: Fleet;
   readonly database: Database;
   readonly schedules: Schedules;
+  /** It arrives on `FINISH_DAY`. */
+  greedy?: GreedyTenant;
 }
 
 export async function createCloud(month: CloudContext, prng: Prng, atLoss: AtEnd): Promise<Cloud> {
-  const { phases, cluster, request } = month;
-  await phases.require('hosts', () => configureHosts(cluster));
+  const { phases, request } = month;
+  await phases.require('hosts', () => configureHosts(month));
   await request('removeVolume', { name: FIRST_VOLUME.name, query: { permanent: true } });
   const tenants = await phases.require('tenants', () => Tenants.create(month, prng.fork()));
   const fleet = new Fleet(month, prng.fork(), tenants);
@@ -63,39 +68,47 @@ export function underLoad<Result>({ fleet, database }: Cloud, work: () => Promis
   return beside((until) => Promise.all([fleet.keepBusy(until), database.work(Infinity, until)]), work);
 }
 
-function upgrade({ cluster }: CloudContext, cloud: Cloud): Promise<void> {
+function upgrade(month: CloudContext, cloud: Cloud): Promise<void> {
   const { fleet, tenants } = cloud;
   return underLoad(cloud, () =>
-    upgradeNodes(cluster, async () => {
+    upgradeNodes(month, async () => {
       await Promise.all([fleet.use(1), fleet.migrate()]);
       await tenants.work();
     }),
   );
 }
 
-async function finishUpgrade({ cluster, faults }: CloudContext, cloud: Cloud): Promise<void> {
+async function finishUpgrade(month: CloudContext, cloud: Cloud): Promise<void> {
+  const { cluster, faults } = month;
   await underLoad(cloud, () => cluster.json('cluster', 'upgrade', '--finish'));
   faults.watchHealth();
   await cloud.schedules.createSiteSchedule();
+  await cloud.tenants.startSelfService();
+  cloud.greedy = await GreedyTenant.create(month);
+  await startStandby(month);
 }
 
 /** Everything runs at once, so that the fault can hit any of it. */
-async function workThroughFault(month: CloudContext, { fleet, database, tenants, schedules }: Cloud): Promise<void> {
+async function workThroughFault(month: CloudContext, cloud: Cloud): Promise<void> {
+  const { fleet, database, tenants, schedules, greedy } = cloud;
   const { day, seed, phases, faults } = month;
   const repair = Promise.withResolvers<void>();
+  const start = Promise.withResolvers<void>();
   const hasBackup = DAYTIME_BACKUP_DAYS.includes(day);
   const backup = hasBackup && phases.run('site backup', () => schedules.backUpSite(repair.promise));
   // The fault hits a different phase of each run.
   if (hasBackup) await Promise.race([backup, sleep(((seed + 5 * day) % MAX_BACKUP_LEAD_SECONDS) * 1000)]);
   const repaired = beside(
     (until) => fleet.keepBusy(until),
-    () => phases.require('fault', () => faults.inject()),
+    () => phases.require('fault', () => faults.inject(start.resolve)),
   );
   repair.resolve(repaired);
+  await Promise.race([start.promise, repair.promise]);
   const work = phases.runTogether({
     guests: () => fleet.useSlowly(REQUESTS, WORKDAY_MS),
     database: () => database.work(DATABASE_BATCHES).then(() => database.maintain()),
     tenants: () => tenants.work(),
+    ...(greedy && { 'greedy tenant': () => greedy.flood(), 'greedy guest': () => runGreedyGuest(month) }),
     turnover: () => fleet.replace(),
     migrations: () => fleet.migrate(),
     snapshots: () => schedules.takeSnapshots(repaired),
@@ -106,19 +119,24 @@ async function workThroughFault(month: CloudContext, { fleet, database, tenants,
   await Promise.all([repair.promise, work, backup]);
 }
 
-async function spendNight(month: CloudContext, { fleet, tenants, schedules }: Cloud): Promise<void> {
+async function spendNight(month: CloudContext, { fleet, tenants, schedules, greedy }: Cloud): Promise<void> {
   const { day, days, cluster, phases, faults, figures } = month;
   await phases.runTogether({
     'disk checks': () => fleet.verify(day < days ? VERIFY_DAYS : 1),
     'snapshot checks': () => schedules.auditSnapshots(),
     'object checks': () => tenants.verify(cluster),
+    ...(greedy && { 'quota checks': () => greedy.audit() }),
     trash: () => awaitTrashExpiry(month, fleet.trashed?.name),
   });
   if (day >= FINISH_DAY) await phases.run('site backup', () => figures.measure('backup', () => schedules.backUpSite()));
   await phases.runTogether({
-    ...(day >= FINISH_DAY && { 'backup checks': () => schedules.auditSiteBackups() }),
+    ...(day >= FINISH_DAY && {
+      'backup checks': () => schedules.auditSiteBackups(),
+      drill: () => drillStandby(month, schedules.backedUpStates),
+    }),
     GC: () => collectGarbage(month, true),
   });
+  if (day % VERIFY_DAYS === 0) await phases.run('caches', () => checkDiskCaches(month));
   await phases.run('health', () => faults.expectHealthy());
   await phases.run('figures', () => figures.record());
 }

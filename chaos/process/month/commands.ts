@@ -17,6 +17,8 @@ const TRANSIENT: readonly ErrorCode[] = ['unavailable', 'timeout', 'stale-epoch'
 const ERRORS_OF: Record<FaultKind, readonly ErrorCode[]> = {
   host: TRANSIENT,
   quorum: TRANSIENT,
+  // The fault begins with an election.
+  clock: TRANSIENT,
   osd: [],
   'full-store': ['no-space', ...TRANSIENT],
   'backup-target': [],

@@ -1,4 +1,5 @@
 /** What the parts of the month soak share. */
+import { join } from 'node:path';
 import type { CephCluster } from '../../ceph/cluster.ts';
 import type { Cluster } from '../cluster.ts';
 import type { AtEnd } from '../ending.ts';
@@ -6,6 +7,11 @@ import type { AtEnd } from '../ending.ts';
 export const UPGRADE_DAY = 3;
 /** The day that begins with `cluster upgrade --finish`. */
 export const FINISH_DAY = 4;
+
+/** The size of each node's disk cache, from `UPGRADE_DAY` on. The guests use more, so that the caches evict. */
+export const DISK_CACHE_BYTES = 16 << 20;
+
+export const diskCacheOf = ({ directory }: Month, node: string) => join(directory, `${node}.cache`);
 
 export interface BackupSchedule {
   readonly name: string;
@@ -18,9 +24,11 @@ export interface Month {
   readonly cluster: Cluster;
   /** Three OSDs and a manager. */
   readonly ceph: CephCluster;
+  /** The second site. It runs from `FINISH_DAY` on, and follows `diskBackups`. */
+  readonly standby: Cluster;
   /** For the files of clients. It outlasts the site. */
   readonly directory: string;
-  /** Covers some disks from the first day on, and runs during each day's fault. */
+  /** Covers some disks and the database from the first day on, and runs during each day's fault. */
   readonly diskBackups: BackupSchedule;
   /** Covers the site from `FINISH_DAY` on, is encrypted, and runs each night. */
   readonly siteBackups: BackupSchedule;

@@ -1,8 +1,9 @@
 /** The size of a month. A shortened one has fewer days and disks, and a retention that it still reaches. */
 import { countFor } from '../soak.ts';
-import { FINISH_DAY } from './context.ts';
 
 export const FULL_MINUTES = 30;
+/** One for each kind of fault, and one with the aftermath of the clock jump. */
+const MIN_DAYS = 7;
 
 export interface Plan {
   readonly days: number;
@@ -19,7 +20,7 @@ export function planFor(minutes: number): Plan {
   const scale = (full: number, least: number) =>
     Math.max(least, Math.round(full * Math.min(1, minutes / FULL_MINUTES)));
   return {
-    days: Math.max(FINISH_DAY + 2, countFor(minutes, 1)),
+    days: Math.max(MIN_DAYS, countFor(minutes, 1)),
     disks: scale(200, 16),
     turnover: scale(6, 2),
     lifetimeDays: scale(7, 2),

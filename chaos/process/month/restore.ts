@@ -10,16 +10,22 @@ import { scrub } from './upkeep.ts';
 
 type LastBackup = Awaited<ReturnType<typeof takeLastBackup>>;
 
-/** Guests write before, during and after the backup, so that data of the wrong time differs. */
+/** Guests write before, during and after the last run of each schedule, so that data of the wrong time differs. */
 export async function takeLastBackup({ request }: CloudContext, cloud: Cloud) {
   const { fleet, database, schedules } = cloud;
   const write = () => Promise.all([fleet.use(3), database.work(1)]);
+  const record = async (backUp: () => Promise<void>) => {
+    const { acknowledged } = database.transactions;
+    const { states } = await recordStates(fleet.disks, () => underLoad(cloud, backUp));
+    const transactions = { acknowledged, started: database.transactions.started };
+    await write();
+    return { states, transactions };
+  };
   await write();
-  const { acknowledged } = database.transactions;
-  const { states } = await recordStates(fleet.disks, () => underLoad(cloud, () => schedules.backUpSite()));
-  const transactions = { acknowledged, started: database.transactions.started };
-  await write();
-  return { states, transactions, settings: await describeSite(request) };
+  const site = await record(() => schedules.backUpSite());
+  const { transactions } = await record(() => schedules.backUpDisks());
+  const followed = { states: schedules.backedUpStates, transactions };
+  return { ...site, followed, settings: await describeSite(request) };
 }
 
 /** Follows the disaster recovery guide on a new cluster, which has only the target and its key. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { Prng } from '../../../src/base/index.ts';
 import type { CephCluster } from '../../ceph/cluster.ts';
-import type { Cluster } from '../cluster.ts';
+import { type Cluster, prepareCluster } from '../cluster.ts';
 import { type AtEnd, Ending } from '../ending.ts';
 import { crashesOf, saveLogs } from '../node-logs.ts';
 import { LAUNCHER } from '../programs.ts';
@@ -21,6 +21,7 @@ import { Phases } from './phases.ts';
 import { type Plan, planFor } from './plan.ts';
 import { restoreSite, takeLastBackup } from './restore.ts';
 import { type Site, startSite } from './site.ts';
+import { promoteStandby } from './standby.ts';
 
 /** Per checker and day. Further violations are only counted. */
 const MAX_PRINTED = 5;
@@ -33,12 +34,13 @@ export async function runMonth(options: SoakOptions): Promise<SoakResult> {
   options.atEnd(() => rmSync(directory, { recursive: true, force: true }));
   options.atEnd(() => loss.run());
   const site = await startSite(loss.add, join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js'));
-  return new MonthRun(options, site, directory).run(loss);
+  return new MonthRun(options, site, await prepareCluster(options.atEnd), directory).run(loss);
 }
 
 class MonthRun implements CloudContext {
   readonly cluster: Cluster;
   readonly ceph: CephCluster;
+  readonly standby: Cluster;
   readonly directory: string;
   readonly diskBackups: CloudContext['diskBackups'];
   readonly siteBackups: CloudContext['siteBackups'];
@@ -59,9 +61,15 @@ class MonthRun implements CloudContext {
   private readonly counts: Record<string, number> & { violations: number } = { violations: 0 };
   private readonly savedLogs = new Map<Cluster, string>();
 
-  constructor({ seed, minutes, signal, atEnd, note }: SoakOptions, { cluster, ceph }: Site, directory: string) {
+  constructor(
+    { seed, minutes, signal, atEnd, note }: SoakOptions,
+    { cluster, ceph }: Site,
+    standby: Cluster,
+    directory: string,
+  ) {
     this.cluster = cluster;
     this.ceph = ceph;
+    this.standby = standby;
     this.directory = directory;
     this.diskBackups = { name: 'disks', target: join(directory, 'disk-backups') };
     this.siteBackups = { name: 'site', target: join(directory, 'site-backups') };
@@ -116,6 +124,7 @@ class MonthRun implements CloudContext {
       await this.faults.stop();
       this.inspectLogs(cluster);
       await phases.require('loss', () => loss.run());
+      await phases.run('promotion', () => promoteStandby(this, backup.followed.states, backup.followed.transactions));
       ({ cluster } = await phases.require('new site', () => startSite(this.atEnd, LAUNCHER)));
       await restoreSite(this, cloud, backup, cluster);
       phases.print('the disaster');
@@ -123,6 +132,7 @@ class MonthRun implements CloudContext {
       this.violation('liveness', `the month cannot continue: ${(error as Error).stack}`);
     }
     this.inspectLogs(cluster);
+    this.inspectLogs(this.standby);
     this.ended.abort();
     for (const logs of this.savedLogs.values()) {
       if (this.counts.violations > 0) this.note(`the logs of the nodes are in ${logs}`);

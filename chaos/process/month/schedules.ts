@@ -21,6 +21,8 @@ interface Capture {
 
 export class Schedules {
   readonly keyFile: string;
+  /** The states of the busy disks during their last backups. */
+  backedUpStates: Capture['states'] = new Map();
   private readonly month: FleetContext;
   private readonly fleet: Fleet;
   private readonly cron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
@@ -59,12 +61,15 @@ export class Schedules {
   }
 
   /** Also restores one of the new backups, and compares it. */
-  async backUpDisks(repaired: Promise<void>): Promise<void> {
+  async backUpDisks(repaired = Promise.resolve()): Promise<void> {
     const { request, cluster, day, diskBackups, plan, violation } = this.month;
     const { target } = diskBackups;
     const disk = this.fleet.busy[day % this.fleet.busy.length]!;
     // A fault of the target starts runs of its own.
-    const { states } = await recordStates([disk], () => Promise.all([this.run(diskBackups.name, repaired), repaired]));
+    const { states } = await recordStates(this.fleet.busy, () =>
+      Promise.all([this.run(diskBackups.name, repaired), repaired]),
+    );
+    this.backedUpStates = states;
     const { backups } = await request('listBackups', { query: { target, volume: disk.name } });
     if (backups.length < Math.min(day, plan.keptBackups) || backups.length > plan.keptBackups)
       violation('state', `${disk.name} has ${backups.length} backups`);

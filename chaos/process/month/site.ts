@@ -9,6 +9,9 @@ import { type CephCluster, startCeph, startManager, stopCeph } from '../../ceph/
 import { type Cluster, prepareCluster } from '../cluster.ts';
 import type { AtEnd } from '../ending.ts';
 import { LAUNCHER, run } from '../programs.ts';
+import { STEADY_NODE } from './commands.ts';
+import { DISK_CACHE_BYTES, diskCacheOf, type Month } from './context.ts';
+import { installClock } from './faults/clocks.ts';
 
 /** Small, like the disks, so that the cache is full long before memory figures are compared. */
 const CACHE_BYTES = 8 << 20;
@@ -32,28 +35,36 @@ export async function startSite(atEnd: AtEnd, launcher: string): Promise<Site> {
 }
 
 /** Restarts the nodes with fronts, as on installed hosts. */
-export async function configureHosts(cluster: Cluster): Promise<void> {
+export async function configureHosts(month: Month): Promise<void> {
+  const { cluster } = month;
   const { names } = cluster;
   await Promise.all(names.map((node) => cluster.terminate(node)));
   for (const node of names) {
-    const file = nodePaths(cluster.directory, node).config;
-    const config = parse(readFileSync(file, 'utf8'));
-    writeFileSync(file, stringify({ ...config, store: { ...(config['store'] as object), cacheBytes: CACHE_BYTES } }));
+    configureStore(cluster, node, { cacheBytes: CACHE_BYTES });
+    if (node !== STEADY_NODE) await installClock(month, node);
     await cluster.startFront(node);
     await cluster.start(node);
   }
   await cluster.ready();
 }
 
-/** Restarts one node at a time with this version, as its package does. The fronts keep theirs. */
-export async function upgradeNodes(cluster: Cluster, afterEach: () => Promise<void>): Promise<void> {
+/** Restarts one node at a time with this version and a disk cache. The fronts keep their version. */
+export async function upgradeNodes(month: Month, afterEach: () => Promise<void>): Promise<void> {
+  const { cluster } = month;
   await install(cluster, LAUNCHER);
   for (const node of cluster.names) {
     await cluster.terminate(node);
+    configureStore(cluster, node, { diskCache: diskCacheOf(month, node), diskCacheBytes: DISK_CACHE_BYTES });
     await cluster.start(node);
     await cluster.ready();
     await afterEach();
   }
+}
+
+function configureStore(cluster: Cluster, node: string, settings: object): void {
+  const file = nodePaths(cluster.directory, node).config;
+  const config = parse(readFileSync(file, 'utf8'));
+  writeFileSync(file, stringify({ ...config, store: { ...(config['store'] as object), ...settings } }));
 }
 
 async function install(cluster: Cluster, launcher: string): Promise<void> {

@@ -1,11 +1,11 @@
-/** The trash, GC and the scrub. */
-import { isExplained, poll } from './commands.ts';
+/** The trash, GC, the scrub and the disk caches. */
+import { isExplained, poll, STEADY_NODE } from './commands.ts';
 import type { FleetContext } from './guests/fleet.ts';
 
-type ScrubContext = Pick<FleetContext, 'request' | 'faults' | 'count' | 'violation'>;
+type UpkeepContext = Pick<FleetContext, 'request' | 'faults' | 'count' | 'violation'>;
 
 /** `now` ends the two hours for which deleted objects keep their data, so no download may be in flight. */
-export async function collectGarbage({ request, faults, violation }: FleetContext, now: boolean): Promise<void> {
+export async function collectGarbage({ request, faults, violation }: UpkeepContext, now: boolean): Promise<void> {
   const startedMs = performance.now();
   const { cycle } = await request('collect', { query: { now } });
   const { last } = await poll(
@@ -16,7 +16,7 @@ export async function collectGarbage({ request, faults, violation }: FleetContex
 }
 
 /** A scrub that the day's fault has stalled is resumed once that is `repaired`, instead of five minutes later. */
-export async function scrub(month: ScrubContext, repaired?: Promise<void>): Promise<void> {
+export async function scrub(month: UpkeepContext, repaired?: Promise<void>): Promise<void> {
   const { request, faults, count, violation } = month;
   const startedMs = performance.now();
   const { run } = await request('startScrub');
@@ -41,4 +41,13 @@ export async function awaitTrashExpiry({ request }: FleetContext, kept: string |
     () => request('listTrash', { query: {} }),
     (entries) => entries.every(({ name }) => name === kept),
   );
+}
+
+/** Requires new hits since the last call. Only the steady node's counter never starts again. */
+export async function checkDiskCaches({ request, count, violation }: UpkeepContext): Promise<void> {
+  const { nodes } = await request('clusterStatus');
+  const hits = nodes.find(({ name }) => name === STEADY_NODE)?.probes?.diskCache?.hits;
+  const earlier = count('diskCacheHits', 0);
+  if (hits === undefined || hits <= earlier) violation('cache', `${STEADY_NODE} had ${earlier} hits, and now ${hits}`);
+  else count('diskCacheHits', hits - earlier);
 }

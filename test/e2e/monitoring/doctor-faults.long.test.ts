@@ -14,6 +14,7 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
 import { earlierVersion } from '../../../chaos/process/released.ts';
+import { fakeWallClock } from '../../../chaos/process/wall-clock.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { pattern } from '../../contract/store-support.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';
@@ -35,14 +36,7 @@ async function restart(cluster: Cluster, node: string): Promise<void> {
 requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
   it('reports clock skew from either node, an unresponsive node and a lost quorum', async () => {
     const cluster = await startCluster({ store: 'file' });
-    const library = (await run('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD'])).trim();
-    cluster.surroundings.set('n2', [
-      'env',
-      `LD_PRELOAD=${library}`,
-      'FAKETIME=-300',
-      'FAKETIME_DONT_FAKE_MONOTONIC=1',
-      'FAKETIME_FORCE_MONOTONIC_FIX=0',
-    ]);
+    cluster.surroundings.set('n2', await fakeWallClock('FAKETIME=-300'));
     await restart(cluster, 'n2');
     for (const node of ['n1', 'n2']) {
       expect(await problems(cluster, '--node', node)).toEqual([

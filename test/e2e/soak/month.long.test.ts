@@ -1,4 +1,4 @@
-/** The month soak, with six days and a few disks. */
+/** The month soak, with seven days and a few disks. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,16 +13,23 @@ import { atTestEnd } from '../support/processes.ts';
 import { expectCleanSoak } from '../support/soak.ts';
 
 const MINUTES = soak.minutes / 10;
+const EXERCISED = [
+  ...['prunedSnapshots', 'prunedBackups', 'removedDisks', 'scrubbedBytes', 'restoredTransactions'],
+  ...['diskCacheHits', 'refusedKeys', 'restoredFiles', 'greedyUploads', 'greedyRefusals', 'greedyReads'],
+  ...['clockJumps', 'drilledDisks', 'promotedDisks', 'promotedTransactions'],
+];
 
-requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root', 'nbdfuse', 'nbdcopy', 's3-applications'])('a shortened month', () => {
-  it('survives an upgrade, each kind of fault, and the loss of the site', { timeout: 25 * 60_000 }, async () => {
-    const { days, disks } = planFor(MINUTES);
-    const counts = await expectCleanSoak(soak.run, MINUTES);
-    expect(counts).toMatchObject({ days, faults: days, restoredDisks: disks });
-    for (const name of ['prunedSnapshots', 'prunedBackups', 'removedDisks', 'scrubbedBytes', 'restoredTransactions'])
-      expect(counts[name], name).toBeGreaterThan(0);
-  });
-});
+requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root', 'nbdfuse', 'nbdcopy', 'faketime', 's3-applications'])(
+  'a shortened month',
+  () => {
+    it('survives an upgrade, each kind of fault, and the loss of the site', { timeout: 25 * 60_000 }, async () => {
+      const { days, disks } = planFor(MINUTES);
+      const counts = await expectCleanSoak(soak.run, MINUTES);
+      expect(counts).toMatchObject({ days, faults: days, restoredDisks: disks });
+      for (const name of EXERCISED) expect(counts[name], name).toBeGreaterThan(0);
+    });
+  },
+);
 
 requireTools(['root', 's3-applications'])('the check of the restored database', () => {
   daemonTest('finds a lost transaction, a partial one, and a damaged page', async () => {

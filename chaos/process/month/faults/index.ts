@@ -38,7 +38,9 @@ export class DailyFaults {
     this.oldFronts = new Set(month.cluster.names);
     // A repair that outlasts the cleanup would leave its daemon behind.
     month.atEnd(() => Promise.allSettled([this.repair]));
-    while (this.plan.length < PERIOD_DAYS) this.plan.push(...shuffled(prng, Object.keys(FAULTS) as FaultKind[]));
+    // The first clock jump must follow the upgrade, because version 0.5.0 orders backups by their time.
+    const others = (Object.keys(FAULTS) as FaultKind[]).filter((kind) => kind !== 'clock');
+    while (this.plan.length < PERIOD_DAYS) this.plan.push(...shuffled(prng, others), 'clock');
   }
 
   /** Returns the incidents that have lasted beyond this value of `performance.now()`. */
@@ -63,12 +65,13 @@ export class DailyFaults {
   }
 
   /** Resolves when the day's fault is repaired, and its finding has cleared. */
-  async inject(): Promise<void> {
+  async inject(startWork: () => void): Promise<void> {
     const { month, prng, health } = this;
     const kind = this.plan[(month.day - 1) % PERIOD_DAYS]!;
     const fault = FAULTS[kind](month, prng.fork());
     const { subjects } = fault;
     const durationMs = DURATION_MS.least + prng.below(DURATION_MS.spread);
+    if (!fault.precedesWork) startWork();
     await sleepUntilAborted(prng.below(MAX_DELAY_MS), month.signal);
     const startedMs = performance.now();
     const steps: string[] = [];
@@ -77,6 +80,7 @@ export class DailyFaults {
     this.incidents.push(incident);
     health?.announce(fault);
     await fault.strike();
+    if (fault.precedesWork) startWork();
     const naming = health?.expectNamed(fault).then(() => record('named'));
     await Promise.all([naming, sleepUntilAborted(durationMs, month.signal)]);
     month.signal.throwIfAborted();

@@ -8,15 +8,21 @@ import { setFull } from '../../../ceph/full.ts';
 import { pick } from '../../lifecycle/random.ts';
 import { eventually } from '../../wait.ts';
 import type { Month } from '../context.ts';
+import { setClock } from './clocks.ts';
 import type { Symptoms } from './health.ts';
 
 export interface Fault extends Symptoms {
+  /** The day's work starts only after the strike. */
+  readonly precedesWork?: true;
   strike(): unknown;
   repair(): unknown;
 }
 
 /** The first node is spared, so that its processes show the effects of age. */
 const mortalNodes = ({ cluster }: Month) => cluster.names.slice(1);
+
+/** More than S3 signatures allow. A jump of an hour would start runs that the model does not expect. */
+const CLOCK_JUMP_SECONDS = 50 * 60;
 
 /** The findings of a run that a fault has interrupted. They last until the next run. */
 const FAILED_RUNS = ['schedule-failing', 'gc-failing', 'scrub-stalled', 'worker-failing'] as const;
@@ -124,5 +130,23 @@ function backupTarget({ cluster, diskBackups: { name, target } }: Month): Fault 
   };
 }
 
-export const FAULTS = { host, osd, quorum, 'full-store': fullStore, 'backup-target': backupTarget };
+/** The leader's clock jumps ahead or back, in turns. The day's runs start with the wrong time. */
+function clock(month: Month, prng: Prng): Fault {
+  const node = pick(prng, mortalNodes(month));
+  const direction = (month.seed + month.count('clockJumps')) % 2 === 0 ? 1 : -1;
+  return {
+    code: 'clock-skew',
+    subjects: [node],
+    consequences: ELECTION,
+    aftermath: [],
+    precedesWork: true,
+    async strike() {
+      await month.cluster.json('cluster', 'transfer-leader', node);
+      await setClock(month, node, direction * CLOCK_JUMP_SECONDS);
+    },
+    repair: () => setClock(month, node, 0),
+  };
+}
+
+export const FAULTS = { host, osd, quorum, clock, 'full-store': fullStore, 'backup-target': backupTarget };
 export type FaultKind = keyof typeof FAULTS;

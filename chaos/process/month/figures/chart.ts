@@ -28,7 +28,7 @@ path { fill: none; stroke: #ddd }
 const LINE_HEIGHT = 17;
 const LEGEND = [
   `Horizontal axis: the day of the month. Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
-  `Dashed: the limit, which is ${MAX_RATIO} times day ${BASE_DAY}, or a fixed size for the LevelDB files.`,
+  `Dashed: the limit, which is ${MAX_RATIO} times day ${BASE_DAY}, or a fixed size for the LevelDB files and the disk caches.`,
 ];
 
 export function drawChart(records: readonly DayRecord[]): string {

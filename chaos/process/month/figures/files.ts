@@ -1,5 +1,5 @@
 /** Measures the files of the nodes and of the backup targets. */
-import { cpSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, type Stats, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { Level } from 'level';
@@ -10,7 +10,7 @@ import { STATE_PREFIX, statePrefix } from '../../../../src/raft/storage/recovery
 import { decodeEntry } from '../../../../src/registry/entries.ts';
 import { isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { filesBelow } from '../../store-files.ts';
-import type { BackupSchedule } from '../context.ts';
+import { type BackupSchedule, diskCacheOf, type Month } from '../context.ts';
 import { type Measurements, sumBy } from './series.ts';
 
 export function measureTargets(schedules: readonly BackupSchedule[]): Measurements {
@@ -27,13 +27,28 @@ export function measureNodeFiles(nodes: readonly NodePaths[]): Measurements {
   };
 }
 
+export function measureDiskCaches(month: Month): Measurements {
+  const files = month.cluster.names.flatMap((node) =>
+    listSizes(node, diskCacheOf(month, node), allocatedBytes).map(([, bytes]) => [node, bytes] as const),
+  );
+  return { diskCaches: sumBy(files) };
+}
+
+/** Leaves out the store's reserve, which is constant. */
+export function measureStandbyStore({ standby }: Month): Measurements {
+  const files = listSizes('store', join(standby.directory, 'store'), allocatedBytes);
+  return { standbyStore: sumBy(files.filter(([part]) => part !== 'store reserve')) };
+}
+
+const allocatedBytes = ({ blocks }: Stats) => 512 * blocks;
+
 /** Returns the size of each file, under the name of its top-level entry. Throws if the directory is missing. */
-function listSizes(owner: string, directory: string): [string, number][] {
+function listSizes(owner: string, directory: string, sizeOf = ({ size }: Stats) => size): [string, number][] {
   statSync(directory);
-  return filesBelow(directory).map((path) => [
-    `${owner} ${relative(directory, path).split('/')[0]}`,
-    statSync(path, { throwIfNoEntry: false })?.size ?? 0,
-  ]);
+  return filesBelow(directory).map((path) => {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    return [`${owner} ${relative(directory, path).split('/')[0]}`, stats ? sizeOf(stats) : 0];
+  });
 }
 
 /** Reads the live records from a copy of a node's LevelDB. It throws if a compaction has disturbed the copy. */

@@ -9,7 +9,7 @@ import { type ClientOperations, countClientOperations } from '../../../ceph/clie
 import { STEADY_NODE } from '../commands.ts';
 import { FINISH_DAY, type Month } from '../context.ts';
 import { drawChart } from './chart.ts';
-import { measureNodeFiles, measureRaft, measureTargets } from './files.ts';
+import { measureDiskCaches, measureNodeFiles, measureRaft, measureStandbyStore, measureTargets } from './files.ts';
 import { countDescriptors, listProcesses, measureMemory } from './processes.ts';
 import {
   BASE_DAY,
@@ -72,6 +72,8 @@ export class Figures {
       this.attempt('the Raft log', () => measureRaft(nodePaths(cluster.directory, STEADY_NODE))),
       this.attempt('the node directories', () => measureNodeFiles(nodes)),
       this.attempt('the targets', () => measureTargets(day < FINISH_DAY ? [diskBackups] : [diskBackups, siteBackups])),
+      day >= FINISH_DAY && this.attempt('the disk caches', () => measureDiskCaches(this.month)),
+      day >= FINISH_DAY && this.attempt('the standby', () => this.measureStandby()),
     ]);
     Object.assign(today.figures, ...measured);
     today.context['load'] = { liveBytes };
@@ -112,7 +114,9 @@ export class Figures {
 
   private measureProcesses(): Measurements {
     const { cluster } = this.month;
-    const all = cluster.names.flatMap((node) => listProcesses(cluster, node));
+    const all = cluster.names
+      .flatMap((node) => listProcesses(cluster, node))
+      .filter(({ name }) => !name.endsWith(' job'));
     // No fault kills the steady node. Only its index process comes and goes, with the leadership and the index.
     const oldest = all.filter(({ name }) => name.startsWith(`${STEADY_NODE} `) && !name.endsWith(' index'));
     this.today.context['oldestPids'] = Object.fromEntries(oldest.map(({ name, pid }) => [name, pid]));
@@ -122,6 +126,13 @@ export class Figures {
       descriptors: countDescriptors(all),
       oldestDescriptors: countDescriptors(oldest),
     };
+  }
+
+  /** Its job process counts, because the follower runs all month. */
+  private measureStandby(): Measurements {
+    const { standby } = this.month;
+    const processes = standby.names.flatMap((node) => listProcesses(standby, node));
+    return { ...measureStandbyStore(this.month), standbyMemory: measureMemory(processes) };
   }
 
   /** Returns null if the measurement keeps failing. Its figures are then unknown, and the month continues. */

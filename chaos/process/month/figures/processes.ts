@@ -1,11 +1,10 @@
-/** Measures the memory and the descriptors of the nodes' long-lived processes. */
+/** Measures the memory and the descriptors of the nodes' processes. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { isSystemError } from '../../../../src/base/index.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type Breakdown, sumBy } from './series.ts';
 
-/** Matches no job process. */
-const ROLE = /\0node\0(start|front)\0|\/src\/node\/(data|index|objects)\/main\.ts/;
+const ROLE = /\0node\0(start|front)\0|\/src\/node\/(data|index|objects|job)\/main\.ts/;
 
 export interface NodeProcess {
   /** The node and the role, as in `n1 data`. */

@@ -1,5 +1,6 @@
 /** The daily figures of the month, and the check that none of them grows with age. */
 import { formatSize } from '../../../../src/terminal/sizes.ts';
+import { DISK_CACHE_BYTES } from '../context.ts';
 
 export const BASE_DAY = 15;
 export const LAST_DAY = 30;
@@ -10,7 +11,7 @@ export interface Figure {
   readonly title: string;
   readonly column: string;
   readonly isBytes?: true;
-  /** Replaces `MAX_RATIO` where a cycle can be half a month long. */
+  /** Replaces `MAX_RATIO` where a cycle can be half a month long, or the size is configured. */
   readonly limit?: number;
 }
 
@@ -31,6 +32,9 @@ const TABLE = {
   oldestDescriptors: { title: 'Descriptors, oldest node', column: 'oldest-fds' },
   guests: { title: 'Store operations per guest request', column: 'ops/request' },
   backup: { title: 'Store operations per site backup', column: 'ops/backup' },
+  diskCaches: { title: 'Disk caches', column: 'caches', isBytes: true, limit: 3 * DISK_CACHE_BYTES },
+  standbyStore: { title: 'Store of the standby', column: 'standby-store', isBytes: true },
+  standbyMemory: { title: 'Memory of the standby', column: 'standby-memory', isBytes: true },
 } as const;
 
 export type FigureName = keyof typeof TABLE;

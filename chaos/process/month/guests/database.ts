@@ -7,7 +7,7 @@ import { run } from '../../programs.ts';
 import { sleepUntilAborted } from '../../wait.ts';
 import { STEADY_NODE } from '../commands.ts';
 import { Drive } from './drive.ts';
-import { type FleetContext, WITH_SNAPSHOTS } from './fleet.ts';
+import { type FleetContext, WITH_BACKUPS, WITH_SNAPSHOTS } from './fleet.ts';
 import { startRelay } from './relay.ts';
 
 export const DATABASE = { name: 'postgres', size: 96 << 20 };
@@ -45,7 +45,7 @@ export class Database {
     const image = join(directory, 'postgres.img');
     const shutdown = new Ending();
     await initializeDatabase(image, shutdown.add).finally(() => shutdown.run());
-    await request('createVolume', { body: { name, size, labels: WITH_SNAPSHOTS } });
+    await request('createVolume', { body: { name, size, labels: { ...WITH_SNAPSHOTS, ...WITH_BACKUPS } } });
     await run('nbdcopy', ['--destination-is-zero', '--flush', image, cluster.uri(name, STEADY_NODE)]);
     const uri = await startRelay(new Drive(month, name, STEADY_NODE), size, join(directory, 'relay.sock'), atEnd);
     const server = new Postgres(atEnd);

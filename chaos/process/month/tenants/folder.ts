@@ -12,6 +12,11 @@ const DRAFT = { name: 'private/draft.raw', bytes: 2 << 20, changeBytes: 64 << 10
 const NOTES = 4;
 const NOTE_BYTES = 2048;
 
+export interface DeletedFile {
+  readonly name: string;
+  readonly bytes: Uint8Array;
+}
+
 export class Folder {
   readonly path: string;
   readonly files = new Map<string, Uint8Array>();
@@ -30,15 +35,17 @@ export class Folder {
     this.write(DRAFT.name, this.newBytes(DRAFT.bytes));
   }
 
-  /** Replaces the oldest image, edits the draft, renames one note and overwrites another. */
-  change(): void {
-    this.remove(this.images.shift()!.name);
+  /** Replaces the oldest image, edits the draft, renames one note and overwrites another. Returns that image. */
+  change(): DeletedFile {
+    const { name } = this.images.shift()!;
+    const bytes = this.remove(name);
     this.addImage();
     const draft = this.files.get(DRAFT.name)!;
     draft.set(this.newBytes(DRAFT.changeBytes), this.prng.below(DRAFT.bytes - DRAFT.changeBytes));
     this.write(DRAFT.name, draft);
     this.addNote(this.remove(this.notes.shift()!));
     this.write(this.notes[this.prng.below(NOTES - 1)]!, this.newBytes(NOTE_BYTES));
+    return { name, bytes };
   }
 
   private addImage(): void {

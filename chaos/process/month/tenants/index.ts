@@ -5,6 +5,7 @@ import type { Prng } from '../../../../src/base/index.ts';
 import type { Cluster } from '../../cluster.ts';
 import { gatewayOrigins } from '../../file-service.ts';
 import { Folder, SHARED } from './folder.ts';
+import { SelfService } from './self-service.ts';
 import { authenticate, createUser, runAs, type TenantContext, type User } from './user.ts';
 
 const ACCOUNTS = ['alpha', 'beta', 'gamma'];
@@ -14,6 +15,7 @@ interface Tenant {
   readonly folder: Folder;
   reader: User;
   outsider: User;
+  selfService?: SelfService;
 }
 
 interface Image {
@@ -64,14 +66,21 @@ export class Tenants {
     return [...this.published.values()].flat();
   }
 
-  /** All tenants upload their changes. One also moves its share to another reader, which downloads the images. */
+  async startSelfService(): Promise<void> {
+    for (const tenant of this.tenants)
+      tenant.selfService = await SelfService.start(this.month, tenant.owner, containerOf(tenant));
+  }
+
+  /** All tenants upload their changes. One also rotates its key, and moves its share to a reader that downloads it. */
   async work(): Promise<void> {
     const { tenants, month } = this;
-    for (const tenant of tenants) {
-      tenant.folder.change();
-      await this.upload(tenant);
-    }
     const tenant = tenants[month.day % tenants.length]!;
+    await tenant.selfService?.rotateKey();
+    for (const each of tenants) {
+      const removed = each.folder.change();
+      await each.selfService?.recycle(removed);
+      await this.upload(each);
+    }
     await this.share(tenant, '--revoke');
     [tenant.reader, tenant.outsider] = [tenant.outsider, tenant.reader];
     await this.share(tenant);
@@ -88,7 +97,14 @@ export class Tenants {
 
   private async upload(tenant: Tenant): Promise<void> {
     const { owner, folder } = tenant;
-    await runAs(owner, this.month, 'sync', folder.path, `object:${pathOf(tenant)}`, '--delete');
+    await runAs(
+      tenant.selfService?.laptop ?? owner,
+      this.month,
+      'sync',
+      folder.path,
+      `object:${pathOf(tenant)}`,
+      '--delete',
+    );
     this.month.count('syncs');
     const { account } = owner;
     const images = folder.images.slice(1).map(({ name, stamp }) => ({ account, file: pathOf(tenant, name), stamp }));
@@ -131,6 +147,7 @@ export class Tenants {
         );
       }
     }
+    await tenant.selfService?.verify(origin);
   }
 
   private compareNames(place: string, actual: string[], expected: string[]): void {

@@ -1,6 +1,7 @@
 /** Faults with which the processes of an object gateway keep running. */
 import { expect } from 'vitest';
 import { type FileService, gatewayOrigins, requestObject } from '../../../../chaos/process/file-service.ts';
+import { fakeWallClock } from '../../../../chaos/process/wall-clock.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
 import type { Cluster } from '../cluster.ts';
 import { run } from '../processes.ts';
@@ -22,9 +23,7 @@ export const gatewayFaults = (service: () => FileService): readonly Fault[] => [
     findings: { 'clock-skew': 'warning', 'gateway-not-ready': 'warning' },
     affects: 'n3',
     async cause(cluster) {
-      const library = (await run('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD'])).trim();
-      const settings = ['FAKETIME=+1h', 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0'];
-      cluster.surroundings.set('n3', ['env', `LD_PRELOAD=${library}`, ...settings]);
+      cluster.surroundings.set('n3', await fakeWallClock('FAKETIME=+1h'));
       await restart(cluster, 'n3');
       cluster.surroundings.clear();
       await expectReadiness(cluster, [200, 200, 503]);
