@@ -3,6 +3,8 @@ import { type EventType, MAX_EVENT_VOLUMES } from '../../api/events.ts';
 import type { AppliedCommand, Command, Registry, VolumeRecord } from '../../registry/index.ts';
 import type { LostOwners } from './lost-owners.ts';
 
+type CommonField = 'id' | 'time' | 'type' | 'message' | 'volumes' | 'nodes' | 'routine';
+
 /** An event without its id and time. */
 export interface Description {
   readonly type: EventType;
@@ -12,7 +14,7 @@ export interface Description {
   /** A successful step of recurring work. Such events can be so many that they would displace all others. */
   readonly isRoutine?: boolean;
   /** Further fields of the event. They must be small, and must not contain a secret. */
-  readonly details?: Readonly<Record<string, unknown>>;
+  readonly details?: Readonly<Record<string, unknown> & Partial<Record<CommonField, never>>>;
 }
 
 export interface DescriptionContext {

@@ -21,7 +21,7 @@ export const STANDBY_EVENTS = {
   cloneReplicas: ({ value: ids }) => ({
     type: 'standby.cloned',
     message: `A drill has cloned ${plural(ids.length, 'volume')} of the standby`,
-    details: { volumes: ids.length },
+    details: { volumeCount: ids.length },
   }),
   beginPromotion: ({ value: { schedule } }) => ({
     type: 'standby.promoted',
