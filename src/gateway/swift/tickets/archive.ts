@@ -24,6 +24,9 @@ const memoryFor = (name: string) => 2650 + 3 * Buffer.byteLength(name);
 
 /** Returns the memory that the download needs, or null if that exceeds the limit. */
 export async function measureArchive(context: core.ContainerContext, selection: Selection): Promise<number | null> {
+  // A selection without folders needs no listing, which would detect this.
+  if (context.found.container === null && !core.isVirtual(context.core, context.resource))
+    throw new core.ObjectError('no-container');
   let bytes = BASE_BYTES;
   for await (const name of namesIn(context, selection)) {
     bytes += memoryFor(name);

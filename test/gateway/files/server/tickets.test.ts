@@ -80,6 +80,7 @@ it('refuses invalid and missing targets when it is requested', async () => {
   for (const fields of invalid) expect((await requestTicket(fields)).status).toBe(400);
   for (const fields of [{ name: 'x' }, { folder: 'x/' }, { bucket: 'x', folder: '' }])
     expect((await requestTicket(fields)).status).toBe(404);
+  expect((await requestTicket({ bucket: 'x', folder: '', names: ['file'] })).status).toBe(404);
   core.data.manifests.limitBytes = 0;
   expect((await requestTicket({ folder: '', names: Array(10_000).fill('name') })).status).toBe(503);
 });
