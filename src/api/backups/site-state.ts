@@ -59,8 +59,8 @@ const siteToken = (z: Zod) =>
     expiresAtMs: wallMs(z).nullable(),
   });
 
-/** A restore passes a schedule on unchecked, and `JSON.stringify` overflows the stack on a deeply nested value. */
-const isShallow = (value: unknown, levels = 16): boolean =>
+/** A restore passes schedules and policies on unchecked, and `JSON.stringify` overflows the stack on deep nesting. */
+export const isShallow = (value: unknown, levels = 16): boolean =>
   typeof value !== 'object' ||
   (levels > 0 && Object.values(value ?? {}).every((member) => isShallow(member, levels - 1)));
 

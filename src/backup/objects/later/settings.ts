@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { ObjectRestore } from '../../../api/backups/objects.ts';
+import { isShallow } from '../../../api/backups/site-state.ts';
 import type { RowOf } from '../rows.ts';
 
 type Headers = RowOf<'bucket'>['settings']['headers'];
@@ -90,7 +91,9 @@ function intersect(statement: Statement, later: Statement): Statement | null {
 function statementsOf(text: string | undefined): Statement[] | null {
   if (text === undefined) return [];
   try {
-    return z.array(statementSchema).safeParse([JSON.parse(text)?.Statement].flat()).data ?? null;
+    const document = JSON.parse(text);
+    if (!isShallow(document)) return null;
+    return z.array(statementSchema).safeParse([document?.Statement].flat()).data ?? null;
   } catch (error) {
     if (error instanceof SyntaxError) return null;
     throw error;
