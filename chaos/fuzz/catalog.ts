@@ -5,12 +5,15 @@ type Entry = readonly [summary: string, load: () => Promise<FuzzTarget>];
 
 const backups = () => import('./targets/backups.ts');
 const backupIndex = () => import('./targets/backup-index.ts');
+const diskCache = () => import('./targets/disk-cache.ts');
 const links = () => import('./targets/links.ts');
 const maps = () => import('./targets/maps.ts');
 const metadata = () => import('./targets/metadata.ts');
 const nbd = () => import('./targets/nbd.ts');
 const s3 = () => import('./targets/s3.ts');
 const settings = () => import('./targets/settings.ts');
+const signOn = () => import('./targets/sign-on.ts');
+const tenants = () => import('./targets/tenants.ts');
 
 export const TARGETS: Readonly<Record<string, Entry>> = {
   'nbd-server': ['the options and requests of an NBD client', async () => (await nbd()).fuzzServer],
@@ -23,8 +26,10 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   journal: ['chains of segments, with all kinds of map records', async () => (await maps()).fuzzJournal],
   'object-index': ['its pages, cells and journal records', async () => (await metadata()).fuzzObjectIndex],
   'registry-backup': ['registry backups and their entries', async () => (await metadata()).fuzzRegistryBackup],
+  'cache-index': ['the index files of the disk cache', async () => (await diskCache()).fuzzCacheIndex],
   manifest: ['backup manifests and chunk files', async () => (await backups()).fuzzManifest],
   'backup-index': ['manifests of version 2 with their index nodes', async () => (await backupIndex()).fuzzIndex],
+  salvage: ['chunk tables that fail their checksum', async () => (await backups()).fuzzSalvage],
   catalog: ['the catalogs of site backups', async () => (await backups()).fuzzCatalog],
   'object-rows': ['the object records of site backups', async () => (await backups()).fuzzObjectRows],
   envelope: ['encrypted backup files', async () => (await backups()).fuzzEnvelope],
@@ -32,6 +37,11 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   policy: ['bucket policies and their evaluation', async () => (await s3()).fuzzPolicy],
   'form-policy': ['the policies of POST forms', async () => (await s3()).fuzzFormPolicy],
   xml: ['lifecycle, CORS, tagging and multipart documents', async () => (await s3()).fuzzXml],
+  'tenant-request': ['keys, links, trash, moves, search and tickets', async () => (await tenants()).fuzzRequest],
+  token: ['tokens, download tickets and stored links', async () => (await tenants()).fuzzToken],
+  'sign-on': ['OpenID Connect callbacks, ID tokens and claims', async () => (await signOn()).fuzzSignOn],
+  'zip-names': ['object names as paths in a ZIP download', async () => (await tenants()).fuzzArchiveNames],
+  hashmap: ['the JSON of hashmaps, compared with JSON.parse', async () => (await tenants()).fuzzHashmap],
   cron: ['the expressions of schedules', async () => (await settings()).fuzzCron],
   credentials: ['AWS credentials files', async () => (await settings()).fuzzCredentials],
 };

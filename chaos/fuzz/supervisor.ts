@@ -12,8 +12,8 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 
 export const POSITION_FD = 3;
-/** RLIMIT_DATA counts buffers, even untouched ones. V8's heap limit does not. */
-const MEMORY_BYTES = 768 << 20;
+/** RLIMIT_DATA counts buffers, even untouched ones. V8's heap limit does not. Node starts with about 650 MiB. */
+const MEMORY_BYTES = 896 << 20;
 const HEAP_MIB = 256;
 /** The limits of one input. The second is for a child that waits, and must tolerate a busy machine. */
 const HANG_CPU_MS = 2000;

@@ -9,6 +9,8 @@ export const ID = '0123456789abcdef';
 const TIME = '2026-01-31T12:00:00.000Z';
 const labels = { [ACCOUNT_LABEL]: 'acme' };
 const accounts = [{ name: 'acme', accountId: ID }];
+const keyHash = `sha256:${'k'.repeat(43)}`;
+const restriction = { isReadOnly: true, bucket: 'bucket', expiresAtMs: 9 };
 
 const settings: VolumeSettings = {
   ...{ createdAt: TIME, accountId: ID, protected: true, ancestorIds: ['2', '1'], image: 'acme/images/debian' },
@@ -20,7 +22,7 @@ const settings: VolumeSettings = {
 export const HEADER: Header = {
   ...{ id: ID, run: ID, volume: 'disk', volumeId: '3', clusterId: 'c', createdAt: TIME, labels, settings },
   ...{ size: 66_048, dataBytes: 66_048, blockSize: 65_536, chunkSize: 65_536 },
-  ...{ snapshotId: '4', snapshotRoot: null, snapshotAt: TIME, group: { id: ID, members: 1 } },
+  ...{ snapshotId: '4', snapshotRoot: null, snapshotAt: TIME, nextVolumeId: 9, group: { id: ID, members: 1 } },
   schedule: { id: ID, name: 'nightly', run: TIME },
 };
 
@@ -30,7 +32,7 @@ export const RUN_SUMMARY = {
 };
 
 export const CATALOG: Catalog = {
-  ...{ clusterId: 'c', at: TIME, accounts, trashRetentionMs: 0, hasObjects: true },
+  ...{ clusterId: 'c', at: TIME, accounts, trashRetentionMs: 0, hasObjects: true, level: 6, nextVolumeId: 9 },
   ...{ otherIds: ['8'], snapshotParts: [ID], unfinishedParts: [ID], objects: { at: TIME, parts: [ID], accounts } },
   schedules: [{ scheduleId: ID, name: 'nightly', cron: '@daily', keep: { last: 3 } }],
   counts: { users: 1, tokens: 1, trashed: 0 },
@@ -40,9 +42,12 @@ export const CATALOG: Catalog = {
         account: 'acme',
         name: 'u',
         role: 'owner',
-        keyHash: `sha256:${'k'.repeat(43)}`,
+        keyHash,
         changedAtMs: 1,
         s3SecretKey: null,
+        keys: [{ id: ID, name: 'k', keyHash, createdAtMs: 1, ...restriction, s3SecretKey: null }],
+        sso: { issuer: 'https://id.example', subject: 's', displayName: 'U', linkedAtMs: 1 },
+        suspension: { isActive: false, changedAtMs: 1 },
       },
     ],
     tokens: [{ tokenId: ID, name: 't', role: 'admin', secretHash: ID.repeat(4), createdAtMs: 1, expiresAtMs: null }],
@@ -68,12 +73,13 @@ export function sampleRows(hash: string): StoredRow[] {
       ...{ kind: 'bucket', ...bucket, configurations: { policy: '{}', cors: null }, shares: 1 },
       settings: { headers, createdAtMs: 1, modifiedAtMs: 2, versioning: 'enabled', lock },
     },
-    { kind: 'share', ...bucket, path: { name: 'object', grants, link: '', isFolder: false } },
+    { kind: 'share', ...bucket, path: { name: 'object', grants, link: `${ID}.folder.9`, isFolder: false } },
     {
       ...{ kind: 'version', ...object, isLatest: true },
       settings: {
         ...{ size: 12, etag: ID.repeat(2), contentType: 'text/plain', headers, modifiedAtMs: 3, deleteAt: 9 },
         ...{ firstUpload: ID, version: 5, isVersioned: true, writer: 'acme:u', checksum },
+        ...{ sharedPath: 'object', readers: 'digest', writtenAtMs: 2 },
         attributes: { tags: [{ key: 'k', value: 'v' }], retention: { mode: 'COMPLIANCE', untilMs: 9 } },
       },
     },

@@ -11,8 +11,10 @@ import { encodeManifest, type Header, readHeader, viewOf } from '../../../src/ba
 import { END_OF_KEYS, readSection, type Section } from '../../../src/backup/objects/parts.ts';
 import { CHUNK_BYTES, type StoredRow } from '../../../src/backup/objects/rows.ts';
 import { StoredObjects } from '../../../src/backup/objects/stored-objects.ts';
+import { salvageTable } from '../../../src/backup/salvage/table.ts';
 import { contentsOf } from '../../../src/backup/site/contents.ts';
 import { chooseSource } from '../../../src/backup/site/source.ts';
+import { encodeTable } from '../../../src/backup/table.ts';
 import { MANIFESTS, sha256 } from '../../../src/backup/target/format.ts';
 import { readBackup } from '../../../src/backup/volumes/fetching.ts';
 import { describeBackup } from '../../../src/backup/volumes/items.ts';
@@ -144,4 +146,21 @@ export function fuzzEnvelope(mutator: Mutator): void {
   if (result === null) throw new ArchipelagoError('corrupt', 'the file fails its authentication');
   assert.deepEqual(result, content.subarray(0, maxBytes));
   assert(maxBytes < content.length || file.equals(sample), 'a complete read detects every change');
+}
+
+/** The header stays intact, because the search for its wrong byte takes 255 checksums for each byte. */
+export function fuzzSalvage(mutator: Mutator): void {
+  const { chunkSize } = HEADER;
+  const written = new Map(mutator.several(8, (place) => [3 * place + mutator.below(3), sha256(`${place}`)] as const));
+  const header = { ...HEADER, size: 24 * chunkSize, dataBytes: written.size * chunkSize };
+  const lines = mutator.list(encodeTable(written).split(/(?<=\n)/), 0.3).join('');
+  const { table, gaps } = salvageTable(mutator.bytes(Buffer.from(mutator.text(lines, 0.5)), 0.5), header);
+  const ranges = [...gaps, ...table.keys().map((index) => ({ offset: index * chunkSize, length: chunkSize }))];
+  let [end, totalBytes] = [0, 0];
+  for (const { offset, length } of ranges.sort((a, b) => a.offset - b.offset)) {
+    assert(offset >= end && length > 0, 'chunks and gaps do not overlap');
+    [end, totalBytes] = [offset + length, totalBytes + length];
+  }
+  assert(end <= header.size && totalBytes >= header.dataBytes, 'the gaps explain the missing data');
+  if (gaps.length > 0) throw new ArchipelagoError('corrupt', 'a range is lost');
 }

@@ -7,18 +7,23 @@ import { Duplex } from 'node:stream';
 import { ArchipelagoError, crc32, EMPTY, type Log, nextTurn, silentLog, Turns } from '../../../src/base/index.ts';
 import { listen } from '../../../src/gateway/nbd/adopt.ts';
 import { NbdBufferPool } from '../../../src/gateway/nbd/buffers.ts';
-import { ClientExports } from '../../../src/gateway/nbd/client-exports.ts';
+import { ClientExports, type ExportRegistry } from '../../../src/gateway/nbd/client-exports.ts';
 import { Connection } from '../../../src/gateway/nbd/connection.ts';
 import { encodeGreeting, encodeReply } from '../../../src/gateway/nbd/options.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
-import type { DeviceDirectory } from '../../../src/volume/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { type DeviceDirectory, VolumeCatalog } from '../../../src/volume/index.ts';
 import { bigEndian, type Mutator } from '../mutator.ts';
 import { checkStream, type Effects } from '../oracle.ts';
 import { checkExtents, recordingDevice } from './device.ts';
 
 const RARELY = 0.04;
 const pool = new NbdBufferPool(64 << 20);
+const REGISTRY: ExportRegistry = {
+  ...{ clusterId: 'cluster', catalog: new VolumeCatalog(new Map(), new Map()), level: () => LATEST_LEVEL },
+  current: async (lookUp) => lookUp(true),
+};
 
 const join = (...parts: readonly Uint8Array[]) => Buffer.concat(parts);
 const withLength = (data: Uint8Array) => join(bigEndian(4, data.length), data);
@@ -26,12 +31,13 @@ const streamOf = (mutator: Mutator, messages: Uint8Array[]) =>
   join(...mutator.list(messages, 0.2).map((message) => mutator.bytes(message, RARELY)));
 
 export function fuzzServer(mutator: Mutator): Promise<void> {
+  const name = mutator.pick(['v', 'pinned/v/cluster', 'device/v//cluster']);
   const string = (text: string) => withLength(Buffer.from(mutator.text(text, RARELY)));
   const option = (type: number, ...data: Uint8Array[]) =>
     join(Buffer.from('IHAVEOPT'), bigEndian(4, type), withLength(mutator.bytes(join(...data), RARELY)));
   const contexts = (type: number) =>
-    option(type, string('v'), bigEndian(4, 2), string(nbd.BASE_ALLOCATION), string(`${nbd.DIRTY_BITMAP}s`));
-  const info = (type: number) => option(type, string('v'), bigEndian(2, 2, nbd.INFO_NAME, nbd.INFO_BLOCK_SIZE));
+    option(type, string(name), bigEndian(4, 2), string(nbd.BASE_ALLOCATION), string(`${nbd.DIRTY_BITMAP}s`));
+  const info = (type: number) => option(type, string(name), bigEndian(2, 2, nbd.INFO_NAME, nbd.INFO_BLOCK_SIZE));
   const isStructured = mutator.chance(0.7);
   const request = (cookie: number) => {
     const others = [nbd.CMD_FLUSH, nbd.CMD_TRIM, nbd.CMD_CACHE, nbd.CMD_WRITE_ZEROES];
@@ -49,13 +55,13 @@ export function fuzzServer(mutator: Mutator): Promise<void> {
   const negotiate = () => [
     option(nbd.OPT_STRUCTURED_REPLY),
     contexts(mutator.pick([nbd.OPT_LIST_META_CONTEXT, nbd.OPT_SET_META_CONTEXT])),
-    option(nbd.OPT_SET_META_CONTEXT, string('v'), bigEndian(4, 1), string(nbd.BASE_ALLOCATION)),
+    option(nbd.OPT_SET_META_CONTEXT, string(name), bigEndian(4, 1), string(nbd.BASE_ALLOCATION)),
   ];
   const stream = streamOf(mutator, [
     bigEndian(4, mutator.pick([1, 3])),
     mutator.chance(0.5) ? info(nbd.OPT_INFO) : option(mutator.pick([nbd.OPT_LIST, nbd.OPT_STARTTLS])),
     ...(isStructured ? negotiate() : []),
-    mutator.chance(0.8) ? info(nbd.OPT_GO) : option(nbd.OPT_EXPORT_NAME, Buffer.from('v')),
+    mutator.chance(0.8) ? info(nbd.OPT_GO) : option(nbd.OPT_EXPORT_NAME, Buffer.from(name)),
     ...mutator.several(8, request),
   ]);
   return checkStream(mutator, stream, serve);
@@ -87,7 +93,10 @@ async function serve(pieces: Buffer[], effects: Effects): Promise<void> {
   const connection = new Connection({
     ...{ address: 'fuzz', pool, turns: new Turns(), defer: setImmediate, closed: resolve },
     ...{ clock: null, handshakeTimeoutMs: 0, ioTimeoutMs: 0, shared: { heldBytes: 0 } },
-    exports: new ClientExports({ attach, describe: attach, names: () => ['v'] } as unknown as DeviceDirectory),
+    exports: new ClientExports(
+      { attach, describe: attach, names: () => ['v'] } as unknown as DeviceDirectory,
+      REGISTRY,
+    ),
     limits: { maxRequests: 256, maxBytes: Infinity, maxSharedBytes: Infinity },
     log: refusalLog(effects),
   });

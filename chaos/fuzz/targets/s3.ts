@@ -1,6 +1,7 @@
 /** The bodies of S3 requests. */
 import assert from 'node:assert/strict';
 import { createHmac, createSecretKey, hash } from 'node:crypto';
+import { narrowPolicy } from '../../../src/backup/objects/later/settings.ts';
 import { collect } from '../../../src/base/index.ts';
 import { ChunkSignatures } from '../../../src/gateway/s3/auth/signature-v4.ts';
 import { openBody } from '../../../src/gateway/s3/body/body.ts';
@@ -86,6 +87,10 @@ export function fuzzPolicy(mutator: Mutator): void {
         }),
   }));
   const text = mutator.json({ Version: '2012-10-17', Statement });
+  // A restore compares the policies of two backups before it validates them.
+  const other = JSON.stringify({ Version: '2012-10-17', Statement });
+  const [before, later] = mutator.chance(0.5) ? [text, other] : [other, text];
+  const narrowed = narrowPolicy(before, later, { grants: 0 } as never);
   parsePolicy(text, mutator.pick(['bucket', undefined]));
   mustSucceed(() => {
     const policy = parsePolicy(text);
@@ -97,6 +102,7 @@ export function fuzzPolicy(mutator: Mutator): void {
       hasStatement(policy, effect, { principals: ['acme'], permission, container: 'bucket', name, values });
       for (const { isMet } of conditions) assert.equal(typeof isMet(values()), 'boolean');
     }
+    assert.notEqual(narrowed, null, 'a restore can compare valid policies');
     isPublicPolicy(policy);
     readersOf(policy, 'bucket', name);
     adaptPolicy(text, 'bucket', 'restored', () => mutator.chance(0.5));

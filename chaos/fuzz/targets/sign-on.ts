@@ -1,0 +1,53 @@
+/** Single sign-on: the browser's request, and the provider's responses with a valid signature around the damage. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync, sign } from 'node:crypto';
+import { z } from 'zod';
+import { personFields } from '../../../src/api/sso-fields.ts';
+import { silentLog } from '../../../src/base/index.ts';
+import { SingleSignOn } from '../../../src/gateway/files/oidc/routes.ts';
+import type { HttpRequest } from '../../../src/gateway/object-http/exchange.ts';
+import type { Mutator } from '../mutator.ts';
+import { authentication, ORIGIN, send, stoppedClock } from './gateway.ts';
+
+const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+const METADATA = {
+  ...{ issuer: ORIGIN, jwks_uri: `${ORIGIN}/keys`, id_token_signing_alg_values_supported: ['EdDSA'] },
+  ...{ authorization_endpoint: ORIGIN, token_endpoint: `${ORIGIN}/token`, userinfo_endpoint: `${ORIGIN}/user` },
+};
+const responses = new Map([
+  ['/.well-known/openid-configuration', JSON.stringify(METADATA)],
+  ['/keys', JSON.stringify({ keys: [publicKey.export({ format: 'jwk' })] })],
+]);
+// The provider needs no socket. No other target uses `fetch`.
+globalThis.fetch = async (url) =>
+  new Response(responses.get(String(url).slice(ORIGIN.length)), { headers: { 'content-type': 'application/json' } });
+
+const storedPerson = z.object(personFields(z));
+const signOn = new SingleSignOn({
+  ...{ authentication, clock: stoppedClock(), log: silentLog },
+  settings: {
+    ...{ issuer: ORIGIN, clientId: 'client', clientSecretFile: null, scopes: [], label: '' },
+    newAccounts: { claim: 'realm.roles', value: 'staff', quotaBytes: 1, quotaObjects: 1 },
+  },
+  async findUser({ person, quota }) {
+    storedPerson.parse(person);
+    return quota === null ? 'not-linked' : { account: 'acme', name: 'u', linkId: 'link' };
+  },
+});
+const handler = { handle: (request: HttpRequest) => signOn.handle(request, request.url) };
+const encode = (content: string | Buffer) => Buffer.from(content).toString('base64url');
+
+/** The secret is random, and is left out of the mutations of text so that a seed repeats them. */
+export async function fuzzSignOn(mutator: Mutator): Promise<void> {
+  const { url, secret } = JSON.parse((await send(handler, ['POST', '/v1/oidc/start'])).body);
+  const { state = '', nonce = '' } = Object.fromEntries(new URL(url).searchParams);
+  const idToken = { iss: ORIGIN, aud: 'client', sub: 'person', iat: 1, exp: 2 ** 32, nonce: 'NONCE', name: 'A B' };
+  const claims = mutator.json(idToken, 0.4).replace('NONCE', nonce);
+  const signed = `${encode(mutator.json({ alg: 'EdDSA' }, 0.05))}.${encode(claims)}`;
+  const tokens = mutator.json({ access_token: 'a', token_type: 'bearer', id_token: 'JWT' }, 0.1);
+  responses.set('/token', tokens.replace('JWT', `${signed}.${encode(sign(null, Buffer.from(signed), privateKey))}`));
+  responses.set('/user', mutator.json({ sub: 'person', email: 'a@b.example', realm: { roles: ['staff'] } }, 0.4));
+  const request = mutator.json({ secret: 'SECRET', query: '?code=c&state=STATE' }, 0.4);
+  await send(handler, ['POST', '/v1/oidc/finish', {}, request.replace('SECRET', secret).replace('STATE', state)]);
+  assert(request.includes('SECRET') && request.includes('STATE') && JSON.parse(claims).nonce === nonce);
+}
