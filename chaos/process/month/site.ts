@@ -11,10 +11,15 @@ import type { AtEnd } from '../ending.ts';
 import { LAUNCHER, run } from '../programs.ts';
 import { STEADY_NODE } from './commands.ts';
 import { DISK_CACHE_BYTES, diskCacheOf, type Month } from './context.ts';
-import { installClock } from './faults/clocks.ts';
+import { prepareClock } from './faults/clocks.ts';
 
 /** Small, like the disks, so that the cache is full long before memory figures are compared. */
 const CACHE_BYTES = 8 << 20;
+/**
+ * All hosts share this machine's cores, on which a new leader's jobs can delay its heartbeats beyond the election
+ * timeout. Further threads and child processes do not inherit this priority.
+ */
+const MAIN_THREAD_PRIORITY = ['chrt', '--reset-on-fork', '--other', '0', 'nice', '--adjustment=-10'];
 
 export interface Site {
   readonly cluster: Cluster;
@@ -41,7 +46,8 @@ export async function configureHosts(month: Month): Promise<void> {
   await Promise.all(names.map((node) => cluster.terminate(node)));
   for (const node of names) {
     configureStore(cluster, node, { cacheBytes: CACHE_BYTES });
-    if (node !== STEADY_NODE) await installClock(month, node);
+    const clock = node === STEADY_NODE ? [] : await prepareClock(month, node);
+    cluster.surroundings.set(node, [...MAIN_THREAD_PRIORITY, ...clock]);
     await cluster.startFront(node);
     await cluster.start(node);
   }

@@ -9,12 +9,12 @@ const CACHE_SECONDS = 1;
 
 const offsetFileOf = ({ directory }: Month, node: string) => join(directory, `${node}.clock`);
 
-/** Takes effect at the node's next start. */
-export async function installClock(month: Month, node: string): Promise<void> {
+/** Returns the command prefix that gives a node such a clock. */
+export function prepareClock(month: Month, node: string): Promise<string[]> {
   const file = offsetFileOf(month, node);
   writeFileSync(file, '+0');
   const settings = [`FAKETIME_TIMESTAMP_FILE=${file}`, `FAKETIME_CACHE_DURATION=${CACHE_SECONDS}`];
-  month.cluster.surroundings.set(node, await fakeWallClock(...settings));
+  return fakeWallClock(...settings);
 }
 
 /** Resolves when all processes of the node have the offset. */
