@@ -210,24 +210,25 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         await host.run(`systemctl disable --now archipelago-map@${MOUNTED[place]}`);
     });
 
-    it('serves objects over TLS', async () => {
-      await on(
-        2,
-        `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=objects -addext subjectAltName=IP:10.0.0.2 -keyout key.pem -out cert.pem
-        scp cert.pem 10.0.0.3:`,
-      );
+    it('serves objects and the files page over TLS, and clones an object on each host', async () => {
       const [credentials] = /export ST_AUTH=.*/.exec(await follow(hosts, 'Enabling the object gateway'))!;
       await eventually(
         'the gateway listens',
         async () => (await on(2, 'ss --no-header --listening --tcp sport = 8443')) !== '',
       );
       const client = `${credentials}
+        scp 10.0.0.2:cert.pem .
         curl() { command curl --silent --show-error --fail --cacert cert.pem "$@"; }
         read -r token url < <(curl -H "X-Auth-User: $ST_USER" -H "X-Auth-Key: $ST_KEY" -o /dev/null -w '%header{x-auth-token} %header{x-storage-url}\\n' "$ST_AUTH")
         curl -H "X-Auth-Token: $token" -X PUT "$url/photos"
         curl -H "X-Auth-Token: $token" -T /etc/hostname "$url/photos/name"
         curl -H "X-Auth-Token: $token" "$url/photos/name"`;
       expect(await on(3, client)).toBe('host3');
+      expect(await on(3, 'curl --silent --fail --cacert cert.pem https://10.0.0.2:8444')).toContain('<html');
+      for (const host of hosts)
+        await host.run(
+          'archipelago volume clone object:/demo/photos/name copy; archipelago volume rm copy --permanent',
+        );
     });
 
     it('joins a fourth node, and removes it', async () => {
