@@ -16,6 +16,8 @@ function setUp(kind?: FaultKind, nodes: string[] = []) {
   const client = {
     read: vi.fn(async (offset: number, length: number) => bytes.slice(offset, offset + length)),
     write: vi.fn(async (offset: number, data: Uint8Array) => bytes.set(data, offset)),
+    trim: async () => undefined,
+    zero: async () => undefined,
     close: async () => undefined,
   };
   vi.spyOn(NbdClient, 'connect').mockResolvedValue(client as unknown as NbdClient);
@@ -40,6 +42,19 @@ describe('a guest of the month', () => {
     await disk.fill(page(1));
     await disk.verify();
     expect(violations).toEqual(['content']);
+  });
+
+  it.each<['trim' | 'zero', FaultKind | undefined, string[]]>([
+    ['trim', 'full-store', []],
+    ['trim', 'host', ['content']],
+    ['trim', undefined, ['content']],
+    ['zero', 'full-store', ['content']],
+  ])('reads old data after a %s, and with the fault %s reports %j', async (verb, kind, expected) => {
+    const { disk, violations } = setUp(kind);
+    await disk.fill(page(1));
+    await disk.fill(page(1), verb);
+    await disk.verify();
+    expect(violations).toEqual(expected);
   });
 
   it.each<['read' | 'write', ErrorCode, FaultKind | undefined, string[], string[]]>([

@@ -29,6 +29,10 @@ export function isExplained(faults: FaultRecord, startedMs: number, code: ErrorC
   return faults.since(startedMs).some(({ kind }) => ERRORS_OF[kind].includes(code));
 }
 
+export function wasStoreFull(faults: FaultRecord, startedMs: number): boolean {
+  return faults.since(startedMs).some(({ kind }) => kind === 'full-store');
+}
+
 /** During a fault, the commands must be idempotent. */
 export function commandsOf(month: Month, faults: FaultRecord): AdminRequest {
   const { request } = month.cluster.admin(STEADY_NODE);

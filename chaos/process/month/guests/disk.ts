@@ -4,6 +4,7 @@ import { NbdClient } from '../../../../src/nbd/client.ts';
 import { type Content, type Range, stampedBytes, ZEROS } from '../../lifecycle/content.ts';
 import { History } from '../../lifecycle/history.ts';
 import { pick } from '../../lifecycle/random.ts';
+import { wasStoreFull } from '../commands.ts';
 import { Drive, type DriveContext } from './drive.ts';
 
 export const WHOLE_DISK: Range = { offset: 0, length: 1 << 20 };
@@ -11,6 +12,8 @@ export const WHOLE_DISK: Range = { offset: 0, length: 1 << 20 };
 export const WORKING_SET: Range = { offset: 384 << 10, length: 256 << 10 };
 const LENGTHS = [SECTOR_BYTES, 4096, 4096, 4096, 4096, 8192, 16_384, 65_536];
 const REQUESTS = ['read', 'read', 'read', 'write', 'write', 'write', 'write', 'fua', 'flush', 'discard'] as const;
+
+type WriteKind = 'write' | 'fua' | 'zero' | 'trim';
 
 /** The successive states of a disk while a snapshot or backup was taken. A crash-consistent copy equals one of them. */
 export type States = Content[];
@@ -33,8 +36,8 @@ export class Disk {
     this.drive = new Drive(context, name, node);
   }
 
-  fill(range: Range): Promise<void> {
-    return this.enqueue(() => this.write('fua', range));
+  fill(range: Range, kind: WriteKind = 'fua'): Promise<void> {
+    return this.enqueue(() => this.write(kind, range));
   }
 
   /** Sends one random request. */
@@ -72,9 +75,10 @@ export class Disk {
     return null;
   }
 
-  private async write(kind: 'write' | 'fua' | 'zero' | 'trim', range: Range): Promise<void> {
+  private async write(kind: WriteKind, range: Range): Promise<void> {
     const { offset, length } = range;
     const stamp = kind === 'zero' || kind === 'trim' ? ZEROS : this.context.count('stamps');
+    const startedMs = performance.now();
     this.content.beginWrite(range, stamp);
     for (const states of this.recordings) states.push(this.content.copy());
     await this.send(`${kind} #${stamp} ${offset}..${offset + length}`, (client) =>
@@ -82,7 +86,8 @@ export class Disk {
         ? client[kind](offset, length)
         : client.write(offset, stampedBytes(range, stamp), { fua: kind === 'fua' }),
     );
-    this.content.acknowledgeWrite(range, stamp);
+    // On a full store, a discard succeeds even where it must leave the old data.
+    if (kind !== 'trim' || !wasStoreFull(this.context.faults, startedMs)) this.content.acknowledgeWrite(range, stamp);
   }
 
   private async read({ offset, length }: Range): Promise<void> {

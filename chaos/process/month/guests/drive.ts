@@ -6,7 +6,7 @@ import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import { History } from '../../lifecycle/history.ts';
 import { sleep } from '../../wait.ts';
-import type { FaultRecord } from '../commands.ts';
+import { type FaultRecord, wasStoreFull } from '../commands.ts';
 import type { Month } from '../context.ts';
 
 const RETRY_MS = 500;
@@ -79,7 +79,6 @@ export class Drive {
     const { faults } = this.context;
     if (code === 'unavailable')
       return faults.since(this.aliveMs).some(({ kind, nodes }) => kind === 'host' && nodes.includes(this.node));
-    const isFull = faults.since(startedMs).some(({ kind }) => kind === 'full-store');
-    return code === 'no-space' && isFull && !description.startsWith('read');
+    return code === 'no-space' && wasStoreFull(faults, startedMs) && !description.startsWith('read');
   }
 }
