@@ -39,6 +39,7 @@ const keyView = (z: Zod) =>
   userView(z).extend({
     key: z.string().describe('shown only in this response'),
     authUrl: z.string().nullable().describe('the auth URL of the responding node; null if it has no object gateway'),
+    filesUrl: z.string().exactOptional().describe('the files page of the responding node, if it serves one'),
     s3: s3KeysView(z).exactOptional().describe('absent below feature level 4'),
   });
 

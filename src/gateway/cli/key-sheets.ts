@@ -7,14 +7,17 @@ import { displayTime } from '../../terminal/times.ts';
 
 export const NO_GATEWAY = "none: objects.listen is not set in this node's node.toml";
 
+type Credentials = Pick<KeyView, 'account' | 'user' | 'key' | 'authUrl' | 'filesUrl' | 's3'>;
+
 export function keySheet(
-  { account, user, key, authUrl, s3 }: Pick<KeyView, 'account' | 'user' | 'key' | 'authUrl' | 's3'>,
+  { account, user, key, authUrl, filesUrl, s3 }: Credentials,
   details: readonly [string, string][] = [],
 ): string {
   const credentials = sheet([
     ['user', `${account}:${user}`],
     ...details,
     ['key', key],
+    ...(filesUrl === undefined ? [] : [['files page', filesUrl] as const]),
     ['auth URL', authUrl ?? NO_GATEWAY],
     ...(s3 === undefined ? [] : s3Rows(s3)),
   ]);

@@ -5,7 +5,7 @@ import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, pause, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
-import { gatewayUrl } from '../../daemon/announced.ts';
+import { filesUrl, gatewayUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import {
   type CredentialService,
@@ -47,7 +47,10 @@ export function userHandlers(
   const { registry, clock } = cluster;
   const now = () => Math.floor(clock.wallMs());
   const endpoint = () => gatewayUrl(config.objects);
-  const authUrl = () => (endpoint() === null ? null : `${endpoint()}/auth/v1.0`);
+  const urls = () => {
+    const page = filesUrl(config);
+    return { authUrl: endpoint() === null ? null : `${endpoint()}/auth/v1.0`, ...(page && { filesUrl: page }) };
+  };
   const s3View = (secret: string, user: User): S3KeysView => ({
     endpoint: endpoint(),
     region: S3_REGION,
@@ -58,7 +61,7 @@ export function userHandlers(
     await cluster.barrier();
     const secret = supports(registry.level, 's3') ? await ensureS3Secret(cluster) : null;
     const user = await commit();
-    return { ...userView(user), key, authUrl: authUrl(), ...(secret !== null && { s3: s3View(secret, user) }) };
+    return { ...userView(user), key, ...urls(), ...(secret !== null && { s3: s3View(secret, user) }) };
   }
   async function finishRotation({ rotated }: { rotated: boolean }) {
     if (!rotated) return { rotated };
@@ -105,7 +108,7 @@ export function userHandlers(
       const { key, createdAt, ended, review, unlisted, unfinished, warnings } = reset;
       const s3 = { endpoint: endpoint(), region: S3_REGION, ...reset.s3 };
       const report = { ended, review, unlisted, unfinished, ...(warnings && { warnings: [...warnings] }) };
-      return { ...userView(admin), keyChangedAt: createdAt, key, authUrl: authUrl(), s3, ...report };
+      return { ...userView(admin), keyChangedAt: createdAt, key, ...urls(), s3, ...report };
     },
     async issueS3Keys({ account, user: name }) {
       const user = requireDefaultKey(await findUser(cluster, account, name));

@@ -67,6 +67,7 @@ function showKey(view: KeyView): void {
       <Notice tone="warning">Copy the Swift key now. It is shown only once.</Notice>
       <Snippet caption label="Swift user" text={fullName(view)} />
       <Snippet caption label="Swift key" text={view.key} />
+      {view.filesUrl && <Snippet caption label="Files page" text={view.filesUrl} />}
       {view.authUrl === null ? noGateway() : <Snippet caption label="Swift auth URL" text={view.authUrl} />}
       {view.s3 && s3Snippets(view.s3)}
     </Dialog>,
