@@ -62,7 +62,10 @@ function accessHint(error: ArchipelagoError, { node, target }: TargetCall): stri
   }
   const location = parseLocation(target.location);
   if (location.kind === 's3')
-    return `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, or from its own AWS_* environment`;
+    return (
+      `the node takes its S3 credentials and endpoint from ${node.credentialsFile}, ` +
+      'or from its own AWS_* environment'
+    );
   if (isSystemError(error.cause, 'EROFS'))
     return 'mount the directory read-write; a confined node cannot write to /usr, /boot or /etc';
   const uid = process.getuid?.();

@@ -101,13 +101,10 @@ export class ObjectGateway {
         isHarmless: true,
       });
     const { name, file } = this.options.config;
-    throw new ArchipelagoError(
-      'unavailable',
-      `node ${name} runs no object gateway, which it needs to clone an object`,
-      {
-        hint: `use another node, or set listen = "127.0.0.1:8080" under [objects] in ${file} and restart this one`,
-      },
-    );
+    const message = `node ${name} runs no object gateway, which it needs to clone an object`;
+    throw new ArchipelagoError('unavailable', message, {
+      hint: `use another node, or set listen = "127.0.0.1:8080" under [objects] in ${file} and restart this one`,
+    });
   }
 
   /** Resolves when all processes have responded or failed. The blocks of those that failed wait for a later cycle. */
