@@ -33,7 +33,7 @@ export const createCommand = (): LeafCommand<CreateFlags> => ({
     new Option('--all', 'all volumes, snapshots, objects and settings; users and keys only to an encrypted target'),
     new Option('--parallel <count>', 'with --all: the volumes to back up at once (default: 4)'),
     new Option('--full', 'read all data; chunks that the target has are still not sent again'),
-    new Option('--chunk-size <size>', 'a power of two from 64K, for databases, to 64M (default: as last time, or 1M)'),
+    new Option('--chunk-size <size>', 'a power of two from 64K to 64M (default: as last time, or 1M)'),
     bandwidthOption(),
     progressOption(),
   ],
