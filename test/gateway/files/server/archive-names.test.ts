@@ -46,7 +46,8 @@ it('gives distinct paths within the folder to any names', () => {
 });
 
 it('limits an archive to the names that fit its memory at 2.8 KB each', async () => {
-  // Selected files need no listing.
-  const measure = (count: number) => measureArchive(null!, { folder: '', names: Array(count).fill('x'.repeat(50)) });
+  // Selected files need their bucket, but no listing.
+  const context = { found: { container: {} } } as never;
+  const measure = (count: number) => measureArchive(context, { folder: '', names: Array(count).fill('x'.repeat(50)) });
   expect([await measure(70_000), await measure(71_000)]).toEqual([expect.any(Number), null]);
 });
