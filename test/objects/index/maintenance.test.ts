@@ -92,6 +92,15 @@ it('lifecycle rules pass a damaged object of their bucket, and a damaged record 
   expect([await node.stat('z'), failing()]).toEqual([null, ['lifecycle 2 demo']]);
 });
 
+it('damaged lifecycle rules are reported until they are replaced', async () => {
+  await node.owner.handle('changeConfiguration', { ...BAD, kind: 'lifecycle', text: 'damaged' });
+  await runAfter(0);
+  expect(failing()).toEqual(['lifecycle 1 bad']);
+  await expireByRule(BAD);
+  await runAfter(0);
+  expect(failing()).toEqual([]);
+});
+
 /** Moves the index to a node with an empty cache. Returns the page of object `c`, and the spy on page reads. */
 async function reopenWithPages() {
   // Each of these records fills a page.

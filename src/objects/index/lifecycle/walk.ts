@@ -181,7 +181,9 @@ export class LifecycleWalk {
   private async takeTurn(id: string, walk: Walk, time: LifecycleTime): Promise<void> {
     const { task, rests } = this;
     const { errors } = task;
-    const hasMore = await task.run(() => this.applySlice(walk, time), configurationKey(walk.kind, walk.place));
+    // A success under the configuration's key would clear the failure of a damaged configuration.
+    const key = containerKey(walk.place.account, walk.place.container);
+    const hasMore = await task.run(() => this.applySlice(walk, time), key);
     walk.hasSkipped ||= task.errors > errors;
     const trashRestMs = walk.kind === 'lifecycle' ? 0 : (walk.retentionMs ?? 0) * RETENTION_REST;
     const restMs = walk.hasSkipped
