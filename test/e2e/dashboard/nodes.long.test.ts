@@ -2,6 +2,7 @@
 import { hostname } from 'node:os';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
+import { assessed } from '../../../chaos/fixtures/health-facts.ts';
 import { largeClusterView } from '../../support/large-cluster.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
@@ -65,7 +66,7 @@ requireTools(['chromium'])('the Nodes page', () => {
 
   it('pages, sorts and searches 300 nodes, with the failed ones first', async () => {
     const page = await open();
-    await showStatus(page, largeClusterView());
+    await showStatus(page, assessed(largeClusterView()));
     await page.getByText('One zone holds the majority').waitFor();
     const members = page.getByRole('region', { name: 'Members' });
     const expectFirst = (name: string) =>

@@ -92,7 +92,11 @@ export const NODE_FAULTS: readonly Fault[] = [
     name: 'a front of the previous version',
     findings: { 'front-outdated': 'warning' },
     affects: 'n1',
-    cause: async (cluster) => (await addFront(cluster, await previousLauncher())).remove,
+    async cause(cluster) {
+      // That version refuses this table.
+      await reconfigure(cluster, 'n1', { files: undefined });
+      return (await addFront(cluster, await previousLauncher())).remove;
+    },
   },
   {
     name: 'a paused front',
