@@ -8,6 +8,7 @@ import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { expectAccessible, openDashboard, shareBrowser } from '../support/browser.ts';
 import { shareCluster } from '../support/cluster.ts';
+import { inspect } from '../support/files-page.ts';
 import { isGatewayUp } from '../support/object-clients.ts';
 import { eventually } from '../support/wait.ts';
 
@@ -64,10 +65,11 @@ requireTools(['chromium'])('the dashboard', () => {
     };
     const takeKey = async () => {
       await dialog.getByText('It is shown only once').waitFor();
-      await expectAccessible(page);
-      const [user, key, url] = (await dialog.locator('pre').allInnerTexts()) as [string, string, string];
+      await inspect(page, 'account-keys', dialog);
+      const [user = '', key = '', filesUrl = '', url = ''] = await dialog.locator('pre').allInnerTexts();
       await dialog.getByRole('button', { name: 'Done' }).click();
       await eventually('the object gateway runs', () => isGatewayUp(url));
+      expect((await fetch(filesUrl)).headers.get('content-type')).toContain('text/html');
       return async () => (await fetch(url, { headers: { 'x-auth-user': user, 'x-auth-key': key } })).status;
     };
     const account = async (): Promise<AccountView | undefined> =>
