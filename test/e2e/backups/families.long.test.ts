@@ -199,9 +199,9 @@ daemonTest('reads only what a new clone has changed, and stores a snapshot once 
     await old.api('cloneSnapshot', { name: 'd@1', body: { name } });
     await old.write(name, place * MIB, PAGE);
   }
-  expect((await old.roundTrip('d1')).readBytes).toBe(MIB);
+  expect((await old.roundTrip('d1')).readBytes).toBe(PAGE);
   await remove('d@1');
-  expect((await old.roundTrip('d2')).readBytes).toBe(2 * MIB);
+  expect((await old.roundTrip('d2')).readBytes).toBe(2 * PAGE);
 });
 
 daemonTest('neither overwrites nor clones a foreign snapshot, and fails only what is damaged', async () => {
@@ -209,6 +209,8 @@ daemonTest('neither overwrites nor clones a foreign snapshot, and fails only wha
   await create('e');
   await snapshot('e', 'e@1');
   await clone('e@1', 'e1', 'e2');
+  // Smaller changes go into a layer, above a chunk that the family shares.
+  await old.write('e1', 2 * MIB, MIB);
   await family.backUp();
   await fresh.fill('foreign');
   await fresh.api('snapshotVolume', { name: 'foreign', body: { name: 'e@1' } });

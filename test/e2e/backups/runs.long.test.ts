@@ -48,7 +48,7 @@ daemonTest('a group is backed up from one snapshot, incrementally, and is repeat
   });
   // The last complete run keeps its backups.
   expect(await run()).toMatchObject({ succeeded: 3, failed: 1, pruned: 0 });
-  expect([await readBytes('data'), await readBytes('log')]).toEqual([MIB, 0]);
+  expect([await readBytes('data'), await readBytes('log')]).toEqual([4096, 0]);
   const before = await byVolume();
   rmSync(join(path, 'manifests', before['log']![1]!.id));
   await api('removeVolume', { name: 'extra' });
