@@ -73,7 +73,8 @@ describe('with standard output on a full disk', () => {
   it.each(COMMANDS)('%s prints one error with a code', async (command) => {
     const asJson = command.startsWith('--') ? [] : ['--json'];
     const { status, stderr } = await shell('"$@" > /dev/full', [...command.split(' '), ...asJson]);
-    expect([status, stderr.split('\n').length]).toEqual([expect.toBeOneOf([1, 3, 4]), asJson.length === 0 ? 3 : 2]);
+    expect(status).toBeOneOf([1, 3, 4]);
+    expect(stderr.split('\n'), stderr).toHaveLength(asJson.length === 0 ? 3 : 2);
     if (asJson.length === 0) expect(stderr).toMatch(/^error: .*no space left\nhint: /);
     else if (status === 1) expect(JSON.parse(stderr).error).toMatchObject({ code: 'no-space' });
   });

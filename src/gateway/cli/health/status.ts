@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { ClusterView, NodeView } from '../../../api/admin.ts';
 import { olderNode } from '../../../api/client/client.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
-import { printDiagnostic, table } from '../../../terminal/output.ts';
+import { table, warn } from '../../../terminal/output.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { clusterReport } from '../views.ts';
 import { briefClusterReport, MAX_LISTED_NODES } from './large-cluster.ts';
@@ -40,7 +40,7 @@ export function addStatusCommand(parent: Command, session: CliSession): void {
       const { health, nodes, quorum, leader } = view;
       const report = call.options.all ? clusterReport : briefClusterReport;
       if (health !== undefined) return { json: view, text: report({ ...view, health }) };
-      printDiagnostic('warning: the health is unknown, because the node is older than 0.5.0; upgrade it', 'warn');
+      if (!call.asJson) warn(['the health is unknown, because the node is older than 0.5.0; upgrade it']);
       return { json: view, text: nodeTable(nodes, quorum ? leader : null) };
     },
   });

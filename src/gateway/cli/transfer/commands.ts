@@ -134,9 +134,10 @@ function addExportCommand(volume: Command, session: CliSession): void {
         clock,
         progress: progressForm(options, asJson),
       });
-      warn(done.warnings ?? []);
-      // Standard output carries the image, so print no result.
-      if (descriptorOf(done.destination, 1) === 1) return null;
+      // If standard output carries the image, there is no result to hold the warnings.
+      const hasResult = descriptorOf(done.destination, 1) !== 1;
+      if (!asJson || !hasResult) warn(done.warnings);
+      if (!hasResult) return null;
       return {
         json: done,
         text: `Exported '${visible(done.name)}' to ${visible(done.destination)}, ${formatSize(done.size)}.`,

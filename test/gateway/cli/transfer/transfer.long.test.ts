@@ -238,6 +238,15 @@ describe('volume export', () => {
     expect(node.read('copy', bytes.length).equals(bytes)).toBe(true);
   });
 
+  it('puts the warning of an export into its JSON result, or else on standard error', async () => {
+    await run(['volume', 'create', 'd', '--size', '1M']);
+    // This node has no damage records to check.
+    const { json, stderr } = await run(['volume', 'export', 'd', 'out.raw', '--json']);
+    expect([json, stderr]).toMatchObject([{ warnings: [expect.stringContaining("'d'")] }, '']);
+    for (const args of [['other.raw'], ['-', '--json']])
+      expect((await run(['volume', 'export', 'd', ...args])).stderr).toContain("warning: 'd'");
+  });
+
   it('exports a snapshot directly', async () => {
     await node.admin.request('snapshotVolume', { name: 'd', body: { name: 's' } });
     expect((await run(['volume', 'export', 's', 'out.raw'])).status).toBe(0);
