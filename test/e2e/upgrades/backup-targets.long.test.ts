@@ -6,11 +6,15 @@ import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.
 import { createBackup } from '../../../src/backup/create/create.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
+import { previousLauncher } from '../support/health/member-faults.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
 
 it.each([4, PREVIOUS_LEVEL] as const)('shares a backup target with the release of level %i', async (level) => {
   const released = join(await earlierVersion(level), 'bin', basename(LAUNCHER));
-  const cluster = await startCluster({ nodes: 1 });
+  const cluster = await startCluster({ nodes: 1, launcher: await previousLauncher() });
+  await cluster.down();
+  cluster.launcher = LAUNCHER;
+  await cluster.up('--keep-level');
   const { path, context, fill, write, hash } = backupsAt(cluster.admin('n1'));
   const environment = { ARCHIPELAGO_SOCKET: cluster.node('n1').adminSocket };
   const commandOf =
@@ -55,4 +59,14 @@ it.each([4, PREVIOUS_LEVEL] as const)('shares a backup target with the release o
   expect(await older('prune')).toMatchObject({ removedChunks: 0 });
   expect(await older('verify')).toMatchObject({ ok: true, backups: [{ id: last.id }] });
   await expectRestore(older, last.id);
+
+  // The release cannot read an index, and must keep the chunks that only the index names.
+  await cluster.json('cluster', 'upgrade', '--finish');
+  await write('disk', 0, 4096);
+  const layered = await newer('create', 'disk');
+  expect(layered).toMatchObject({ base: last.id, readBytes: 4096 });
+  await expect(older('restore', layered.id, 'refused')).rejects.toThrow('version 2');
+  expect(await older('rm', last.id)).toMatchObject({ removed: [last.id], removedChunks: 0 });
+  await expect(older('prune')).rejects.toThrow('version 2');
+  await expectRestore(newer, layered.id);
 });
