@@ -134,7 +134,7 @@ describe('a token', () => {
     expect(lookups).toHaveBeenCalledTimes(2);
   });
 
-  longOnly(it)('leaves the cache after 10,000 other valid tokens, but not after invalid ones', async () => {
+  longOnly(it)('leaves the cache after 20,000 other valid tokens, but not after invalid ones', async () => {
     const lookups = vi.spyOn(users, 'user');
     const isCached = async () => {
       lookups.mockClear();
@@ -143,9 +143,9 @@ describe('a token', () => {
     };
     const claims = { account: 'demo', user: 'anna', expiresAtMs: clock.wallMs() + DAY_MS, keySign: null };
     expect(await isCached()).toBe(false);
-    for (let count = 0; count < 10_000; count++) await users.authentication.identify(`invalid ${count}`);
+    for (let count = 0; count < 20_000; count++) await users.authentication.identify(`invalid ${count}`);
     expect(await isCached()).toBe(true);
-    for (let count = 0; count < 10_000; count++)
+    for (let count = 0; count < 20_000; count++)
       await users.authentication.identify(signToken(TOKEN_SECRET, { ...claims, issuedAtMs: count }));
     expect(await isCached()).toBe(false);
   });
