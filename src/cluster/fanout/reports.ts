@@ -49,11 +49,16 @@ export class NodeReports {
 
   // ---- as a node ----
 
+  /** Requests the current attachments, because the data process does not report the end of a client. */
+  refresh(): void {
+    void this.refreshes.run();
+  }
+
   /** Adds this node's report to a heartbeat for the current leader. It never delays the heartbeat. */
   addTo(heartbeat: Heartbeat): Heartbeat {
     const { registry, raft } = this.options;
     if (!supports(registry.level, 'fanout')) return heartbeat;
-    void this.refreshes.run();
+    this.refresh();
     const { leader, term } = raft().status();
     if (leader === null || this.attachments?.livenessEpoch !== heartbeat.livenessEpoch) return heartbeat;
     this.recipient = { leader, term };

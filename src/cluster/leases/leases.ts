@@ -52,6 +52,8 @@ export interface NodeLeasesOptions {
   readonly registry: Registry;
   /** Sends a heartbeat to the leader, if that is another node. */
   readonly send: (leader: string, heartbeat: Heartbeat) => Promise<HeartbeatResponse | null>;
+  /** Called instead of `send` while this node leads. */
+  readonly onLocalHeartbeat?: () => void;
   /** Resolves when the data process has responded to a ping. */
   readonly pingData: () => Promise<void>;
   /**
@@ -157,6 +159,7 @@ export class NodeLeases {
     const heartbeat = { node, livenessEpoch };
     const sentMs = clock.nowMs();
     beats.count++;
+    if (leader === node) this.options.onLocalHeartbeat?.();
     const renewal = leader === node ? this.renew(heartbeat) : send(leader, heartbeat);
     renewal
       .then((response) => {

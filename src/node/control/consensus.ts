@@ -113,6 +113,7 @@ export function startLeases(node: Components): void {
     renewMs,
     raft: node.raft,
     send: (leader, heartbeat) => node.links.call(leader, 'heartbeat', node.fanout.reports.addTo(heartbeat), durationMs),
+    onLocalHeartbeat: () => node.fanout.reports.refresh(),
     pingData: () => node.liveness.pingData(),
     isDataStopped: () => node.child.isStopped,
     onDeadline: (livenessEpoch, deadlineMs) => node.liveness.notifyDeadline(livenessEpoch, deadlineMs),

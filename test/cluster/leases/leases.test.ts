@@ -135,3 +135,15 @@ it('proposes no expiry while its quorum round is stalled', async () => {
   clock.advance(TIMING.driftMs);
   expect(propose).toHaveBeenCalledOnce();
 });
+
+// The leader sends no heartbeat, with which other nodes record that the last client of a volume has left.
+it('reports each renewal of its own lease', async () => {
+  const [clock, onLocalHeartbeat] = [new ManualClock(), vi.fn()];
+  const own = new NodeLeases({ ...leases['options'], clock, onLocalHeartbeat });
+  own.begin(livenessEpoch);
+  await nextTurn();
+  onLocalHeartbeat.mockClear();
+  clock.advance(1_000);
+  own.stop();
+  expect(onLocalHeartbeat).toHaveBeenCalledOnce();
+});
