@@ -23,6 +23,8 @@ export interface HealthFacts {
   readonly isIndexDoubtful?: boolean;
   readonly isRestoreUnconfirmed?: boolean;
   readonly standby?: StandbySummary;
+  /** The superseded schedules whose successor the standby follows, and whose volumes have no clients. */
+  readonly dormantScheduleIds?: readonly string[];
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {

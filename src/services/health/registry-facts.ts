@@ -6,6 +6,7 @@ import { DOUBT_LABEL, type VolumeId } from '../../base/index.ts';
 import { doubtOf, type Registry } from '../../registry/index.ts';
 import { scheduleViews } from '../schedules/views.ts';
 import { scrubResults } from '../scrub/handlers.ts';
+import { findDormant } from '../standby/failback.ts';
 import { standbySummary } from '../standby/views.ts';
 import { isListed } from '../volumes/filters.ts';
 
@@ -20,6 +21,7 @@ export function registryFacts(registry: Registry, nowMs: number): RegistryFacts 
     isIndexDoubtful: index !== null && doubtOf(index) !== null,
     isRestoreUnconfirmed: registry.siteRestore?.isConfirmed === false,
     standby: standbySummary(registry, nowMs),
+    dormantScheduleIds: findDormant(registry).map(({ scheduleId }) => scheduleId),
     liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
     scrub: scrubResults(registry),
     schedules: scheduleViews(registry, nowMs),

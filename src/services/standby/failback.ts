@@ -17,6 +17,16 @@ export function findSuperseded(registry: Registry, { clusterId, promotion }: Sta
   });
 }
 
+/** Returns the superseded schedules that need no action: this cluster follows their successor, and runs no guest. */
+export function findDormant(registry: Registry): Schedule[] {
+  const { standby } = registry;
+  if (standby === null || standby.promotion !== null) return [];
+  const isUnused = (schedule: Schedule) =>
+    volumesOf(registry, schedule).every(({ id }) => registry.clientNodesOf(id).length === 0);
+  // A schedule of the whole site also covers objects, which a standby does not follow.
+  return findSuperseded(registry, standby).filter((schedule) => !schedule.all && isUnused(schedule));
+}
+
 /** Names the volumes of a schedule that the promotion has neither created nor replaced. */
 export function strayWarnings(registry: Registry, schedule: Schedule, knownIds: ReadonlySet<number>): string[] {
   const names = volumesOf(registry, schedule).flatMap(({ id, name }) => (knownIds.has(id) ? [] : `'${name}'`));

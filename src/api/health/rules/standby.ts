@@ -4,8 +4,9 @@ import type { StandbySummary } from '../../standby.ts';
 import type { HealthFacts } from '../facts.ts';
 import { argumentOf, problemOf, type RuleResults, sentenceOf, subjectOf } from '../problem.ts';
 
-export function checkStandby({ standby, schedules }: HealthFacts): RuleResults {
-  const superseded = typeof schedules === 'string' ? [] : schedules.filter(({ supersededBy }) => supersededBy);
+export function checkStandby({ standby, schedules, dormantScheduleIds = [] }: HealthFacts): RuleResults {
+  const all = typeof schedules === 'string' ? [] : schedules;
+  const superseded = all.filter(({ id, supersededBy }) => supersededBy && !dormantScheduleIds.includes(id));
   return [
     problemOf('schedule-superseded', 'schedule', superseded, (_, { supersededBy }) => ({
       message:
