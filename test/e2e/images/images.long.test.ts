@@ -413,8 +413,9 @@ async function expectNoVolume(cluster: Cluster, name: string): Promise<void> {
   );
 }
 
+/** On a busy machine, the CLI takes longer to start than the snapshot of a slow export exists. */
 async function snapshots(cluster: Cluster): Promise<string[]> {
-  const volumes = await cluster.json<VolumeInfo[]>('volume', 'ls');
+  const volumes = await cluster.admin('n1').request('listVolumes');
   return volumes.filter(({ kind }) => kind === 'snapshot').map(({ name }) => name);
 }
 
