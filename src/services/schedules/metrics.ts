@@ -1,13 +1,14 @@
 /** The metrics of schedules. They come from the registry, so all nodes report the same values. */
 
 import { clusterGauge, type MetricFamily } from '../../daemon/exposition.ts';
-import type { Schedule } from '../../registry/index.ts';
+import { openPromotionsOf, type Schedule } from '../../registry/index.ts';
 import { overdueMs } from './cron.ts';
 
 export function scheduleMetrics(schedules: readonly Schedule[]): MetricFamily[] {
   const samples = (read: (schedule: Schedule) => number, of = schedules) =>
     of.map((schedule) => ({ labels: { schedule: schedule.name }, value: read(schedule) }));
-  const withRuns = schedules.filter(({ last }) => last !== null);
+  // The run that finds a promotion fails, and none follows until a failback. Health reports that state.
+  const withRuns = schedules.filter((schedule) => schedule.last !== null && openPromotionsOf(schedule).length === 0);
   // A count of 0 raises an alert, but a site may have only objects.
   const withVolumes = withRuns.filter(({ all, last }) => !all || last!.succeeded + last!.failures.length > 0);
   return [
@@ -23,13 +24,13 @@ export function scheduleMetrics(schedules: readonly Schedule[]): MetricFamily[] 
     ),
     clusterGauge(
       'schedule_last_run_failed',
-      'By schedule: 1 if the last run had an error. Absent before the first run.',
+      'By schedule: 1 if the last run had an error. Absent before the first run, and while it is superseded.',
       samples(({ last }) => Number(last!.failures.length > 0), withRuns),
     ),
     clusterGauge(
       'schedule_last_run_volumes',
       'By schedule: volumes that got their snapshot or backup in the last run. Absent before the first run,' +
-        ' and after a successful run with --all in a cluster without volumes.',
+        ' while it is superseded, and after a successful run with --all in a cluster without volumes.',
       samples(({ last }) => last!.succeeded, withVolumes),
     ),
   ];

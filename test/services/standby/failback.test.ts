@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { HEALTHY } from '../../../chaos/fixtures/health-facts.ts';
 import { assessHealth } from '../../../src/api/health/assessment.ts';
 import { registryFacts } from '../../../src/services/health/registry-facts.ts';
+import { scheduleMetrics } from '../../../src/services/schedules/metrics.ts';
 import { definition, id, NOON } from '../../registry/harness.ts';
 import { following } from '../../registry/standby/following.ts';
 import { DEFINITION, STANDBY_ID as standbyId } from '../../registry/standby/support.ts';
@@ -43,4 +44,15 @@ it('reports it if the standby follows another cluster, or no longer follows', ()
 
 it('reports a schedule of the whole site, whose objects get no backup either', () => {
   expect(supersededBy(DEFINITION.clusterId, { labels: {}, all: true }).findings()).toEqual(['schedule-superseded']);
+});
+
+it('has no metric for the failed run that found the promotion', () => {
+  const [schedule] = supersededBy(DEFINITION.clusterId).harness.registry.schedules.values();
+  const last = { succeeded: 0, failures: [{}] };
+  const samples = (of: object) =>
+    scheduleMetrics([{ ...of, last } as never]).flatMap((family) =>
+      /last_run/.test(family.name) ? family.values : [],
+    );
+  expect(samples(definition('other'))).toHaveLength(2);
+  expect(samples(schedule!)).toEqual([]);
 });
