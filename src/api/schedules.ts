@@ -133,13 +133,15 @@ const forecast = (z: Zod) =>
 
 export type ScheduleDetails = Infer<typeof scheduleDetails>;
 const scheduleDetails = (z: Zod) =>
-  scheduleView(z).extend({ forecast: forecast(z).optional().describe('since 0.5.0') });
+  scheduleView(z).extend({
+    forecast: forecast(z).optional().describe('since 0.5.0'),
+    warnings: z.array(z.string()).optional().describe('about split groups, or a new target'),
+  });
 
 const changedSchedule = (z: Zod) =>
   scheduleDetails(z).extend({
     volumes: z.number().describe('the volumes that the schedule covers now'),
     uncheckedNodes: z.array(z.string()).describe('voters that did not respond to the check of the target'),
-    warnings: z.array(z.string()).optional().describe('about the target; since 0.5.0'),
   });
 
 export const scheduleOperations = {

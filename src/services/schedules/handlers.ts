@@ -10,7 +10,7 @@ import { awaitsRestore, incompleteRestore } from './incomplete-restore.ts';
 import { acceptPromotions, supersededError } from './promotions.ts';
 import { repeatRun } from './repeat.ts';
 import { beginRun } from './run.ts';
-import { volumesOf } from './selection.ts';
+import { splitGroupWarnings, volumesOf } from './selection.ts';
 import { createSchedule, updateSchedule } from './settings.ts';
 import type { ScheduleOptions } from './targets.ts';
 import { scheduleView, scheduleViews } from './views.ts';
@@ -20,7 +20,11 @@ export type { ScheduleOptions };
 export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOptions) {
   const { registry, clock } = cluster;
   const view = (schedule: Schedule) => scheduleView(schedule, clock.wallMs());
-  const details = (schedule: Schedule) => ({ ...view(schedule), forecast: forecastOf(schedule, clock.wallMs()) });
+  function details(schedule: Schedule, targetWarnings: readonly string[] = []) {
+    const warnings = [...targetWarnings, ...splitGroupWarnings(registry, schedule)];
+    const forecast = forecastOf(schedule, clock.wallMs());
+    return { ...view(schedule), forecast, ...(warnings.length > 0 && { warnings }) };
+  }
   return {
     async listSchedules() {
       await cluster.barrier();
@@ -29,14 +33,14 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
     async createSchedule({ body }, { principal, signal }) {
       if (body.target !== null) requireRole(principal, 'admin', 'choosing a backup target');
       const { schedule, ...report } = await createSchedule(cluster, options, body, signal);
-      return { ...details(schedule), volumes: volumesOf(registry, schedule).length, ...report };
+      return { ...report, ...details(schedule, report.warnings), volumes: volumesOf(registry, schedule).length };
     },
     scheduleInfo: async ({ name }) => details(await find(cluster, name)),
     async updateSchedule({ name, body }, { principal, signal }) {
       if (body.target !== undefined) requireRole(principal, 'admin', 'choosing a backup target');
       const current = await findToChange(cluster, name, principal);
       const { schedule, ...report } = await updateSchedule(cluster, options, { current, body }, signal);
-      return { ...details(schedule), volumes: volumesOf(registry, schedule).length, ...report };
+      return { ...report, ...details(schedule, report.warnings), volumes: volumesOf(registry, schedule).length };
     },
     async pauseSchedule({ name }, { principal }) {
       const { scheduleId } = await findToChange(cluster, name, principal);

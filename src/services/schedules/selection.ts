@@ -1,8 +1,10 @@
 /** The volumes that a schedule covers, and their groups. */
 import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, temporaryKindOf } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, abbreviate, temporaryKindOf } from '../../base/index.ts';
 import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
+
+const MAX_NAMES_CHARACTERS = 400;
 
 type Selection = Pick<Schedule, 'labels' | 'all'>;
 
@@ -27,12 +29,33 @@ export function volumesOf(registry: Registry, selection: Selection): VolumeRecor
 
 /** Groups the volumes of one account that have the same value of a label. A volume without a value is alone. */
 export function groupsOf(volumes: readonly VolumeRecord[], groupBy: string | undefined): VolumeRecord[][] {
-  const groups = Map.groupBy(volumes, ({ id, labels }) => {
-    const value = groupBy !== undefined && Object.hasOwn(labels, groupBy) && labels[groupBy];
-    return value ? `${labels[ACCOUNT_LABEL] ?? ''}\n${value}` : id;
+  const groups = Map.groupBy(volumes, (volume) => {
+    const value = groupBy && labelOf(volume, groupBy);
+    return value ? `${labelOf(volume, ACCOUNT_LABEL)}\n${value}` : volume.id;
   });
   return [...groups.values()];
 }
+
+/**
+ * A VM's root disk inherits the account of its image, but its empty disks have none, and so form another group. Two
+ * accounts with the same value are no mistake, because tenants choose the names of their VMs.
+ */
+export function splitGroupWarnings(registry: Registry, schedule: Schedule): string[] {
+  const { groupBy } = schedule;
+  if (groupBy === undefined) return [];
+  const grouped = volumesOf(registry, schedule).filter((volume) => labelOf(volume, groupBy));
+  const hasAccount = (volume: VolumeRecord) => labelOf(volume, ACCOUNT_LABEL) !== '';
+  const valuesOfAccounts = new Set(grouped.filter(hasAccount).map((volume) => labelOf(volume, groupBy)));
+  const apart = grouped.filter((volume) => !hasAccount(volume) && valuesOfAccounts.has(labelOf(volume, groupBy)));
+  if (apart.length === 0) return [];
+  const names = abbreviate(apart.map(({ name }) => `'${name}'`).join(', '), MAX_NAMES_CHARACTERS);
+  return [
+    'these volumes have no account, so they are not captured at the same instant as the others with their label ' +
+      `'${groupBy}': ${names}; run \`archipelago volume label NAME ${ACCOUNT_LABEL}=ACCOUNT\``,
+  ];
+}
+
+const labelOf = ({ labels }: VolumeRecord, key: string) => (Object.hasOwn(labels, key) ? labels[key]! : '');
 
 export function refuseOversized(group: readonly VolumeRecord[], key = ''): void {
   if (group.length <= MAX_GROUP_VOLUMES) return;

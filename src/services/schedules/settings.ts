@@ -23,6 +23,12 @@ import { checkTimeZone } from './time-zones.ts';
 type Creation = Input<'createSchedule'>['body'];
 type Update = Input<'updateSchedule'>['body'];
 
+interface Change {
+  readonly schedule: Schedule;
+  readonly uncheckedNodes: string[];
+  readonly warnings?: string[];
+}
+
 const NO_TARGET = { target: null, uncheckedNodes: [] };
 
 export async function createSchedule(
@@ -30,7 +36,7 @@ export async function createSchedule(
   options: ScheduleOptions,
   body: Creation,
   signal: AbortSignal,
-) {
+): Promise<Change> {
   const { name, labels = {}, cron, paused, key, target: location, ...settings } = body;
   await cluster.barrier();
   requireFeature(cluster.registry.level, 'schedules', 'a schedule');
@@ -59,7 +65,7 @@ export async function updateSchedule(
   options: ScheduleOptions,
   { current, body }: { current: Schedule; body: Update },
   signal: AbortSignal,
-): Promise<{ schedule: Schedule; uncheckedNodes: string[]; warnings?: string[]; notes?: string[] }> {
+): Promise<Change & { notes?: string[] }> {
   const { scheduleId } = current;
   checkRequest(cluster, body, 'update');
   if (!supports(cluster.registry.level, 'scheduleOptions')) {

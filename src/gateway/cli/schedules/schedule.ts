@@ -169,6 +169,7 @@ function infoCommand(): LeafCommand<object> {
     async run({ args, api, asJson }) {
       const view = await api('scheduleInfo', { name: args[0]! });
       if (asJson) return { json: view, text: '' };
+      warn(view.warnings);
       const volumes = await listFiltered({ label: labelsOf(view) }, undefined, ({ label }) =>
         listInPages(api, { label, kind: 'volume', fields: 'id,name' }),
       );
