@@ -26,7 +26,7 @@ async function openTls(host: string, port: number, ca: string) {
   return socket;
 }
 
-daemonTest('SIGHUP reloads the certificates of both listeners, and ends no process', async () => {
+daemonTest('SIGHUP reloads the certificates of all listeners, and ends no process', async () => {
   const cluster = await startCluster({ nodes: 1 });
   await cluster.down();
   const path = (name: string) => join(cluster.directory, 'n1', name);
@@ -38,6 +38,7 @@ daemonTest('SIGHUP reloads the certificates of both listeners, and ends no proce
   writeFileSync(path('token'), 'secret', { mode: 0o600 });
   const tls = 'cert = "cert"\nkey = "key"\n';
   const { host, port: objectsPort } = loadConfig(path('node.toml')).objects!;
+  const filesPort = loadConfig(path('node.toml')).files!.port;
   // The cluster has its own loopback address, and its ports begin at 20000.
   const adminPort = 19_999;
   writeFileSync(path('node.toml'), readFileSync(path('node.toml'), 'utf8').replace('[objects]\n', `[objects]\n${tls}`));
@@ -57,14 +58,14 @@ daemonTest('SIGHUP reloads the certificates of both listeners, and ends no proce
       .split('\n')
       .filter((line) => line.includes(text));
 
-  // The files are unchanged, so only the signal can cause these lines.
+  // The files are unchanged, so only the signal can cause these lines. The files page uses those of `objects`.
   cluster.signalControl('n1', 'SIGHUP');
   await waitFor(() =>
     expect(
       logged('reloaded the TLS')
         .map((line) => JSON.parse(line).listener)
         .sort(),
-    ).toEqual(['http', 'objects']),
+    ).toEqual(['http', 'objects', 'objects']),
   );
 
   install(second);
@@ -72,7 +73,7 @@ daemonTest('SIGHUP reloads the certificates of both listeners, and ends no proce
   process.kill(-front, 'SIGHUP');
   cluster.signal('n1', 'SIGHUP');
   await waitFor(() => expect(logged("cannot use 'http.tokenFile'")).toHaveLength(1));
-  for (const port of [adminPort, objectsPort]) await openTls(host, port, second.cert);
+  for (const port of [adminPort, objectsPort, filesPort]) await openTls(host, port, second.cert);
   await cluster.createVolume('disk', '1M', 'n1');
   expect(pids()).toEqual(before);
   expect(earlier.closed).toBe(false);
