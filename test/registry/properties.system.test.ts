@@ -16,6 +16,7 @@ import type { VolumeRecord } from '../../src/registry/records.ts';
 import { INCARNATION_RANGE } from '../../src/registry/recovery/recovery.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import type { RegistryChange } from '../../src/registry/state.ts';
+import { SEED } from '../support/seed.ts';
 import { anyCommand, commandFor, intents } from './arbitrary.ts';
 import { creation, RegistryHarness, snapshotOf } from './harness.ts';
 import { checkIndexes } from './indexes.ts';
@@ -240,7 +241,8 @@ describe('any sequence of commands', () => {
         });
         expect(snapshotOf(restarted)).toEqual(snapshotOf(harness.registry));
       }),
-      { numRuns: 150 },
+      // A fresh seed can need more runs to reach the rarest outcomes below.
+      { numRuns: SEED === 1 ? 150 : 1000 },
     );
     // Check coverage: every command must succeed at least once, and the interesting errors must occur.
     const seen = [...outcomes.keys()];
