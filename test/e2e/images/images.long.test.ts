@@ -327,7 +327,7 @@ suite('an export', () => {
   it.each(['SIGINT', 'SIGTERM', 'SIGKILL'] as const)('that %s stops half-way leaves no snapshot', async (signal) => {
     const slow = await nbdkit('--filter=delay', 'memory', '24M', 'delay-write=2');
     const { child, ended } = startCli(cluster(), 'volume', 'export', 'disk', slow);
-    await eventually('the export has started', async () => (await snapshots(cluster())).length === 1);
+    await awaitExport(cluster());
     child.kill(signal);
     const { status, stderr } = await ended;
     if (signal === 'SIGKILL') {
@@ -358,7 +358,7 @@ suite('an export', () => {
   it('whose node dies leaves no snapshot after the node restarts', async () => {
     const slow = await nbdkit('--filter=delay', 'memory', '24M', 'delay-write=5');
     const { ended } = startCli(cluster(), 'volume', 'export', 'disk', slow);
-    await eventually('the export has started', async () => (await snapshots(cluster())).length === 1);
+    await awaitExport(cluster());
     await cluster().kill('n1');
     const { status, stderr } = await ended;
     expect([status, JSON.parse(stderr)]).toMatchObject([5, { error: { code: 'unavailable' } }]);
@@ -414,6 +414,13 @@ async function expectNoVolume(cluster: Cluster, name: string): Promise<void> {
 }
 
 /** On a busy machine, the CLI takes longer to start than the snapshot of a slow export exists. */
+async function awaitExport(cluster: Cluster): Promise<void> {
+  await eventually('the export reads its snapshot', async () => {
+    const volumes = await cluster.admin('n1').request('listVolumes');
+    return volumes.some(({ kind, clients }) => kind === 'snapshot' && clients);
+  });
+}
+
 async function snapshots(cluster: Cluster): Promise<string[]> {
   const volumes = await cluster.admin('n1').request('listVolumes');
   return volumes.filter(({ kind }) => kind === 'snapshot').map(({ name }) => name);
