@@ -2,6 +2,7 @@
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
 import type { Promotion, StandbyView } from '../../../src/api/standby.ts';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { MIB } from '../support/backups.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { readSections, stepsOf } from '../support/guide.ts';
@@ -90,6 +91,11 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   expect(await primary.findings()).toContain('schedule-superseded');
   await expect(primary.api('resumeSchedule', { name: 'mirror' })).rejects.toMatchObject({ code: 'conflict' });
   await type('Fail back', (_, view: StandbyView) => expect(view).toMatchObject({ state: 'following', problem: null }));
+  // The superseded schedule needs attention only while one of its volumes has a client.
+  const guest = await NbdClient.connect(primary.cluster.uri('db-data', 'n1'));
+  await expect.poll(primary.findings, SOON).toContain('schedule-superseded');
+  await guest.close();
+  await expect.poll(primary.findings, SOON).not.toContain('schedule-superseded');
 
   await change(standby, 4 * MIB);
   const latest = await hashes(standby);
