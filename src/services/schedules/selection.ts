@@ -48,11 +48,14 @@ export function splitGroupWarnings(registry: Registry, schedule: Schedule): stri
   const valuesOfAccounts = new Set(grouped.filter(hasAccount).map((volume) => labelOf(volume, groupBy)));
   const apart = grouped.filter((volume) => !hasAccount(volume) && valuesOfAccounts.has(labelOf(volume, groupBy)));
   if (apart.length === 0) return [];
-  const names = abbreviate(apart.map(({ name }) => `'${name}'`).join(', '), MAX_NAMES_CHARACTERS);
   return [
     'these volumes have no account, so they are not captured at the same instant as the others with their label ' +
-      `'${groupBy}': ${names}; run \`archipelago volume label NAME ${ACCOUNT_LABEL}=ACCOUNT\``,
+      `'${groupBy}': ${quoteNames(apart)}; run \`archipelago volume label NAME ${ACCOUNT_LABEL}=ACCOUNT\``,
   ];
+}
+
+export function quoteNames(volumes: readonly VolumeRecord[]): string {
+  return abbreviate(volumes.map(({ name }) => `'${name}'`).join(', '), MAX_NAMES_CHARACTERS);
 }
 
 const labelOf = ({ labels }: VolumeRecord, key: string) => (Object.hasOwn(labels, key) ? labels[key]! : '');

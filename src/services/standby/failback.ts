@@ -1,10 +1,7 @@
 /** In a failback, the schedules that the other site has superseded cover the current volumes again. */
-import { abbreviate } from '../../base/index.ts';
 import { openPromotionsOf, type Registry, type Schedule, type Standby } from '../../registry/index.ts';
 import { awaitsRestore } from '../schedules/incomplete-restore.ts';
-import { volumesOf } from '../schedules/selection.ts';
-
-const MAX_NAMES_CHARACTERS = 400;
+import { quoteNames, volumesOf } from '../schedules/selection.ts';
 
 /** Returns the schedules that this promotion resumes. A repetition never reverses a later promotion elsewhere. */
 export function findSuperseded(registry: Registry, { clusterId, promotion }: Standby): Schedule[] {
@@ -29,8 +26,8 @@ export function findDormant(registry: Registry): Schedule[] {
 
 /** Names the volumes of a schedule that the promotion has neither created nor replaced. */
 export function strayWarnings(registry: Registry, schedule: Schedule, knownIds: ReadonlySet<number>): string[] {
-  const names = volumesOf(registry, schedule).flatMap(({ id, name }) => (knownIds.has(id) ? [] : `'${name}'`));
-  if (names.length === 0) return [];
-  const list = abbreviate(names.join(', '), MAX_NAMES_CHARACTERS);
+  const strays = volumesOf(registry, schedule).filter(({ id }) => !knownIds.has(id));
+  if (strays.length === 0) return [];
+  const list = quoteNames(strays);
   return [`the schedule '${schedule.name}' also covers volumes that the other site has removed or never had: ${list}`];
 }

@@ -96,4 +96,15 @@ requireTools(['chromium'])('a warning in the dashboard', () => {
     await chooseFromMenu(page, 'Protect');
     await expectLasting(page, /disk@.*Site backups omit/);
   });
+
+  daemonTest('is in the details of a schedule that splits a group', async () => {
+    const volumes = { root: { vm: 'web', 'archipelago/account': 'demo' }, data: { vm: 'web' } };
+    for (const [name, labels] of Object.entries(volumes))
+      await admin().request('createVolume', { body: { name, size: 4096, labels } });
+    await cluster().json(...'schedule create vms --all --group-by vm --cron @yearly --keep 1'.split(' '));
+    const page = await open('#/schedules');
+    await button(page, 'Actions for vms').click();
+    await button(page, 'Details').click();
+    await sees(page.locator('dialog .notice.warning'), "'vm': 'data'; run");
+  });
 });

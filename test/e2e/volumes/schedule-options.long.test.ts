@@ -99,17 +99,10 @@ daemonTest('a schedule warns of a disk that lacks the account of its VM', async 
   const cluster = await startCluster({ nodes: 1 });
   const schedule = scheduleCli(cluster);
   const account = 'archipelago/account';
-  const volumes = {
-    root: { vm: 'web', [account]: 'anna' },
-    data: { vm: 'web' },
-    'of-another-tenant': { vm: 'web', [account]: 'ben' },
-    'of-no-tenant': { vm: 'mail' },
-    'owned-spare': { [account]: 'anna' },
-    spare: {},
-  };
+  const volumes = { root: { vm: 'web', [account]: 'anna' }, data: { vm: 'web' } };
   for (const [name, labels] of Object.entries(volumes))
     await cluster.admin('n1').request('createVolume', { body: { name, size: 4096, labels } });
-  for (const line of ['create s --all --group-by vm --cron @yearly --keep 1', 'update s --keep 2', 'info s'])
+  for (const line of ['create s --all --group-by vm --cron @yearly --keep 1', 'update s --keep 2', 'run s', 'info s'])
     expect(await schedule(line)).toMatch(/warning: .* 'vm': 'data'; run `archipelago volume label/);
   await cluster.json('volume', 'label', 'data', `${account}=anna`);
   expect(await schedule('info s')).not.toContain('warning');

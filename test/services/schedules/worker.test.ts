@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
-import { ArchipelagoError, DOUBT_LABEL, FEATURES, GROUP_LABEL } from '../../../src/base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, DOUBT_LABEL, FEATURES, GROUP_LABEL } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 
 const labels = { tier: 'gold' };
@@ -279,4 +279,20 @@ it('repeats a failed run for the volumes that lack their snapshot, without displ
   await api('runSchedule', { name: 's', query: { failed: true } });
   expect((await finish()).lastRun).toMatchObject({ ok: true, succeeded: 2 });
   expect(snapshots()).toEqual([nameAt(1), nameAt(2), nameAt(1, 'b'), nameAt(2, 'b')]);
+});
+
+it('warns only of a disk without an account whose VM has a disk with one', async () => {
+  const { api } = await setUp();
+  const volumes = {
+    root: { vm: 'web', [ACCOUNT_LABEL]: 'anna' },
+    data: { vm: 'web' },
+    'of-another-tenant': { vm: 'web', [ACCOUNT_LABEL]: 'ben' },
+    'of-no-tenant': { vm: 'mail' },
+    'owned-spare': { [ACCOUNT_LABEL]: 'anna' },
+  };
+  for (const [name, own] of Object.entries(volumes))
+    await api('createVolume', { body: { name, size: 4096, labels: { ...labels, ...own } } });
+  expect((await api('scheduleInfo', { name: 's' })).warnings).toBeUndefined();
+  const { warnings } = await api('updateSchedule', { name: 's', body: { groupBy: 'vm' } });
+  expect(warnings).toEqual([expect.stringContaining("'vm': 'data'; run")]);
 });

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import type { AdminRequest } from '../../../api/client/client.ts';
-import type { ScheduleView } from '../../../api/schedules.ts';
+import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
 import { KEEP_RULES, newerOptionOf, nounOf } from '../../../api/text/schedules.ts';
 import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
@@ -71,6 +71,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       const started = await startRun(call);
       if (!call.options.wait) return { json: started, text: `Started a run of schedule '${started.name}'.` };
       const view = await waitForRun(call, started);
+      warn(view.warnings);
       const { ok, succeeded, pruned } = view.lastRun!;
       const summary = `Created ${plural(succeeded, nounOf(view))} and pruned ${pruned}.`;
       return { json: view, text: [summary, ...failureReport(view)].join('\n\n'), exitStatus: ok ? 0 : 1 };
@@ -209,17 +210,21 @@ async function startRun(call: CommandContext<{ wait: boolean; failed?: true }>):
   }
 }
 
-function waitForRun(call: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+function waitForRun(call: CommandContext<object>, started: ScheduleView): Promise<ScheduleDetails> {
   const job = { kind: 'schedule', target: started.name };
   return withJobProgress('Running', call, job, pollRun(call, started));
 }
 
-async function pollRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleView> {
+/** Polls the list, because the details of a schedule cost a scan of its volumes. */
+async function pollRun({ api, clock }: CommandContext<object>, started: ScheduleView): Promise<ScheduleDetails> {
   const { id, name, runningSince } = started;
   const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout';
+  const retry = { clock, ...STATUS_RETRY, retryOn };
+  const isRunning = (view: ScheduleView) => view.id === id && view.runningSince === runningSince;
   for (; ; await pause(clock, POLL_MS)) {
-    const view = await retryUntil({ clock, ...STATUS_RETRY, retryOn }, () => api('scheduleInfo', { name }));
+    if ((await retryUntil(retry, () => api('listSchedules'))).some(isRunning)) continue;
+    const view = await retryUntil(retry, () => api('scheduleInfo', { name }));
     if (view.id !== id) throw new ArchipelagoError('not-found', `the schedule '${name}' was removed`);
-    if (view.runningSince !== runningSince) return view;
+    if (!isRunning(view)) return view;
   }
 }

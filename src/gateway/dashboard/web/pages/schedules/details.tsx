@@ -1,7 +1,7 @@
 /** The dialog with all settings of a schedule, its next runs and the span that it keeps. */
 import type { ScheduleDetails } from '../../../../../api/admin.ts';
 import { describeInterval, describeRetention, describeSpan } from '../../../../../api/text/schedules.ts';
-import { formatBytes, formatThroughput, plural } from '../../../../web/format.ts';
+import { formatBytes, formatThroughput, plural, sentence } from '../../../../web/format.ts';
 import { labelLines } from '../../../../web/texts.ts';
 import { Dialog, type Fact, Facts, Name, Notice, showDialog, Time } from '../../ui.ts';
 
@@ -18,6 +18,11 @@ export function showDetails(schedule: ScheduleDetails, notes: readonly string[] 
   ));
   showDialog(
     <Dialog title={`Schedule ${name}`}>
+      {schedule.warnings?.map((warning) => (
+        <Notice tone="warning">
+          <Name wrap text={sentence(warning)} />
+        </Notice>
+      ))}
       {notes.map((note) => (
         <Notice>
           <Name wrap text={note} />
