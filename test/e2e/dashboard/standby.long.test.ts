@@ -58,6 +58,10 @@ requireTools(['chromium'])('the pages of two sites', () => {
     await page.getByText('Superseded', { exact: true }).waitFor(SOON);
     await page.getByText(`has promoted its standby of ${MIRROR}`).waitFor();
     await expectBothWidths();
+    await mirror(standby, target);
+    await follow(primary, target);
+    await page.getByText('This cluster is now its standby').waitFor(SOON);
+    expect(await page.getByText('fail back with').count()).toBe(0);
     for (const name of [`Actions for ${MIRROR}`, 'Resume', 'Resume anyway'])
       await page.getByRole('button', { name, exact: true }).click();
     await page.getByText('Superseded', { exact: true }).waitFor({ state: 'detached' });

@@ -1,5 +1,6 @@
 /** The schedules for snapshots and backups, with the errors of their last runs. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
+import type { StandbyView } from '../../../../../api/standby.ts';
 import { describeRetention, stateOf } from '../../../../../api/text/schedules.ts';
 import { formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
@@ -102,7 +103,7 @@ export function SchedulesPage() {
       <Card flush>
         <Loaded resource={schedules}>{table}</Loaded>
       </Card>
-      {schedules.data?.map(supersededNotice)}
+      {schedules.data?.map((schedule) => supersededNotice(schedule, standby.data))}
       {schedules.data?.map(damageNotice)}
       {schedules.data?.map(failureCard)}
       <StandbyCard standby={standby.data} />
@@ -177,12 +178,15 @@ function actions(schedule: ScheduleView) {
   );
 }
 
-function supersededNotice({ name, supersededBy }: ScheduleView) {
+function supersededNotice({ name, supersededBy }: ScheduleView, standby: StandbyView | null | undefined) {
   if (supersededBy === undefined) return null;
+  const cause = <Name wrap text={`Cluster ${supersededBy.clusterId} has promoted its standby of ${name}.`} />;
+  if (standby?.state === 'following' && standby.sourceClusterId === supersededBy.clusterId)
+    return <Notice>{cause} This cluster is now its standby. Run no guests on the outdated volumes here.</Notice>;
   return (
     <Notice tone="danger">
-      <Name wrap text={`Cluster ${supersededBy.clusterId} has promoted its standby of ${name}.`} /> The volumes here are
-      outdated, and get no backups. Stop their guests, and fail back with <code>archipelago standby follow</code>.
+      {cause} The volumes here are outdated, and get no backups. Stop their guests, and fail back with{' '}
+      <code>archipelago standby follow</code>.
     </Notice>
   );
 }
