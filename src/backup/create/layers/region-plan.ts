@@ -38,8 +38,9 @@ export function planRegion(changes: RegionChanges): RegionPlan {
   const remaining = () => [...table.keys()].filter((index) => !whole.has(index) && !changes.dropped.has(index));
   const replaceMostlyChanged = () => {
     for (const index of remaining()) if (isMostlyChanged(slice(kinds, geometry, index))) whole.add(index);
+    // An earlier `TABLE` is repeated: a fold may drop its layer, and keep the outdated page below it.
     for (const index of [...whole, ...changes.dropped])
-      slice(kinds, geometry, index).fill(slice(overlay.kinds, geometry, index).some(isPatch) ? TABLE : UNCHANGED);
+      slice(kinds, geometry, index).fill(slice(overlay.kinds, geometry, index).some(Boolean) ? TABLE : UNCHANGED);
   };
   replaceMostlyChanged();
   const { kept, folds } = foldLayers(kinds, changes);
