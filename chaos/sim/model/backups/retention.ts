@@ -133,8 +133,12 @@ async function checkRuns(run: Run): Promise<void> {
   const { received, scheduled } = run.model.target;
   const catalogs = received.filter(({ part }) => part === 'catalog');
   const isFinal = ({ catalog }: Header) => (catalog as { finishedAt: unknown }).finishedAt !== null;
-  for (const [id, header] of new Map(catalogs.filter(isFinal).map((each) => [each.run!, each])))
-    if (!scheduled.has(id)) scheduled.set(id, expectedBackups(run, received.slice(0, received.indexOf(header))));
+  for (const [id, header] of new Map(catalogs.filter(isFinal).map((each) => [each.run!, each]))) {
+    // The leader repeats a failed run when its schedule is resumed.
+    if (scheduled.get(id)?.catalogId === header.id) continue;
+    const backups = expectedBackups(run, received.slice(0, received.indexOf(header)));
+    scheduled.set(id, { catalogId: header.id, backups });
+  }
   const { runs } = await quietCommand(run, listRuns);
   const listed = runs.map(({ id }) => id);
   const started = [...new Set(catalogs.map(runIdOf))].filter((id) => listed.includes(id!));
@@ -147,7 +151,7 @@ async function checkRuns(run: Run): Promise<void> {
     run.violate('available', `${listed.length} runs remain, although the schedule keeps ${keep}`);
   if (last!.pruned > 0) run.count('backup run that pruned');
   for (const { id, startedAt } of runs.filter((each) => scheduled.has(each.id)))
-    for (const request of [{ run: id }, { at: startedAt }]) await checkChoice(run, request, scheduled.get(id)!);
+    for (const request of [{ run: id }, { at: startedAt }]) await checkChoice(run, request, scheduled.get(id)!.backups);
   await checkChoice(run, {}, expectedBackups(run, received));
   const backup = received.findLast(({ part }) => part === undefined);
   if (backup === undefined) return;

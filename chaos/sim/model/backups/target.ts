@@ -29,8 +29,8 @@ export class TargetModel {
   readonly runs = new Map<string, SiteRun>();
   /** The header of every manifest, in the order of their arrival. */
   readonly received: Header[] = [];
-  /** For each scheduled run that has finished, the backup from which each volume must return. */
-  readonly scheduled = new Map<string, ReadonlyMap<string, string>>();
+  /** For each finished run, the catalog of its last attempt, and the backup from which each volume must return. */
+  readonly scheduled = new Map<string, { catalogId: string; backups: ReadonlyMap<string, string> }>();
 
   /** `gate` precedes each request. */
   connect(clock: Clock, listsByPrefix: boolean, gate: (request: string) => Promise<void>): Transport {
