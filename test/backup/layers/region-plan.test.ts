@@ -48,7 +48,7 @@ it('no plan uncovers an outdated page of a layer that it keeps', () => {
       expect(restore(chunks, layers).join()).toBe(disk.join());
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 200, endOnFailure: true });
+  fc.assert(property, { numRuns: 200, endOnFailure: true });
 });
 
 /** Each chunk and layer has the whole disk of the run that stored it. */

@@ -67,7 +67,7 @@ describe('checksums', () => {
           expect(combineCrcs(algorithm, values)).toBe(expected);
         },
       ),
-      { seed: 1, numRuns: runsInTier(150) },
+      { numRuns: runsInTier(150) },
     ));
 
   it('combines the CRCs of parts above 4 GiB', () => {
@@ -153,7 +153,7 @@ describe('an aws-chunked body', () => {
           parts.push(framed.subarray(at, at + sizes[parts.length % sizes.length]!));
         expect(await receive(request, ...parts)).toEqual(expected);
       }),
-      { seed: 2, numRuns: runsInTier(150) },
+      { numRuns: runsInTier(150) },
     ));
 
   it('is refused if it is truncated, and never yields other data after a flipped bit', () =>
@@ -168,7 +168,7 @@ describe('an aws-chunked body', () => {
           expect(await receive(request, flipped)).toBeOneOf([expect.any(String), expected]);
         }
       }),
-      { seed: 3, numRuns: runsInTier(80) },
+      { numRuns: runsInTier(80) },
     ));
 
   it('is refused with reordered chunks, without signatures, or with a replaced trailer', async () => {

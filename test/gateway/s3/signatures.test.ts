@@ -76,7 +76,7 @@ describe('version 4', () => {
         ];
         expect(await verdicts(...changed)).toEqual(changed.map(() => MISMATCH));
       }),
-      { seed: 1, numRuns: 150 },
+      { numRuns: 150 },
     ));
 
   it('refuses damaged credentials with an error of S3', async () => {
@@ -96,7 +96,7 @@ describe('version 4', () => {
         const results = await verdicts(withHeaders(inHeader, { authorization }), { ...inUrl, url: damage(inUrl.url) });
         expect(results).not.toContain('anna');
       }),
-      { seed: 2, numRuns: 1000 },
+      { numRuns: 1000 },
     );
   });
 

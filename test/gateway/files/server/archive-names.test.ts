@@ -42,7 +42,7 @@ it('gives distinct paths within the folder to any names', () => {
       expect(paths.filter((other) => `${other}\\`.startsWith(`${path}\\`))).toHaveLength(1);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  fc.assert(property, { numRuns: 200 });
 });
 
 it('limits an archive to the names that fit its memory at 2.8 KB each', async () => {
