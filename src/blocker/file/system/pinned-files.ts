@@ -2,6 +2,9 @@
 import { isSystemError, type Pin, type PinnedDirectory, pinnedPath, withUnpinnedPaths } from '../../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 
+/** If two hosts create a directory at once, GlusterFS may report EEXIST to both, and leave no directory. */
+const MKDIR_ATTEMPTS = 3;
+
 /**
  * The calls reach the directory that was opened, also while it is displaced. A recursive mkdir accepts an existing
  * directory, but creates no parent: a missing one is damage, which an empty one would hide.
@@ -30,10 +33,12 @@ export function pinnedFiles(files: FileSystem, pin: Pin | undefined): FileSystem
     ...files,
     openSync: now(files.openSync),
     mkdirSync(path, { recursive, mode }) {
-      try {
-        files.mkdirSync(at(path), { mode });
-      } catch (error) {
-        if (!(recursive && isSystemError(error, 'EEXIST'))) rethrow(error);
+      for (let attempt = 0; attempt < MKDIR_ATTEMPTS; attempt++) {
+        try {
+          return files.mkdirSync(at(path), { mode });
+        } catch (error) {
+          if (!(recursive && isSystemError(error, 'EEXIST'))) rethrow(error);
+        }
       }
     },
     readdirSync: now(files.readdirSync),
@@ -50,11 +55,17 @@ export function pinnedFiles(files: FileSystem, pin: Pin | undefined): FileSystem
     promises: {
       copyFile: later((from, to, mode) => promises.copyFile(from, at(to), mode)),
       link: later((from, to) => promises.link(from, at(to))),
-      mkdir: (path, { recursive, mode }) =>
-        promises.mkdir(at(path), { mode }).then(
-          () => path,
-          (error: unknown) => (recursive && isSystemError(error, 'EEXIST') ? undefined : rethrow(error)),
-        ),
+      async mkdir(path, { recursive, mode }) {
+        for (let attempt = 0; attempt < MKDIR_ATTEMPTS; attempt++) {
+          try {
+            await promises.mkdir(at(path), { mode });
+            return path;
+          } catch (error) {
+            if (!(recursive && isSystemError(error, 'EEXIST'))) rethrow(error);
+          }
+        }
+        return undefined;
+      },
       mkdtemp: later(promises.mkdtemp),
       opendir: later(promises.opendir),
       readFile: later(promises.readFile),
