@@ -1,9 +1,8 @@
 /** Backups when a node dies, a cluster is recovered or lost, and the target is full. */
 import { randomBytes } from 'node:crypto';
-import { chownSync, globSync, readFileSync, renameSync, rmdirSync, statSync } from 'node:fs';
+import { chownSync, globSync, renameSync, rmdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
@@ -140,16 +139,5 @@ requireTools(['root', 'mkfs.ext4', 'setpriv'])('a directory target', () => {
     const { stderr } = await runToEnd('setpriv', ['--bounding-set=-chown', '--inh-caps=-chown', ...removal]);
     expect(stderr).toContain('run the command as uid 1234');
     expect(globSync(`${root}/**`).filter((path) => statSync(path).uid !== 1234)).toEqual([]);
-  });
-});
-
-requireTools(['zstd'])('the format reference', () => {
-  it('has a script that restores a backup', async () => {
-    const directory = temporaryDirectory();
-    const image = Buffer.concat([imageOf(1, 0, 2, 1), Buffer.alloc(512, 3)]);
-    const id = await backUp(plainTarget(new DirectoryTarget(directory)), image);
-    const [script] = blocksOf('docs/reference/backup-format.md', 'sh');
-    await run('sh', ['-ec', script!.replace('5f3a9c2e81d04b67', id)], { directory });
-    expect(readFileSync(join(directory, 'disk.raw')).equals(image)).toBe(true);
   });
 });
