@@ -4,6 +4,7 @@ import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
 import { damageOfCopy, NO_DAMAGE, readDamage, uncheckedWarning } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
+import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { areProtective } from '../chunks/completeness.ts';
 import type { ClusterContext } from '../context.ts';
 import { beginInOrder } from '../history/rollback.ts';
@@ -17,7 +18,7 @@ import { BaseSnapshot } from './layers/base-snapshot.ts';
 import { SnapshotPages } from './layers/snapshot-pages.ts';
 import { type LayeredBackup, LayeredSource } from './layers/source.ts';
 import { type ChunkPlan, type LayerPlan, planBackup } from './plan.ts';
-import { type BackupSource, BackupWriter } from './writer.ts';
+import { type BackupSource, BackupWriter, ChunkLost } from './writer.ts';
 
 export interface BackupRequest {
   /** A volume or a snapshot, by name or as `id:42`. */
@@ -36,7 +37,20 @@ export interface BackupRequest {
   readonly trustsBase?: boolean | undefined;
 }
 
-export async function createBackup(request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
+/** A snapshot cannot supply the layers of a base that is removed meanwhile, so the backup then starts again. */
+export async function createBackup(request: BackupRequest, context: ClusterContext): Promise<CreatedBackup> {
+  try {
+    return await attemptBackup(request, context);
+  } catch (error) {
+    if (!(error instanceof ChunkLost)) throw error;
+    // The new attempt has a new id, because a prune may have read the first one's pending manifest.
+    const chunks = new ChunkIndex(context.target);
+    const backup = await attemptBackup({ ...request, trustsBase: false }, { ...context, chunks });
+    return { ...backup, warnings: [`the backup has started again, because ${error.message}`, ...backup.warnings] };
+  }
+}
+
+async function attemptBackup(request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
   const { client } = outer;
   const { volume, full, chunkSize, run, part, schedule = null } = request;
   const targetKey = request.targetKey ?? (await prepareTarget(volume, outer));

@@ -44,7 +44,7 @@ export interface StreamSource {
   produce(sink: ChunkSink): Promise<Produced>;
   /** For a manifest with an index: passes the chunks that `produce` has not stored to the sink, and adds to `bases`. */
   inheritRest?(sink: ChunkSink): Promise<void>;
-  /** Without the data, the backup fails if the last check finds a chunk missing. */
+  /** Without the data, a chunk that the last check finds missing causes `ChunkLost`. */
   reread?(index: number, hash: string): Promise<Uint8Array | null>;
   /** The last step before the backup becomes visible. It may throw to prevent that. */
   confirm(): Promise<void>;
@@ -217,7 +217,7 @@ export class BackupWriter {
     if (this.hasRest && !(source.trustsBases && (await areProtective(target, source.bases)))) {
       this.hasRest = false;
       await source.inheritRest?.(this.sink).catch((error: unknown) => {
-        throw hasCode(error, 'corrupt') ? lostDuringBackup(error.message) : error;
+        throw hasCode(error, 'corrupt') ? new ChunkLost(error.message) : error;
       });
     }
     const options = { index: this.index, bases: source.bases, sizes: this.sizes, report: () => this.report() };
@@ -227,7 +227,7 @@ export class BackupWriter {
     await this.forEachChunk(header, missing, async (index) => {
       const hash = table.get(index)!;
       const data = await source.reread?.(index, hash);
-      if (!data) throw lostDuringBackup(`${target.name}/${missingChunk(hash)}`);
+      if (!data) throw new ChunkLost(`${target.name}/${missingChunk(hash)}`);
       if ((await target.hash(data)) !== hash) throw changedData(header, index);
       const key = chunkKey(await this.send(hash, id, data));
       // A bucket may archive files as they arrive.
@@ -265,9 +265,11 @@ export class BackupWriter {
   }
 }
 
-function lostDuringBackup(problem: string): ArchipelagoError {
-  const message = `a chunk was pruned or damaged during the backup: ${problem}`;
-  return new ArchipelagoError('unavailable', message, { hint: 'repeat the backup' });
+/** The target has lost a chunk that the source cannot read again. */
+export class ChunkLost extends ArchipelagoError {
+  constructor(problem: string) {
+    super('unavailable', `a chunk was pruned or damaged during the backup: ${problem}`, { hint: 'repeat the backup' });
+  }
 }
 
 function changedData({ volume, chunkSize }: Header, index: number): ArchipelagoError {

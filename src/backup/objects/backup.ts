@@ -1,9 +1,8 @@
 /** Backs up the objects of a cluster as a series of parts (docs/design/adr/0046-object-backups.md). */
 import type { ObjectBackup } from '../../api/backups/objects.ts';
-import { ArchipelagoError } from '../../base/index.ts';
 import type { PieceSource } from '../../objects/index.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
-import { BackupWriter, type StreamSource } from '../create/writer.ts';
+import { BackupWriter, ChunkLost, type StreamSource } from '../create/writer.ts';
 import type { Header } from '../manifest.ts';
 import { randomId } from '../target/format.ts';
 import { PartData } from './part-data.ts';
@@ -16,16 +15,8 @@ import type { ObjectBackupRequest } from './requests.ts';
 import { CHUNK_BYTES, type StoredRow, sortKeyOf } from './rows.ts';
 import { inTransfer, type ObjectContext, type TransferContext } from './transfer.ts';
 
-const MAX_ATTEMPTS = 3;
-
 /** The cluster may no longer have all pieces of a lost pack, so its part is written again with other packs. */
-class ChunkLost extends ArchipelagoError {
-  constructor() {
-    super('unavailable', 'chunks were pruned or damaged during each attempt to back up objects', {
-      hint: 'repeat the backup',
-    });
-  }
-}
+const MAX_ATTEMPTS = 3;
 
 const emptyResult = (): ObjectBackup => ({
   parts: [],
@@ -88,7 +79,6 @@ class SeriesWriter {
         await writeRows(rows, sink);
         return { ...header, size: data.nextIndex * CHUNK_BYTES };
       },
-      reread: () => Promise.reject(new ChunkLost()),
       confirm: async () => this.request.confirmPart?.(),
     };
     // The writer would count the padding of the chunks.

@@ -127,16 +127,17 @@ it('serves layers, and fails only the reads of a lost pack', async () => {
 });
 
 it.each([false, true])(
-  'publishes nothing incomplete if its base is pruned meanwhile; trusted: %s',
+  'starts again if its base is pruned meanwhile; trusted: %s',
   async (trustsBase) => {
     const { site, first, second } = await layeredSite();
     await site.remove(first.id);
     await site.disk.write(REGION_BYTES, freshData(PAGE_BYTES));
-    site.beforeWrite = (key) => (key.startsWith('pending/') ? site.remove(second.id) : undefined);
-    await expect(site.backUp({ trustsBase })).rejects.toMatchObject({ code: 'unavailable' });
-    site.beforeWrite = undefined;
-    expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([]);
-    expect(await site.check(await site.backUp({ trustsBase }))).toEqual([]);
+    site.beforeWrite = (key) =>
+      key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) ? site.remove(second.id) : undefined;
+    const third = await site.backUp({ trustsBase });
+    expect(third.warnings[0]).toContain('has started again, because a chunk was pruned');
+    expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([`manifests/${third.id}`]);
+    expect(await site.check(third)).toEqual([]);
   },
 );
 
