@@ -126,20 +126,17 @@ it('serves layers, and fails only the reads of a lost pack', async () => {
   expect((await read(0, PAGE_BYTES)).equals(whole.subarray(0, PAGE_BYTES))).toBe(true);
 });
 
-it.each([false, true])(
-  'starts again if its base is pruned meanwhile; trusted: %s',
-  async (trustsBase) => {
-    const { site, first, second } = await layeredSite();
-    await site.remove(first.id);
-    await site.disk.write(REGION_BYTES, freshData(PAGE_BYTES));
-    site.beforeWrite = (key) =>
-      key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) ? site.remove(second.id) : undefined;
-    const third = await site.backUp({ trustsBase });
-    expect(third.warnings[0]).toContain('has started again, because a chunk was pruned');
-    expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([`manifests/${third.id}`]);
-    expect(await site.check(third)).toEqual([]);
-  },
-);
+it.each([false, true])('starts again if its base is pruned meanwhile; trusted: %s', async (trustsBase) => {
+  const { site, first, second } = await layeredSite();
+  await site.remove(first.id);
+  await site.disk.write(REGION_BYTES, freshData(PAGE_BYTES));
+  site.beforeWrite = (key) =>
+    key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) ? site.remove(second.id) : undefined;
+  const third = await site.backUp({ trustsBase });
+  expect(third.warnings[0]).toContain('has started again, because a chunk was pruned');
+  expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([`manifests/${third.id}`]);
+  expect(await site.check(third)).toEqual([]);
+});
 
 it('keeps what a pending manifest inherits from a base that is removed', async () => {
   const { site, first, second } = await layeredSite();
