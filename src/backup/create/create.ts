@@ -43,8 +43,8 @@ export async function createBackup(request: BackupRequest, context: ClusterConte
     return await attemptBackup(request, context);
   } catch (error) {
     if (!(error instanceof ChunkLost)) throw error;
-    // The new attempt has a new id, because a prune may have read the first one's pending manifest.
     const chunks = new ChunkIndex(context.target);
+    // The new attempt has a new id, because a prune may have read the first one's pending manifest.
     const backup = await attemptBackup({ ...request, trustsBase: false }, { ...context, chunks });
     return { ...backup, warnings: [`the backup has started again, because ${error.message}`, ...backup.warnings] };
   }

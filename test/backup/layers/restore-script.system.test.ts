@@ -9,14 +9,14 @@ import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support.ts';
 import { CHUNK_BYTES, freshData, REGION_BYTES, startSite } from './support.ts';
 
-async function expectRestored({ backUp, files, disk }, directory = temporaryDirectory()) {
+async function expectRestored({ backUp, files, disk }: ReturnType<typeof startSite>, directory = temporaryDirectory()) {
   const { id } = await backUp();
   for (const [key, content] of files) {
     mkdirSync(dirname(join(directory, key)), { recursive: true });
     writeFileSync(join(directory, key), content);
   }
   const [script] = blocksOf('docs/reference/backup-format.md', 'sh');
-  await run('sh', ['-ec', script.replace('5f3a9c2e81d04b67', id)], { directory });
+  await run('sh', ['-ec', script!.replace('5f3a9c2e81d04b67', id)], { directory });
   expect(readFileSync(join(directory, 'disk.raw')).equals(await disk.read(0, disk.sizeBytes))).toBe(true);
 }
 

@@ -9,13 +9,13 @@ it.each(['synchronous', 'asynchronous'])('the %s mkdir survives a false EEXIST o
   const path = freshDirectory();
   onTestFinished(() => removeDirectory(path));
   let calls = 0;
-  const mkdirSync = (name, options) => {
+  const mkdirSync = (name: string) => {
     if (calls++ === 0) throw Object.assign(new Error('file already exists'), { code: 'EEXIST' });
-    systemFiles.mkdirSync(name, options);
+    systemFiles.mkdirSync(name, { mode: 0o700 });
   };
-  const promises = { ...systemFiles.promises, mkdir: async (name, options) => mkdirSync(name, options) };
+  const promises = { ...systemFiles.promises, mkdir: async (name: string) => void mkdirSync(name) };
   const files = pinnedFiles({ ...systemFiles, mkdirSync, promises }, { name: '/store', path });
-  const mkdir = async (recursive) =>
+  const mkdir = async (recursive: boolean) =>
     (kind === 'synchronous' ? files.mkdirSync : files.promises.mkdir)('/store/volumes', { recursive, mode: 0o700 });
 
   await mkdir(true);
