@@ -66,7 +66,7 @@ export class HostContainer {
   }
 
   static async start(atEnd: AtEnd, options: HostOptions): Promise<HostContainer> {
-    const readOnly = ['/usr', '/etc', ROOT, realpathSync(join(ROOT, 'node_modules'))];
+    const readOnly = ['/usr', '/etc', ROOT, realpathSync(join(ROOT, 'node_modules')), process.execPath];
     const container = await new GenericContainer(IMAGE)
       .withBindMounts([
         ...readOnly.map((path) => ({ source: path, target: path, mode: 'ro' as const })),

@@ -49,7 +49,10 @@ export async function torture({
   const store = await startStore(atEnd);
   const cluster = await prepareCluster(atEnd);
   if (bug !== undefined) cluster.launcher = plant(bug, atEnd);
-  const hosts = await spread(cluster, store, options);
+  const hosts = await spread(cluster, store, options).catch((error: unknown) => {
+    note(cluster.logTails());
+    throw error;
+  });
   await cluster.admin('n1').call('POST', '/v1/volumes', { name: VOLUME, size: VOLUME_BYTES });
 
   const prng = new Prng(seed);
