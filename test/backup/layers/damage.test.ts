@@ -1,6 +1,7 @@
 /** Lost packs and index nodes: what verifications, prunes, restores and later backups do about them. */
 import { zstdDecompressSync } from 'node:zlib';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { backUpGroup } from '../../../src/backup/create/batch.ts';
 import { PAGE_BYTES } from '../../../src/backup/layers/format.ts';
 import { withBackupDisk } from '../../../src/backup/serve/open.ts';
 import { CHUNK_BYTES, freshData, REGION_BYTES, startSite } from './support.ts';
@@ -136,6 +137,43 @@ it.each([false, true])('starts again if its base is pruned meanwhile; trusted: %
   expect(third.warnings[0]).toContain('has started again, because a chunk was pruned');
   expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([`manifests/${third.id}`]);
   expect(await site.check(third)).toEqual([]);
+});
+
+it('fails if the base of its second attempt is pruned too, and leaves no manifest', async () => {
+  const { site, first, second } = await layeredSite();
+  const beforePending = (action: () => Promise<unknown>) => {
+    site.beforeWrite = async (key) => {
+      if (!key.startsWith('pending/')) return;
+      site.beforeWrite = undefined;
+      await action();
+    };
+  };
+  beforePending(async () => {
+    await site.remove(first.id, second.id);
+    const nextBase = await site.backUp();
+    await site.disk.write(REGION_BYTES, freshData(PAGE_BYTES));
+    beforePending(() => site.remove(nextBase.id));
+  });
+  await expect(site.backUp()).rejects.toMatchObject({ code: 'unavailable', hint: 'repeat the backup' });
+  expect([...site.files.keys()].filter((key) => /^(manifests|pending|unconfirmed|running)\//.test(key))).toEqual([]);
+  expect(await site.check(await site.backUp())).toEqual([]);
+});
+
+it('starts only the affected member of a group again, from the same group snapshot', async () => {
+  const { site, first, second } = await layeredSite();
+  const context = site.newContext();
+  const group = { value: { snapshotIds: ['21', '22'] }, lost: context.signal, close: vi.fn() };
+  const open = vi.spyOn(context.client, 'open').mockResolvedValueOnce(group as never);
+  site.beforeWrite = async (key) =>
+    key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) && site.remove(first.id, second.id);
+  expect(await backUpGroup({ volumes: ['data', 'log'] }, context)).toMatchObject([
+    { value: { warnings: [expect.stringContaining('has started again')] } },
+    { value: { warnings: [] } },
+  ]);
+  const sessions = ['id:21', 'id:21', 'id:22'].map((volume) => ['beginBackup', { body: { volume } }]);
+  expect(open.mock.calls.slice(1)).toMatchObject(sessions);
+  expect(group.close.mock.invocationCallOrder[0]).toBeGreaterThan(open.mock.invocationCallOrder.at(-1)!);
+  expect(await site.verify()).toMatchObject({ ok: true });
 });
 
 it('keeps what a pending manifest inherits from a base that is removed', async () => {
