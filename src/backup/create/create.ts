@@ -2,7 +2,7 @@
 
 import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
 import { damageOfCopy, NO_DAMAGE, readDamage, uncheckedWarning } from '../../api/client/snapshot-damage.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { areProtective } from '../chunks/completeness.ts';
@@ -19,6 +19,8 @@ import { SnapshotPages } from './layers/snapshot-pages.ts';
 import { type LayeredBackup, LayeredSource } from './layers/source.ts';
 import { type ChunkPlan, type LayerPlan, planBackup } from './plan.ts';
 import { type BackupSource, BackupWriter, ChunkLost } from './writer.ts';
+
+type Session = Awaited<ReturnType<typeof beginInOrder>>;
 
 export interface BackupRequest {
   /** A volume or a snapshot, by name or as `id:42`. */
@@ -39,22 +41,34 @@ export interface BackupRequest {
 
 /** A snapshot cannot supply the layers of a base that is removed meanwhile, so the backup then starts again. */
 export async function createBackup(request: BackupRequest, context: ClusterContext): Promise<CreatedBackup> {
+  const session = await begin(request, context);
   try {
-    return await attemptBackup(request, context);
+    return await attemptBackup(session, request, context);
   } catch (error) {
     if (!(error instanceof ChunkLost)) throw error;
     const chunks = new ChunkIndex(context.target);
+    const again = { ...request, volume: pinSource(request.volume, session), trustsBase: false };
     // The new attempt has a new id, because a prune may have read the first one's pending manifest.
-    const backup = await attemptBackup({ ...request, trustsBase: false }, { ...context, chunks });
+    const backup = await attemptBackup(await begin(again, context), again, { ...context, chunks });
     return { ...backup, warnings: [`the backup has started again, because ${error.message}`, ...backup.warnings] };
   }
 }
 
-async function attemptBackup(request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
+async function begin(request: BackupRequest, context: ClusterContext): Promise<Session> {
+  const { volume, part } = request;
+  const targetKey = request.targetKey ?? (await prepareTarget(volume, context));
+  return beginInOrder({ volume, targetKey, part }, request.targetKey !== undefined, context);
+}
+
+/** Returns the source as `id:42`, because its name may now belong to another volume. */
+function pinSource(name: string, { value: { volume, volumeId, snapshot, snapshotName } }: Session): string {
+  if (volumeIdIn(name) !== null) return name;
+  return `id:${name === volume && !snapshotName ? volumeId : snapshot.id}`;
+}
+
+async function attemptBackup(session: Session, request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {
   const { client } = outer;
-  const { volume, full, chunkSize, run, part, schedule = null } = request;
-  const targetKey = request.targetKey ?? (await prepareTarget(volume, outer));
-  const session = await beginInOrder({ volume, targetKey, part }, request.targetKey !== undefined, outer);
+  const { full, chunkSize, run, part, schedule = null } = request;
   return inSession(session, outer, async (context) => {
     const { id, snapshot } = session.value;
     const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];

@@ -139,6 +139,19 @@ it.each([false, true])('starts again if its base is pruned meanwhile; trusted: %
   expect(await site.check(third)).toEqual([]);
 });
 
+it.each([
+  ['disk', 'id:9'],
+  ['disk@monday', 'id:2'],
+])('starts the backup of %s again from %s, because the name may have moved', async (volume, pinned) => {
+  const { site, first, second } = await layeredSite();
+  const context = site.newContext();
+  const open = vi.spyOn(context.client, 'open');
+  site.beforeWrite = async (key) =>
+    key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) && site.remove(first.id, second.id);
+  await site.backUp({ volume });
+  expect(open.mock.calls.map(([, input]) => input)).toMatchObject([{ body: { volume } }, { body: { volume: pinned } }]);
+});
+
 it('fails if the base of its second attempt is pruned too, and leaves no manifest', async () => {
   const { site, first, second } = await layeredSite();
   const beforePending = (action: () => Promise<unknown>) => {
