@@ -31,8 +31,10 @@ export async function beginBackupGroup(
     await new Promise<void>((resolve) => {
       for (const each of [signal, connection]) onAbort(each, resolve);
     });
+    // The client ends a group by disconnecting. The job of each member has the outcome of its backup.
+    const isEndedByClient = connection.aborted;
     await release(signal.reason?.code === 'cancelled');
-    signal.throwIfAborted();
+    if (!isEndedByClient) signal.throwIfAborted();
   });
   return { value: { snapshotIds: snapshots.map(({ id }) => String(id)) }, job };
 }

@@ -49,6 +49,8 @@ daemonTest('a group is backed up from one snapshot, incrementally, and is repeat
   // The last complete run keeps its backups.
   expect(await run()).toMatchObject({ succeeded: 3, failed: 1, pruned: 0 });
   expect([await readBytes('data'), await readBytes('log')]).toEqual([4096, 0]);
+  const groupJobs = async () => (await api('listJobs')).jobs.filter(({ kind }) => kind === 'backup-group');
+  await expect.poll(groupJobs, { timeout: 60_000 }).toMatchObject([{ state: 'done' }, { state: 'done' }]);
   const before = await byVolume();
   rmSync(join(path, 'manifests', before['log']![1]!.id));
   await api('removeVolume', { name: 'extra' });
