@@ -90,5 +90,8 @@ export class SimRequests {
 }
 
 function expectRetried(error: unknown): void {
-  if (!RETRIED.includes(ArchipelagoError.from(error, 'a request').code)) throw error;
+  const { code, cause } = ArchipelagoError.from(error, 'a request');
+  // The index reports two I/O errors of one page as damage, but a later request must succeed.
+  if (code === 'corrupt' && cause instanceof ArchipelagoError && cause.code === 'io-error') return;
+  if (!RETRIED.includes(code)) throw error;
 }

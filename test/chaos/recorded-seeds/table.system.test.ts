@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { TABLE } from '../../../chaos/sim/table/scenario.ts';
 import { longOnly } from '../../support/long-only.ts';
-import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 longOnly(it)('41 seeds pass all checkers, and every kind of operation and fault occurs', async () => {
   // Few runs have a request whose receipt expires.
@@ -12,5 +12,8 @@ longOnly(it)('41 seeds pass all checkers, and every kind of operation and fault 
   }));
   for (const [name, count] of counts) expect(count, name).toBeGreaterThan(0);
 });
+
+// Two transient I/O errors hit one page.
+itRunsClean(TABLE, [413560301]);
 
 itCatchesBugsAtRecordedSeeds(TABLE);
