@@ -8,6 +8,7 @@
 import { clusterOf, HEALTHY } from '../chaos/fixtures/health-facts.ts';
 import { findProblems } from '../src/api/health/assessment.ts';
 import { DOUBT_LABEL } from '../src/base/index.ts';
+import { VERSION } from '../src/daemon/version.ts';
 import { decodeResult, encodeCommand } from '../src/registry/codec.ts';
 import { type Command, type CommandValues, LATEST_LEVEL, Registry } from '../src/registry/index.ts';
 import { assessWithMutes, muteOf } from '../src/services/health/mutes.ts';
@@ -62,8 +63,8 @@ function apply<Type extends Command['type']>(
 function fill(volumes: number, snapshotsEach: number): Registry {
   const registry = new Registry();
   apply(registry, { type: 'raiseLevel', level: LATEST_LEVEL });
-  for (const { name, peerId, version } of cluster.nodes)
-    apply(registry, { type: 'startNode', name, peerId, version, controlAddresses: [], dataAddresses: [] });
+  for (const { name, peerId } of cluster.nodes)
+    apply(registry, { type: 'startNode', name, peerId, version: VERSION, controlAddresses: [], dataAddresses: [] });
   const labels = { tier: 'gold' };
   for (let at = 0; at < SCHEDULES; at++) {
     const [scheduleId, cron] = [at.toString(16).padStart(16, '0'), `${at % 60} ${Math.floor(at / 60)} * * *`];

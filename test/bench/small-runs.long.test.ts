@@ -16,11 +16,11 @@ const RUNS = [
   'cloud 12 12 1',
   'copy-on-write',
   'dashboard --only rows --volumes 100 --runs 1',
-  'files --files 2000 --runs 1',
   'disks --only file/flush --turns 1 --seconds 0.2',
   'failover --runs 4 --volumes 5',
   'fencing',
   'file-disks --size 64 --clones 2',
+  'files --files 2000 --runs 1',
   'ganeti --runs 2',
   'gc --objects 1000',
   'gc-removal',
@@ -54,7 +54,7 @@ const bench = (...args: string[]) => run('timeout', ['4m', process.execPath, MAI
 
 requireTools(TOOLS)('the benchmarks', () => {
   it('each have a small run', async () => {
-    expect(RUNS.map((line) => line.split(' ')[0])).toEqual((await bench()).match(/^\S+/gm));
+    expect([...new Set(RUNS.map((line) => line.split(' ')[0]))]).toEqual((await bench()).match(/^\S+/gm));
   });
 
   it.for(RUNS)('report figures: %s', { timeout: TIMEOUT_MS }, async (line) => {
