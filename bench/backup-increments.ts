@@ -1,7 +1,9 @@
 /**
- * Many increments of a database's disk: each follows a rewrite of 1 % of its 4 KiB pages, at random. The target is a
- * plain directory. The first and the last backup are then restored in turns, and the last is compared byte for byte.
- * restic backs up the same image as a file before and after each of the last three changes, and restores it.
+ * Many increments of a database's disk: each follows a rewrite of 1 % of its 4 KiB pages, at random.
+ *
+ * The target is a plain directory. The first and the last backup are then restored in turns, and the last is compared
+ * byte for byte. restic backs up the same image as a file before and after each of the last three changes, and restores
+ * it.
  *
  * Arguments: `--runs N` (default 60), and `--data M` in MiB (default 1024). Needs restic and qemu-img.
  */

@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { exitOnSignals } from './support/interruptible.ts';
 
 /** One result in the JSON of the last line. `peer` and `ratio` are null if there is no comparable program. */
 export interface BenchResult {
@@ -31,8 +32,10 @@ function summaryOf(name: string): string {
 
 const [name, ...args] = process.argv.slice(2);
 if (name === undefined) {
-  for (const each of names) process.stdout.write(`${each.padEnd(12)} ${summaryOf(each)}\n`);
+  const width = Math.max(...names.map((each) => each.length));
+  for (const each of names) process.stdout.write(`${each.padEnd(width)} ${summaryOf(each)}\n`);
 } else if (names.includes(name)) {
+  exitOnSignals();
   const bench = (await import(`./${name}.ts`)) as Bench;
   const results = await bench.run(args);
   process.stdout.write(`${JSON.stringify({ name, results })}\n`);

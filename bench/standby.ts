@@ -1,8 +1,9 @@
 /**
- * Two sites of one node each: a primary on Ceph, and a standby on a directory. Their encrypted target is MinIO behind
- * 50 ms of latency. The schedule runs each minute, and covers volumes of 16 MiB, in which 1 % of the pages change
- * between two runs, and PostgreSQL on a group of two. The primary is killed during a run, and the standby is promoted.
- * After further writes there, the primary returns and fails back.
+ * Two sites of one node each: a primary on Ceph, and a standby on a directory.
+ *
+ * Their encrypted target is MinIO behind 50 ms of latency. The schedule runs each minute, and covers volumes of 16 MiB,
+ * in which 1 % of the pages change between two runs, and PostgreSQL on a group of two. The primary is killed during a
+ * run, and the standby is promoted. After further writes there, the primary returns and fails back.
  *
  * Arguments: `--volumes N` (default 50), `--minutes M` (default 5) and `--seconds S` between runs. Needs root, Ceph,
  * nbdfuse, `minio`, and PostgreSQL from `npm run setup:host -- --long`.

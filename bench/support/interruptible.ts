@@ -12,13 +12,22 @@ export interface Undoing {
 }
 
 const INTERRUPTED = 130;
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+/** Turns a signal outside `interruptible` into an exit, because its default action would skip the `exit` listeners. */
+export function exitOnSignals(): void {
+  for (const signal of SIGNALS) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(INTERRUPTED);
+    });
+  }
+}
 
 export async function interruptible<Result>(body: (undoing: Undoing) => Promise<Result>): Promise<Result> {
   const ending = new Ending();
   const stopped = new AbortController();
   const stop = () => stopped.abort();
-  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-  for (const each of signals) process.on(each, stop);
+  for (const each of SIGNALS) process.on(each, stop);
   try {
     return await body({ atEnd: ending.add, signal: stopped.signal });
   } catch (error) {
@@ -26,7 +35,7 @@ export async function interruptible<Result>(body: (undoing: Undoing) => Promise<
     if (!stopped.signal.aborted) throw error;
   } finally {
     await ending.run();
-    for (const each of signals) process.off(each, stop);
+    for (const each of SIGNALS) process.off(each, stop);
   }
   process.stderr.write('stopped\n');
   process.exit(INTERRUPTED);

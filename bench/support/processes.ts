@@ -4,16 +4,23 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Cluster } from '../../chaos/process/cluster.ts';
+import { Cluster, killProcessesNaming } from '../../chaos/process/cluster.ts';
 import { sleep } from '../../chaos/process/wait.ts';
 
-/** Runs `body` in a directory that is removed afterwards. */
+/** Runs `body` in a directory that is removed afterwards. An early exit also kills the processes that name it. */
 export async function inDirectory<Result>(body: (directory: string) => Promise<Result>): Promise<Result> {
   const directory = mkdtempSync(join(tmpdir(), 'bench-'));
+  const remove = () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  const abandon = () => {
+    killProcessesNaming(directory);
+    remove();
+  };
+  process.on('exit', abandon);
   try {
     return await body(directory);
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    process.off('exit', abandon);
+    remove();
   }
 }
 

@@ -293,9 +293,7 @@ export class Cluster {
 
   /** Like `killAll` but without waiting, for use while this process exits. Returns the number of processes. */
   killWhatLives(): number {
-    const processes = processesNaming(this.directory);
-    for (const { pid, group } of processes) signalProcess(pid === group ? -group : pid, 'SIGKILL');
-    return processes.length;
+    return killProcessesNaming(this.directory);
   }
 
   /** Returns the pid of a node's data process, without querying the node. */
@@ -460,6 +458,13 @@ function livingProcesses(): ProcessEntry[] {
       return [];
     }
   });
+}
+
+/** Kills the result of `processesNaming` without waiting, and returns the number of processes. */
+export function killProcessesNaming(directory: string): number {
+  const processes = processesNaming(directory);
+  for (const { pid, group } of processes) signalProcess(pid === group ? -group : pid, 'SIGKILL');
+  return processes.length;
 }
 
 /** Returns the daemons and commands that name the directory, and all members of the daemons' process groups. */

@@ -1,8 +1,15 @@
 /** The benchmarks still run against the product. Their figures mean nothing at this scale. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { killProcessesNaming } from '../../chaos/process/cluster.ts';
 import { run } from '../../chaos/process/programs.ts';
+import { eventually, sleep } from '../../chaos/process/wait.ts';
 import { CEPH_TOOLS } from '../e2e/support/ceph.ts';
+import { atTestEnd } from '../e2e/support/processes.ts';
 import { requireTools } from '../support/tools.ts';
 import { ROOT } from '../tiers.ts';
 
@@ -55,6 +62,19 @@ const bench = (...args: string[]) => run('timeout', ['4m', process.execPath, MAI
 requireTools(TOOLS)('the benchmarks', () => {
   it('each have a small run', async () => {
     expect([...new Set(RUNS.map((line) => line.split(' ')[0]))]).toEqual((await bench()).match(/^\S+/gm));
+  });
+
+  it('leave no nodes or files after SIGTERM', { timeout: TIMEOUT_MS }, async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'stop-'));
+    atTestEnd(() => rmSync(directory, { recursive: true }));
+    const child = spawn(process.execPath, [MAIN, 'idle'], { env: { ...process.env, TMPDIR: directory } });
+    await eventually('the nodes run', () => globSync(join(directory, 'bench-*/*/cluster.json')).length > 0);
+    child.kill('SIGTERM');
+    const [status] = await once(child, 'exit');
+    await sleep(2000);
+    expect(killProcessesNaming(directory)).toBe(0);
+    expect(globSync(join(directory, 'bench-*'))).toEqual([]);
+    expect(status).toBe(130);
   });
 
   it.for(RUNS)('report figures: %s', { timeout: TIMEOUT_MS }, async (line) => {
