@@ -3,14 +3,16 @@ import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
 import type { Stream } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
-import { backupSnapshotName, settleAll } from '../../base/index.ts';
+import { ArchipelagoError, backupSnapshotName, settleAll } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { findSources, GROUP_RETRY, takeGroup } from '../volumes/group-snapshots.ts';
 import { holdSnapshot, releaseSnapshot } from './snapshots.ts';
 
+/** `unfinished` has the snapshot ids of all open groups. The caller deletes an id when its backup has finished. */
 export async function beginBackupGroup(
   cluster: ClusterAccess,
   volumes: readonly string[],
+  unfinished: Set<number>,
   connection: AbortSignal,
 ): Promise<Stream<Output<'beginBackupGroup'>>> {
   // Each name has its own id, because long volume names are truncated.
@@ -27,14 +29,17 @@ export async function beginBackupGroup(
     throw error;
   });
   const names = snapshots.map(({ originId }) => cluster.registry.byId(originId!)?.name);
+  for (const { id } of snapshots) unfinished.add(id);
   const job = startJob('backup-group', names.join(', '), async ({ signal }) => {
     await new Promise<void>((resolve) => {
       for (const each of [signal, connection]) onAbort(each, resolve);
     });
-    // The client ends a group by disconnecting. The job of each member has the outcome of its backup.
-    const isEndedByClient = connection.aborted;
+    const isFinished = !snapshots.some(({ id }) => unfinished.has(id));
+    for (const { id } of snapshots) unfinished.delete(id);
     await release(signal.reason?.code === 'cancelled');
-    if (!isEndedByClient) signal.throwIfAborted();
+    if (isFinished) return;
+    signal.throwIfAborted();
+    throw new ArchipelagoError('unavailable', 'the client disconnected before each volume of the group had its backup');
   });
   return { value: { snapshotIds: snapshots.map(({ id }) => String(id)) }, job };
 }

@@ -43,13 +43,15 @@ export function backupSessionHandlers(cluster: ClusterAccess, config: NodeConfig
   const sessions = new BackupSessions(cluster, config);
   return {
     beginBackup: ({ body }, { signal }) => sessions.begin(body, signal),
-    beginBackupGroup: ({ body }, { signal }) => beginBackupGroup(cluster, body.volumes, signal),
+    beginBackupGroup: ({ body }, { signal }) =>
+      beginBackupGroup(cluster, body.volumes, sessions.unfinishedMembers, signal),
     backupExtents: (input) => sessions.extents(input),
     finishBackup: ({ id }) => sessions.finish(id),
   } satisfies Partial<AdminHandlers>;
 }
 
 class BackupSessions {
+  readonly unfinishedMembers = new Set<number>();
   private readonly cluster: ClusterAccess;
   private readonly config: NodeConfig;
   private readonly open = new Map<string, Session>();
@@ -108,6 +110,7 @@ class BackupSessions {
     const session = this.find(id);
     const { snapshot, baseLabel } = session;
     session.isFinished = true;
+    this.unfinishedMembers.delete(snapshot.id);
     // An encrypted target may have replaced a plain one at this location, or the reverse.
     const replaced = counterpartOf(baseLabel);
     const labels = { [baseLabel]: id, [replaced]: null, [BACKUP_SESSION_LABEL]: null };

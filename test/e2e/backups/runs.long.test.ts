@@ -68,6 +68,9 @@ daemonTest('a group is backed up from one snapshot, incrementally, and is repeat
     .admin('n1')
     .open('beginBackupGroup', { body: { volumes: ['data', 'log'] } });
   abandoned.close();
+  await expect
+    .poll(() => api('jobInfo', { id: abandoned.jobId! }), { timeout: 60_000 })
+    .toMatchObject({ state: 'failed' });
   for (const volume in volumes) await hasOneBase(volume);
 });
 
