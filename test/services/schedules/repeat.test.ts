@@ -18,3 +18,12 @@ it.each([
   const last = { ...times, succeeded: 1, failed: 1, failures: [{ volume: 'a', error: { code } }] };
   expect(repeatMs({ cron: '@daily', target: {}, runningSince: null, last } as never)).toBe(Date.parse(expected));
 });
+
+it.each([
+  ['a', Date.parse('2026-01-31T00:20:00Z')],
+  [null, Infinity],
+])('only the cancellation of the whole run prevents a repeat; cancelled volume: %s', (volume, expected) => {
+  const times = { startedAt: '2026-01-31T00:00:00Z', finishedAt: '2026-01-31T00:10:00Z' };
+  const last = { ...times, succeeded: 1, failed: 1, failures: [{ volume, error: { code: 'cancelled' } }] };
+  expect(repeatMs({ cron: '@daily', target: {}, runningSince: null, last } as never)).toBe(expected);
+});
