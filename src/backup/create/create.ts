@@ -2,7 +2,7 @@
 
 import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
 import { damageOfCopy, NO_DAMAGE, readDamage, uncheckedWarning } from '../../api/client/snapshot-damage.ts';
-import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
+import { ArchipelagoError, temporaryKindOf, volumeIdIn } from '../../base/index.ts';
 import { freeBuffer } from '../buffers.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { areProtective } from '../chunks/completeness.ts';
@@ -49,7 +49,12 @@ export async function createBackup(request: BackupRequest, context: ClusterConte
     const chunks = new ChunkIndex(context.target);
     const again = { ...request, volume: pinSource(request.volume, session), trustsBase: false };
     // The new attempt has a new id, because a prune may have read the first one's pending manifest.
-    const backup = await attemptBackup(await begin(again, context), again, { ...context, chunks });
+    const next = await begin(again, context).catch((cause: unknown) => {
+      const failure = ArchipelagoError.from(cause, 'opening the source').toResponse();
+      const message = `the backup of '${request.volume}' could not start again after the loss of a chunk`;
+      throw ArchipelagoError.fromBody({ ...failure, message: `${message}: ${failure.message}` });
+    });
+    const backup = await attemptBackup(next, again, { ...context, chunks });
     return { ...backup, warnings: [`the backup has started again, because ${error.message}`, ...backup.warnings] };
   }
 }
@@ -61,9 +66,10 @@ async function begin(request: BackupRequest, context: ClusterContext): Promise<S
 }
 
 /** Returns the source as `id:42`, because its name may now belong to another volume. */
-function pinSource(name: string, { value: { volume, volumeId, snapshot, snapshotName } }: Session): string {
+function pinSource(name: string, { value: { volumeId, snapshot, snapshotName } }: Session): string {
   if (volumeIdIn(name) !== null) return name;
-  return `id:${name === volume && !snapshotName ? volumeId : snapshot.id}`;
+  const isSnapshot = snapshotName !== null || temporaryKindOf({ kind: 'snapshot', name }) === 'backup';
+  return `id:${isSnapshot ? snapshot.id : volumeId}`;
 }
 
 async function attemptBackup(session: Session, request: BackupRequest, outer: ClusterContext): Promise<CreatedBackup> {

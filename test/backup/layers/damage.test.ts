@@ -4,6 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { backUpGroup } from '../../../src/backup/create/batch.ts';
 import { PAGE_BYTES } from '../../../src/backup/layers/format.ts';
 import { withBackupDisk } from '../../../src/backup/serve/open.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import { CHUNK_BYTES, freshData, REGION_BYTES, startSite } from './support.ts';
 
 /** Two regions. The second backup has a layer with three pages in the first. */
@@ -141,7 +142,9 @@ it.each([false, true])('starts again if its base is pruned meanwhile; trusted: %
 
 it.each([
   ['disk', 'id:9'],
+  ['former-name', 'id:9'],
   ['disk@monday', 'id:2'],
+  ['disk@archipelago-backup-0123456789abcdef', 'id:2'],
 ])('starts the backup of %s again from %s, because the name may have moved', async (volume, pinned) => {
   const { site, first, second } = await layeredSite();
   const context = site.newContext();
@@ -150,6 +153,17 @@ it.each([
     key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) && site.remove(first.id, second.id);
   await site.backUp({ volume });
   expect(open.mock.calls.map(([, input]) => input)).toMatchObject([{ body: { volume } }, { body: { volume: pinned } }]);
+});
+
+it('names the volume if that is removed before the second attempt', async () => {
+  const { site, first, second } = await layeredSite();
+  site.beforeWrite = async (key) => {
+    if (!key.startsWith('pending/') || !site.files.has(`manifests/${second.id}`)) return;
+    await site.remove(first.id, second.id);
+    vi.spyOn(site.newContext().client, 'open').mockRejectedValue(new ArchipelagoError('not-found', 'no id:9'));
+  };
+  const message = expect.stringMatching(/'disk' could not start again.*no id:9/);
+  await expect(site.backUp()).rejects.toMatchObject({ code: 'not-found', message });
 });
 
 it('fails if the base of its second attempt is pruned too, and leaves no manifest', async () => {

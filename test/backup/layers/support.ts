@@ -110,11 +110,11 @@ export function startSite(sizeBytes: number) {
     listVolumes: () => [],
     listSchedules: () => [],
     volumeInfo: () => ({ kind: 'volume' }),
-    beginBackup() {
+    beginBackup({ body: { volume } }: { body: { volume: string } }) {
       const id = snapshots.push(disk.clone()) - 1;
       exports.set(`snapshot ${id}`, snapshots[id]!);
       session = sessionOf(id, { size: disk.sizeBytes, bases, uri: `snapshot ${id}`, usesLayers: site.usesLayers });
-      return session;
+      return { ...session, snapshotName: /@(?!archipelago-backup-)/.test(volume) ? volume : null };
     },
     backupExtents: ({ query }: { query: { base?: string } }) => diff(snapshots[Number(query.base)], snapshots.at(-1)!),
     finishBackup({ id }: { id: string }) {
@@ -124,7 +124,12 @@ export function startSite(sizeBytes: number) {
   };
   const request = async (route: string, input: never) => routes[route]?.(input);
   const lost = new AbortController().signal;
-  const open = async (route: string) => ({ value: await request(route, {} as never), jobId: 'job', lost, close() {} });
+  const open = async (route: string, input: never) => ({
+    value: await request(route, input),
+    jobId: 'job',
+    lost,
+    close() {},
+  });
   const memory = new MemoryFiles();
   const client = { request, open } as unknown as AdminClient;
   const requests: { method: string; key: string; bytes: number }[] = [];

@@ -54,8 +54,9 @@ export const createCommand = (): LeafCommand<CreateFlags> => ({
     const request = { volume, ...options };
     const backup = await runOnTarget(call, call.options.to, 'create', request, `Backing up ${volume}`);
     warn(backup.warnings);
+    const source = backup.snapshotName ?? backup.volume;
     const text =
-      `Created backup ${backup.id} of '${visible(volume)}' with ${formatSize(backup.dataBytes)} of data: ` +
+      `Created backup ${backup.id} of '${visible(source)}' with ${formatSize(backup.dataBytes)} of data: ` +
       `read ${formatSize(backup.readBytes)}, sent ${formatSize(backup.transferredBytes)}.`;
     return { json: backup, text };
   },
