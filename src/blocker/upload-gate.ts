@@ -10,6 +10,8 @@ const SCARCE_BYTES = GIB;
 const MEASUREMENT_TTL_MS = 1000;
 /** After this time, decisions use the previous measurement: Ceph's OSDs may work while its monitors do not respond. */
 const MEASUREMENT_WAIT_MS = 2000;
+/** The same if the previous measurement found little space: an idle process may have missed that space was freed. */
+const SCARCE_WAIT_MS = 10_000;
 /** Data stops this much earlier than index records, so that an upload whose blocks were admitted can be committed. */
 const COMMIT_BYTES = 256 << 10;
 /** The fraction of the spare space that one process may have in flight. Other processes use the same measurement. */
@@ -77,7 +79,7 @@ export class UploadGate {
     if (isFresh && (lagMs > 0 || !this.isScarce)) return;
     const measured = (lagMs > 0 ? this.measurements.inFlight : null) ?? this.measurements.run();
     if (this.isUnresponsive) return;
-    await withTimeout(measured, MEASUREMENT_WAIT_MS, clock).catch(() => {
+    await withTimeout(measured, this.isScarce ? SCARCE_WAIT_MS : MEASUREMENT_WAIT_MS, clock).catch(() => {
       this.isUnresponsive = true;
     });
   }

@@ -79,14 +79,32 @@ it('limits the writes in flight to a part of the spare space', async () => {
   expect(begun).toBe(8);
 });
 
-it('uses the last measurement while the store does not respond', async () => {
+it('waits for a slow measurement instead of refusing with an outdated one', async () => {
   const { clock, store, gate } = setUp(LAG_MS);
+  store.usedBytes = 60 * MIB;
+  await expectCode(gate.admitData(MIB), 'no-space');
+  clock.advance(90_000);
+  const slow = Promise.withResolvers<SpaceMeasurement>();
+  store.measure = () => slow.promise;
+  const outcomes = Promise.allSettled([gate.admitData(MIB)]);
+  clock.advance(9000);
+  await nextTurn();
+  slow.resolve({ usedBytes: 0, spareBytes: 50 * MIB });
+  expect(await outcomes).toMatchObject([{ status: 'fulfilled' }]);
+});
+
+it.each([
+  [50, 10_000],
+  [5000, 2000],
+])('uses the last measurement, of %i MiB, if the store does not respond for %i ms', async (spareMib, waitMs) => {
+  const { clock, store, gate } = setUp(LAG_MS);
+  store.measure = async () => ({ usedBytes: 0, spareBytes: spareMib * MIB });
   await gate.refresh();
   store.measure = () => new Promise(() => undefined);
   clock.advance(1000);
   const first = gate.admitData(MIB);
-  clock.advance(2000);
+  clock.advance(waitMs);
   await first;
   await gate.admitData(MIB);
-  await expectCode(gate.admitData(51 * MIB), 'no-space');
+  await expectCode(gate.admitData((spareMib + 1) * MIB), 'no-space');
 });
