@@ -12,6 +12,8 @@ const MEASUREMENT_TTL_MS = 1000;
 const MEASUREMENT_WAIT_MS = 2000;
 /** The same if the previous measurement found little space: an idle process may have missed that space was freed. */
 const SCARCE_WAIT_MS = 10_000;
+/** A measurement that failed this long ago says nothing about the next one. */
+const FAILURE_TTL_MS = 30_000;
 /** Data stops this much earlier than index records, so that an upload whose blocks were admitted can be committed. */
 const COMMIT_BYTES = 256 << 10;
 /** The fraction of the spare space that one process may have in flight. Other processes use the same measurement. */
@@ -75,8 +77,9 @@ export class UploadGate {
   /** Measures again if the last measurement is too old. Never rejects. */
   async refresh(): Promise<void> {
     const { clock, lagMs } = this.options;
-    const isFresh = clock.nowMs() - this.measuredAtMs < MEASUREMENT_TTL_MS;
-    if (isFresh && (lagMs > 0 || !this.isScarce)) return;
+    const ageMs = clock.nowMs() - this.measuredAtMs;
+    if (ageMs < MEASUREMENT_TTL_MS && (lagMs > 0 || !this.isScarce)) return;
+    if (ageMs > FAILURE_TTL_MS && this.measurements.inFlight === null) this.isUnresponsive = false;
     const measured = (lagMs > 0 ? this.measurements.inFlight : null) ?? this.measurements.run();
     if (this.isUnresponsive) return;
     await withTimeout(measured, this.isScarce ? SCARCE_WAIT_MS : MEASUREMENT_WAIT_MS, clock).catch(() => {

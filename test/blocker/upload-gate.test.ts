@@ -79,10 +79,14 @@ it('limits the writes in flight to a part of the spare space', async () => {
   expect(begun).toBe(8);
 });
 
-it('waits for a slow measurement instead of refusing with an outdated one', async () => {
+it.each([false, true])('does not refuse with an outdated measurement; after a failed one: %s', async (hasFailed) => {
   const { clock, store, gate } = setUp(LAG_MS);
   store.usedBytes = 60 * MIB;
   await expectCode(gate.admitData(MIB), 'no-space');
+  clock.advance(1000);
+  if (hasFailed) store.measure = () => Promise.reject(new Error('timed out'));
+  await gate.refresh();
+  await nextTurn();
   clock.advance(90_000);
   const slow = Promise.withResolvers<SpaceMeasurement>();
   store.measure = () => slow.promise;
@@ -105,6 +109,7 @@ it.each([
   const first = gate.admitData(MIB);
   clock.advance(waitMs);
   await first;
+  clock.advance(90_000);
   await gate.admitData(MIB);
   await expectCode(gate.admitData((spareMib + 1) * MIB), 'no-space');
 });
