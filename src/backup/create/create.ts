@@ -51,7 +51,7 @@ export async function createBackup(request: BackupRequest, context: ClusterConte
     // The new attempt has a new id, because a prune may have read the first one's pending manifest.
     const next = await begin(again, context).catch((cause: unknown) => {
       const failure = ArchipelagoError.from(cause, 'opening the source').toResponse();
-      const message = `the backup of '${request.volume}' could not start again after the loss of a chunk`;
+      const message = `the backup of '${session.value.volume}' could not start again after the loss of a chunk`;
       throw ArchipelagoError.fromBody({ ...failure, message: `${message}: ${failure.message}` });
     });
     const backup = await attemptBackup(next, again, { ...context, chunks });
