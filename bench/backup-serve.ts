@@ -12,6 +12,7 @@
  * Needs root, QEMU, nbdfuse, the guest of `npm run setup:host`, and `minio` (conda-forge's minio-server) on the PATH.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -138,10 +139,14 @@ async function readFile(directory: string, uri: string, path: string): Promise<s
   writeFileSync(disk, '');
   rmSync(pidFile, { force: true });
   await startServer('nbdfuse', ['--readonly', '--pidfile', pidFile, disk, uri], pidFile);
+  const unmount = () => execFileSync('umount', ['--lazy', disk]);
+  // After an interruption, this must precede the removal of the directory.
+  process.prependListener('exit', unmount);
   try {
     return await execute('debugfs', ['-c', '-R', `cat ${path}`, disk]);
   } finally {
-    await execute('umount', [disk]);
+    process.off('exit', unmount);
+    unmount();
   }
 }
 
