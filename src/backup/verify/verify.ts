@@ -4,8 +4,8 @@ import { BACKUP_ID, type BackupVerification } from '../../api/backups/views.ts';
 import { ArchipelagoError, BoundedMap, EMPTY, forEachBounded } from '../../base/index.ts';
 import { ByteBudget } from '../byte-budget.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
-import { chunkKey, missingChunk, readChunk, unlessArchived, wrongLength } from '../chunks/chunks.ts';
-import { positionOf } from '../chunks/listing.ts';
+import { chunkKey, hashOf, missingChunk, readChunk, unlessArchived, wrongLength } from '../chunks/chunks.ts';
+import { positionOf, scanChunks } from '../chunks/listing.ts';
 import { ChunkReader, USUAL_NODE_BYTES } from '../chunks/reader.ts';
 import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import { HashTable } from '../hash-table.ts';
@@ -20,9 +20,14 @@ const MAX_PROBLEMS = 100;
 /** Beyond this many in all, each further backup reports one problem. */
 const MAX_TOTAL_PROBLEMS = 10_000;
 const MAX_KNOWN_GROUPS = 100_000;
+/** The memory that is budgeted for a chunk of unknown length. */
+const UNLISTED_BYTES = 4 * 1024 ** 2;
 /** The outcomes of a chunk, other than its verified length. */
 const LOST = 0;
 const PRESENT = 2 ** 32 - 1;
+const UNLISTED_WARNING =
+  'the chunks of an unreadable manifest or index were not checked, so new backups may inherit their damage; ' +
+  'run `archipelago backup verify` without ids';
 
 type Verdict = BackupVerification['backups'][number];
 
@@ -57,7 +62,8 @@ export async function verifyBackups(
   };
   if (!isInitialized && files.length === 0) throw notATarget(target);
   requireAll(files);
-  const result = await new Verifier(context, new Set(await listNames(target, DAMAGED)), share).run(files);
+  const verifier = new Verifier(context, new Set(await listNames(target, DAMAGED)), share);
+  const result = await verifier.run(files, ids.length === 0);
   requireAll(result.backups);
   const { defects } = target.identity;
   return { ...result, ok: result.ok && defects.length === 0, warnings: [...defects, ...result.warnings] };
@@ -90,6 +96,8 @@ class Verifier {
   private totalBytes: number | null = null;
   private reportedProblems = 0;
   private markerProblem: string | null = null;
+  /** Set if a manifest or an index node is unreadable. */
+  private hasUnlistedChunks = false;
 
   constructor(context: TargetContext, marked: ReadonlySet<string>, share: Share | undefined) {
     this.context = context;
@@ -100,13 +108,26 @@ class Verifier {
     this.indexReader = new IndexReader({ target: context.target, chunks: this.index });
   }
 
-  async run(files: readonly ManifestFile[]): Promise<BackupVerification> {
+  async run(files: readonly ManifestFile[], isWholeTarget: boolean): Promise<BackupVerification> {
     if (this.share === undefined) this.totalBytes = await this.measure(files);
     const verdicts = new Map<string, Verdict | null>();
     await forEachManifest(files, async (id) => void verdicts.set(id, await this.verifyBackup(id)));
     const backups = files.flatMap(({ id }) => verdicts.get(id) ?? []);
-    const warnings = this.markerProblem === null ? [] : [this.markerProblem];
+    const warnings: string[] = [];
+    if (this.hasUnlistedChunks && this.share === undefined) {
+      if (isWholeTarget) await this.checkUnlisted();
+      else warnings.push(UNLISTED_WARNING);
+    }
+    if (this.markerProblem !== null) warnings.push(this.markerProblem);
     return { ok: backups.every(({ ok }) => ok), backups, ...this.totals, warnings };
+  }
+
+  /** The next backup finds these chunks by their content, and would rely on a damaged one that has no marker. */
+  private checkUnlisted(): Promise<void> {
+    return scanChunks(this.context.target, async (files) => {
+      const uses = files.map(({ name }) => ({ hash: hashOf(name), length: UNLISTED_BYTES }));
+      await this.checkGroup(uses, new Set());
+    });
   }
 
   private async measure(files: readonly ManifestFile[]): Promise<number> {
@@ -128,11 +149,13 @@ class Verifier {
       .then((read) => read ?? expectRemoved(target, id))
       .catch(describeDamage);
     if (manifest === null) return null;
+    this.hasUnlistedChunks ||= typeof manifest === 'string';
     if (typeof manifest === 'string') return { id, ok: false, damagedChunks: 0, problems: [manifest] };
     const found = await this.findDamaged(manifest);
     const damaged = [...found.hashes].sort();
     const ok = damaged.length === 0 && found.indexProblem === undefined;
     if (!ok && (await target.stat(`${MANIFESTS}/${id}`)) === null) return null;
+    this.hasUnlistedChunks ||= found.indexProblem !== undefined;
     const named = damaged.slice(0, this.reportedProblems < MAX_TOTAL_PROBLEMS ? MAX_PROBLEMS : 1);
     this.reportedProblems += named.length;
     const problems = [found.indexProblem ?? [], named.map((hash) => this.problemOf(hash))].flat();

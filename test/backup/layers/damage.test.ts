@@ -4,6 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { backUpGroup } from '../../../src/backup/create/batch.ts';
 import { PAGE_BYTES } from '../../../src/backup/layers/format.ts';
 import { withBackupDisk } from '../../../src/backup/serve/open.ts';
+import { EMPTY_SHARE, verifyBackups } from '../../../src/backup/verify/verify.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { CHUNK_BYTES, freshData, REGION_BYTES, startSite } from './support.ts';
 
@@ -74,6 +75,35 @@ it.each(['pack', 'layer', 'table', 'patched chunk'] as const)(
     expect(site.chunkKeys()).toEqual([]);
   },
 );
+
+/** The only backup has a chunk with a wrong byte, and cannot list that chunk. */
+async function siteWithHiddenDamage(unreadable: 'table' | 'manifest') {
+  const { site, first, second, keys, lose } = await layeredSite();
+  await site.remove(first.id);
+  const start = site.disk.pages.get((20 * CHUNK_BYTES) / PAGE_BYTES)!;
+  [...site.files.values()].find((content) => content.includes(start))![100]! ^= 1;
+  if (unreadable === 'table') lose(keys.table);
+  else site.files.get(`manifests/${second.id}`)!.fill(0, 100);
+  return { site, id: second.id };
+}
+
+it.each([
+  ['table', false],
+  ['table', true],
+  ['manifest', false],
+] as const)('marks a damaged chunk that an unreadable %s hides; next backup is full: %s', async (unreadable, full) => {
+  const { site } = await siteWithHiddenDamage(unreadable);
+  expect(await site.verify()).toMatchObject({ ok: false, warnings: [] });
+  expect([...site.files.keys()].filter((key) => key.startsWith('damaged/'))).toHaveLength(1);
+  expect(await site.check(await site.backUp({ full }))).toEqual([]);
+});
+
+it('does not read the whole target for one unreadable backup, or for a schedule', async () => {
+  const { site, id } = await siteWithHiddenDamage('manifest');
+  const warnings = [expect.stringContaining('run `archipelago backup verify` without ids')];
+  expect(await verifyBackups([id], site.newContext())).toMatchObject({ ok: false, readBytes: 0, warnings });
+  expect(await verifyBackups([], site.newContext(), EMPTY_SHARE)).toMatchObject({ readBytes: 0, warnings: [] });
+});
 
 it('repairs a pack for all backups if its pages are unchanged', async () => {
   const { site, keys, lose } = await layeredSite();
