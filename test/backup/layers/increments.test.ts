@@ -127,3 +127,20 @@ it('reads no unchanged page again while the snapshot is known to be damaged', as
     expect((await site.backUp()).readBytes).toBe(PAGE_BYTES);
   }
 });
+
+it('keeps the good copy of a damaged page when the rest of its chunk changes', async () => {
+  const { site } = await filledSite(8 * MIB);
+  await site.disk.write(PAGE_BYTES, freshData(CHUNK_BYTES - PAGE_BYTES));
+  const content = site.disk.clone();
+  await content.write(0, await site.disk.read(0, PAGE_BYTES));
+  site.disk.pages.get(0)!.fill(1);
+  site.damage.set('id:1', { problem: 'a block is damaged', damagedBlocks: [0], healedBlocks: [], healings: null });
+  expect(await site.check({ ...(await site.backUp()), content })).toEqual([]);
+});
+
+it('deduplicates a rewritten chunk of a damaged snapshot', async () => {
+  const { site } = await filledSite(8 * MIB);
+  await site.disk.write(0, await site.disk.read(MIB, 2 * CHUNK_BYTES));
+  site.damage.set('id:1', { problem: 'a block is damaged', damagedBlocks: [5], healedBlocks: [], healings: null });
+  expect((await site.backUp()).transferredBytes).toBeLessThan(CHUNK_BYTES);
+});

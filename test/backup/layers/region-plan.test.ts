@@ -14,6 +14,7 @@ const anyRun = fc.record({
   writes: fc.array(fc.tuple(fc.nat(PAGES - 1), fc.constantFrom(DATA, DATA, ZERO)), { maxLength: 6 }),
   replaced: fc.option(fc.record({ index: fc.nat(CHUNKS - 1), isHole: fc.boolean() }), { freq: 2 }),
   damagedLayer: fc.nat(40),
+  avoidsRereading: fc.nat(4).map((draw) => draw === 0),
 });
 
 it('no plan uncovers an outdated page of a layer that it keeps', () => {
@@ -21,7 +22,7 @@ it('no plan uncovers an outdated page of a layer that it keeps', () => {
     const disk = new Array<number>(PAGES).fill(0);
     const chunks = new Map<number, number[]>();
     let layers: (Layer & { disk: number[] })[] = [];
-    for (const [number, { writes, replaced, damagedLayer }] of runs.entries()) {
+    for (const [number, { writes, replaced, damagedLayer, avoidsRereading }] of runs.entries()) {
       const [whole, dropped, kinds] = [new Set<number>(), new Set<number>(), new Uint8Array(PAGES)];
       for (const [page, kind] of writes.filter(([each]) => chunkOf(each) !== replaced?.index)) {
         disk[page] = kind === DATA ? number + 1 : 0;
@@ -34,7 +35,7 @@ it('no plan uncovers an outdated page of a layer that it keeps', () => {
         (isHole ? dropped : whole).add(index);
       }
       const base = { table: new Map(chunks.keys().map((index) => [index, ''])), overlay: new Overlay(layers, PAGES) };
-      const policy = { damagedLayers: new Set([damagedLayer]), maxShare: 2, avoidsRereading: false };
+      const policy = { damagedLayers: new Set([damagedLayer]), maxShare: 2, avoidsRereading };
       const plan = planRegion({ geometry, ...base, ...policy, whole, dropped, kinds });
 
       for (const index of dropped) chunks.delete(index);

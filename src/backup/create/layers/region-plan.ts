@@ -37,7 +37,7 @@ export function planRegion(changes: RegionChanges): RegionPlan {
   const kinds = changes.kinds.slice();
   const remaining = () => [...table.keys()].filter((index) => !whole.has(index) && !changes.dropped.has(index));
   const replaceMostlyChanged = () => {
-    for (const index of remaining()) if (isMostlyChanged(slice(kinds, geometry, index))) whole.add(index);
+    for (const index of remaining()) if (isMostlyChanged(slice(kinds, geometry, index), changes)) whole.add(index);
     // An earlier `TABLE` is repeated: a fold may drop its layer, and keep the outdated page below it.
     for (const index of [...whole, ...changes.dropped])
       slice(kinds, geometry, index).fill(slice(overlay.kinds, geometry, index).some(Boolean) ? TABLE : UNCHANGED);
@@ -86,9 +86,12 @@ function slice(kinds: Uint8Array, { chunkSize }: Geometry, index: number): Uint8
   return kinds.subarray(first, first + chunkSize / PAGE_BYTES);
 }
 
+/** The share of changed pages from which a chunk is sent whole. */
+export const wholeChunkShare = (avoidsRereading: boolean) => (avoidsRereading ? 1 : 1 / 2);
+
 /** A whole chunk deduplicates, and one of zeros leaves the table. */
-const isMostlyChanged = (kinds: Uint8Array) =>
-  2 * count(kinds, DATA) >= kinds.length || count(kinds, ZERO) === kinds.length;
+const isMostlyChanged = (kinds: Uint8Array, { avoidsRereading }: RegionChanges) =>
+  count(kinds, DATA) >= wholeChunkShare(avoidsRereading) * kinds.length || count(kinds, ZERO) === kinds.length;
 
 function count(kinds: Uint8Array, kind: number): number {
   let found = 0;
