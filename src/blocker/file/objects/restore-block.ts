@@ -55,10 +55,7 @@ async function clear(files: FileSystem, fd: number, start: number, end: number):
 /** The file gets its name only when it is complete, because the rest of a short file would read as zeros. */
 async function recreate(files: FileSystem, path: string, bytes: Uint8Array): Promise<void> {
   const unfinished = unfinishedPath(path);
-  // Not recursive: an unmounted store must stay empty.
-  await files.promises.mkdir(dirname(path), { mode: 0o700 }).catch((error: unknown) => {
-    if (!isSystemError(error, 'EEXIST')) throw error;
-  });
+  await files.promises.mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await overwrite(files, unfinished, constants.O_RDWR | constants.O_CREAT, bytes);
   // A concurrent call may have finished first. A rename could replace its result with the file of a third one.
   await files.promises.link(unfinished, path).catch((error: unknown) => {
