@@ -198,6 +198,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     seconds: Number(given.seconds ?? (s3 || only === 'keys' ? 1.5 : 3)),
     turns: Number(given.turns),
   };
+  if (s3 && against !== undefined) throw new Error('--against does not work with --s3; `--only keys` compares over S3');
   if (s3) return overS3(settings, Number(given.processes), store === 'rados');
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
