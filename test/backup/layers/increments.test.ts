@@ -128,12 +128,13 @@ it('reads no unchanged page again while the snapshot is known to be damaged', as
   }
 });
 
-it('keeps the good copy of a damaged page when the rest of its chunk changes', async () => {
+it.each([false, true])('keeps the good copy of a damaged page in a changed chunk; merged: %s', async (isMerged) => {
   const { site } = await filledSite(8 * MIB);
   await site.disk.write(PAGE_BYTES, freshData(CHUNK_BYTES - PAGE_BYTES));
   const content = site.disk.clone();
   await content.write(0, await site.disk.read(0, PAGE_BYTES));
   site.disk.pages.get(0)!.fill(1);
+  if (isMerged) site.disk.merge(0, CHUNK_BYTES);
   site.damage.set('id:1', { problem: 'a block is damaged', damagedBlocks: [0], healedBlocks: [], healings: null });
   expect(await site.check({ ...(await site.backUp()), content })).toEqual([]);
 });

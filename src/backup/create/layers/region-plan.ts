@@ -86,12 +86,9 @@ function slice(kinds: Uint8Array, { chunkSize }: Geometry, index: number): Uint8
   return kinds.subarray(first, first + chunkSize / PAGE_BYTES);
 }
 
-/** The share of changed pages from which a chunk is sent whole. */
-export const wholeChunkShare = (avoidsRereading: boolean) => (avoidsRereading ? 1 : 1 / 2);
-
 /** A whole chunk deduplicates, and one of zeros leaves the table. */
 const isMostlyChanged = (kinds: Uint8Array, { avoidsRereading }: RegionChanges) =>
-  count(kinds, DATA) >= wholeChunkShare(avoidsRereading) * kinds.length || count(kinds, ZERO) === kinds.length;
+  count(kinds, DATA) >= (avoidsRereading ? kinds.length : kinds.length / 2) || count(kinds, ZERO) === kinds.length;
 
 function count(kinds: Uint8Array, kind: number): number {
   let found = 0;

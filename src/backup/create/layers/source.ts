@@ -23,7 +23,7 @@ import type { LayerPlan } from '../plan.ts';
 import type { BackupSource, ChunkSink, Produced, StreamSource } from '../writer.ts';
 import type { RegionCandidates } from './changes.ts';
 import { IndexWriter } from './index-writer.ts';
-import { planRegion, type RegionPlan, wholeChunkShare } from './region-plan.ts';
+import { planRegion, type RegionPlan } from './region-plan.ts';
 import type { SnapshotPages } from './snapshot-pages.ts';
 
 /** A smaller table without layers stays in a manifest of version 1. */
@@ -175,19 +175,19 @@ export class LayeredSource implements StreamSource {
         if (!(await sink.isUsable(hash))) damagedLayers.add(place);
       });
     }
-    const avoidsRereading = backup.isSourceDamaged;
     const kinds = new Uint8Array(regionPages(header));
     const firstPage = region * regionPages(header);
     await this.forEach(candidates.touched.difference(whole), async (index) => {
       const pages = candidates.pagesIn(index);
       const ofDisk = pages.map((page) => firstPage + page);
-      const isLarge = pages.length * PAGE_BYTES >= wholeChunkShare(avoidsRereading) * chunkLength(header, index);
-      if (isLarge && (await backup.pages.seemRewritten(ofDisk))) return whole.add(index);
+      const isLarge = 2 * pages.length * PAGE_BYTES >= chunkLength(header, index);
+      if (isLarge && !backup.isSourceDamaged && (await backup.pages.seemRewritten(ofDisk))) return whole.add(index);
       for (const [place, kind] of (await backup.pages.compare(ofDisk)).entries()) kinds[pages[place]!] = kind;
       return sink.report();
     });
     // The golden ratio spreads consecutive numbers evenly.
     const maxShare = LAYER_SHARE.least + LAYER_SHARE.spread * (((region + Number(header.volumeId)) * 0.618) % 1 || 0);
+    const avoidsRereading = backup.isSourceDamaged;
     return planRegion({
       geometry: header,
       table,
