@@ -1,13 +1,27 @@
 /** Verifies backups by reading their chunks, and marks damaged files so that the next backup sends them again. */
 
 import { BACKUP_ID, type BackupVerification } from '../../api/backups/views.ts';
-import { ArchipelagoError, BoundedMap, EMPTY, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, BoundedMap, EMPTY, forEachBounded, MAX_BLOCK_BYTES } from '../../base/index.ts';
 import { ByteBudget } from '../byte-budget.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
-import { chunkKey, hashOf, missingChunk, readChunk, unlessArchived, wrongLength } from '../chunks/chunks.ts';
+import {
+  chunkKey,
+  hashOf,
+  missingChunk,
+  readChunk,
+  recordedSize,
+  unlessArchived,
+  wrongLength,
+} from '../chunks/chunks.ts';
 import { positionOf, scanChunks } from '../chunks/listing.ts';
 import { ChunkReader, USUAL_NODE_BYTES } from '../chunks/reader.ts';
-import { MAX_BYTES_IN_FLIGHT, PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
+import {
+  MAX_BYTES_IN_FLIGHT,
+  PARALLEL_LOOKUPS,
+  PARALLEL_REQUESTS,
+  parallelChunks,
+  type TargetContext,
+} from '../context.ts';
 import { HashTable } from '../hash-table.ts';
 import { type ChunkUse, chunkGroupsOf, forEachGroup, usesOfNode } from '../layers/chunk-groups.ts';
 import { IndexReader } from '../layers/index-reader.ts';
@@ -20,8 +34,6 @@ const MAX_PROBLEMS = 100;
 /** Beyond this many in all, each further backup reports one problem. */
 const MAX_TOTAL_PROBLEMS = 10_000;
 const MAX_KNOWN_GROUPS = 100_000;
-/** The memory that is budgeted for a chunk of unknown length. */
-const UNLISTED_BYTES = 4 * 1024 ** 2;
 /** The outcomes of a chunk, other than its verified length. */
 const LOST = 0;
 const PRESENT = 2 ** 32 - 1;
@@ -114,20 +126,38 @@ class Verifier {
     await forEachManifest(files, async (id) => void verdicts.set(id, await this.verifyBackup(id)));
     const backups = files.flatMap(({ id }) => verdicts.get(id) ?? []);
     const warnings: string[] = [];
-    if (this.hasUnlistedChunks && this.share === undefined) {
-      if (isWholeTarget) await this.checkUnlisted();
-      else warnings.push(UNLISTED_WARNING);
+    if (this.share === undefined) {
+      if (isWholeTarget) warnings.push(...(await this.checkUnlisted()));
+      else if (this.hasUnlistedChunks) warnings.push(UNLISTED_WARNING);
     }
     if (this.markerProblem !== null) warnings.push(this.markerProblem);
     return { ok: backups.every(({ ok }) => ok), backups, ...this.totals, warnings };
   }
 
-  /** The next backup finds these chunks by their content, and would rely on a damaged one that has no marker. */
-  private checkUnlisted(): Promise<void> {
-    return scanChunks(this.context.target, async (files) => {
-      const uses = files.map(({ name }) => ({ hash: hashOf(name), length: UNLISTED_BYTES }));
-      await this.checkGroup(uses, new Set());
+  /**
+   * Reads the chunks that no readable backup lists, and returns warnings. The next backup finds them by their content,
+   * and would rely on a damaged one that has no marker.
+   */
+  private async checkUnlisted(): Promise<string[]> {
+    const damaged = new Set<string>();
+    let largestBytes = 0;
+    await scanChunks(this.context.target, (files) => {
+      this.report();
+      return forEachBounded(files, parallelChunks(MAX_BLOCK_BYTES), async ({ name }) => {
+        const hash = hashOf(name);
+        if (this.outcomeOf(hash) !== undefined) return;
+        this.totalBytes = null;
+        // Only a read gives the length, so the memory budget gets an estimate.
+        const length = await this.checkOnce(hash, Math.max(largestBytes || MAX_BLOCK_BYTES, recordedSize(name) ?? 0));
+        largestBytes = Math.max(largestBytes, length);
+        this.advance(length);
+        // A prune may have deleted the file.
+        if (length === LOST && this.problemOf(hash) !== missingChunk(hash)) damaged.add(hash);
+      });
     });
+    const [first] = damaged;
+    if (first === undefined) return [];
+    return [`unusable chunks that no readable backup lists: ${damaged.size}; for example, ${this.problemOf(first)}`];
   }
 
   private async measure(files: readonly ManifestFile[]): Promise<number> {

@@ -76,6 +76,8 @@ it.each(['pack', 'layer', 'table', 'patched chunk'] as const)(
   },
 );
 
+const UNLISTED_DAMAGE = expect.stringMatching(/no readable backup lists: 1; .* fails its checksum/);
+
 /** The only backup has a chunk with a wrong byte, and cannot list that chunk. */
 async function siteWithHiddenDamage(unreadable: 'table' | 'manifest') {
   const { site, first, second, keys, lose } = await layeredSite();
@@ -93,9 +95,28 @@ it.each([
   ['manifest', false],
 ] as const)('marks a damaged chunk that an unreadable %s hides; next backup is full: %s', async (unreadable, full) => {
   const { site } = await siteWithHiddenDamage(unreadable);
-  expect(await site.verify()).toMatchObject({ ok: false, warnings: [] });
+  expect(await site.verify()).toMatchObject({ ok: false, warnings: [UNLISTED_DAMAGE] });
   expect([...site.files.keys()].filter((key) => key.startsWith('damaged/'))).toHaveLength(1);
   expect(await site.check(await site.backUp({ full }))).toEqual([]);
+});
+
+it('marks a damaged chunk of a deleted manifest, and reports its progress', async () => {
+  const { site, id } = await siteWithHiddenDamage('manifest');
+  site.files.delete(`manifests/${id}`);
+  const onProgress = vi.fn();
+  const result = await verifyBackups([], { ...site.newContext(), onProgress });
+  expect(result).toMatchObject({ ok: true, warnings: [UNLISTED_DAMAGE] });
+  expect(onProgress.mock.lastCall![0].totalBytes).toBeNull();
+  expect(onProgress.mock.lastCall![0].doneBytes).toBeGreaterThan(79 * CHUNK_BYTES);
+  expect(await site.check(await site.backUp())).toEqual([]);
+});
+
+it('reports no damage if a prune deletes unlisted chunks during their verification', async () => {
+  const { site, first, second, lose } = await layeredSite();
+  lose([first, second].map(({ id }) => `manifests/${id}`));
+  const onProgress = ({ doneBytes }: { doneBytes: number }) => doneBytes > 0 && lose(site.chunkKeys());
+  expect(await verifyBackups([], { ...site.newContext(), onProgress })).toMatchObject({ ok: true, warnings: [] });
+  expect(site.chunkKeys()).toEqual([]);
 });
 
 it('does not read the whole target for one unreadable backup, or for a schedule', async () => {
