@@ -13,7 +13,7 @@ import {
   unlessArchived,
   wrongLength,
 } from '../chunks/chunks.ts';
-import { positionOf, scanChunks } from '../chunks/listing.ts';
+import { listCopies, positionOf, scanChunks } from '../chunks/listing.ts';
 import { ChunkReader, USUAL_NODE_BYTES } from '../chunks/reader.ts';
 import {
   MAX_BYTES_IN_FLIGHT,
@@ -152,7 +152,7 @@ class Verifier {
         largestBytes = Math.max(largestBytes, length);
         this.advance(length);
         // A prune may have deleted the file.
-        if (length === LOST && this.problemOf(hash) !== missingChunk(hash)) damaged.add(hash);
+        if (length === LOST && (await listCopies(this.context.target, hash)).length > 0) damaged.add(hash);
       });
     });
     const [first] = damaged;
