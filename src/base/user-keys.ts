@@ -32,6 +32,8 @@ export interface IssuedKey extends KeyDescription {
   readonly user: string;
   readonly key: string;
   readonly s3: S3Credentials;
+  /** The files page of the responding node, if it serves one. */
+  readonly filesUrl?: string;
   readonly warnings?: readonly string[];
 }
 

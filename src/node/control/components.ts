@@ -21,6 +21,7 @@ import { MountCheck } from '../../cluster/membership/mount-check.ts';
 import { StoreHosts } from '../../cluster/membership/store-hosts.ts';
 import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
 import { type Propose, proposeUntilKnown } from '../../cluster/proposing.ts';
+import { filesUrl } from '../../daemon/announced.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { FrontLink } from '../../daemon/front/link.ts';
@@ -167,7 +168,11 @@ export class Components {
       resign: () => this.drainedLeader.resign(),
     });
     const status = () => this.raft.status();
-    this.credentials = new TenantCredentials(this.services.cluster, { raft: { status }, files: this.callIndex });
+    this.credentials = new TenantCredentials(this.services.cluster, {
+      raft: { status },
+      files: this.callIndex,
+      filesUrl: filesUrl(config),
+    });
     this.drainedLeader = new DrainedLeader({ ...shared, raft, links, isDrained: () => drainMark.mode !== undefined });
     const { workers, registryBackup, drainMark } = this.services;
     const probes = () => this.prober?.probes();

@@ -30,6 +30,7 @@ const NOT_BACKED_UP =
 
 interface CredentialOptions extends RevocationOptions {
   readonly files: objects.IndexCaller;
+  readonly filesUrl?: string | null;
 }
 
 type ChangeCommand = Extract<Command, { type: 'changeCredentials' }>;
@@ -161,12 +162,14 @@ export class TenantCredentials implements objects.CredentialService {
 
   private describe(user: User, stored: objects.UserKey, key: string, s3Secret: string): IssuedKey {
     const description = objects.describeKey(stored, this.cluster.clock.wallMs());
+    const { filesUrl } = this.options;
     return {
       account: user.account,
       user: user.name,
       ...description,
       key,
       s3: objects.s3KeysOf(s3Secret, user, stored),
+      ...(filesUrl && { filesUrl }),
     };
   }
 

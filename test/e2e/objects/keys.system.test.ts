@@ -38,6 +38,7 @@ daemonTest('a revocation holds at another node when it returns', async () => {
 
   const laptop: KeyView = JSON.parse(await tenant(first, 'key create laptop --json'));
   expect(laptop.s3!.endpoint).toBe(first.s3!.endpoint);
+  expect((await fetch(laptop.filesUrl!)).headers.get('content-type')).toContain('text/html');
   const [oldWorks, newWorks] = [await watch(first), await watch(laptop)];
   expect(await tenant(first, 'key rm default')).toContain('It was in use here');
   expect([await oldWorks(), await newWorks()].flat()).toEqual([false, false, true, true]);
@@ -46,7 +47,7 @@ daemonTest('a revocation holds at another node when it returns', async () => {
   expect(await tenant(laptop, 'key create web --read-only --bucket photos --expires 7d')).toMatch(/^export ST_AUTH=/m);
   expect(await tenant(laptop, 'key ls')).toMatch(/laptop \(current\) +unrestricted.*\nweb +read-only +photos/);
   expect(await tenant(laptop, 'whoami')).toMatch(/account admin\nkey name:? +laptop/);
-  expect(await tenant(laptop, 'member add carl')).toMatch(/ST_USER='?demo:carl/);
+  expect(await tenant(laptop, 'member add carl')).toMatch(/files page:? +http.*ST_USER='?demo:carl/s);
   expect(await tenant(laptop, 'member rekey carl')).toContain('Replaced all keys of demo:carl');
   expect(await tenant(laptop, 'member ls')).toMatch(/carl +default/);
   expect(await tenant(laptop, 'member rm carl')).toContain('Removed');
