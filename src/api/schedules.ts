@@ -217,6 +217,12 @@ export const scheduleOperations = {
     body: (z) => backupDamage(z).extend({ targetId: z.string().max(256) }),
     response: scheduleView,
   },
+  checkBackupTargets: {
+    route: 'POST /v1/diagnostics/backup-targets',
+    summary: 'Check that this node can use the targets of the active schedules and of the standby',
+    response: (z) => z.array(z.object({ location: z.string(), error: errorBody(z).nullable() })),
+    olderNodeHint: 'restart the node with version 0.6.0 or later',
+  },
   removeSchedule: {
     route: 'DELETE /v1/schedules/:name',
     summary: 'Remove a schedule and stop its run; its snapshots and backups stay',

@@ -66,8 +66,11 @@ export class BackupProcesses {
   }
 
   /** Returns why this node could not run a schedule with the target, or null. */
-  problemOf(target: TargetReference & { readonly id: string }): Promise<ErrorBody | null> {
-    return this.run('prepare', { target }, { signal: new AbortController().signal }).then(
+  problemOf(
+    target: TargetReference & { readonly id: string },
+    signal = new AbortController().signal,
+  ): Promise<ErrorBody | null> {
+    return this.run('prepare', { target }, { signal }).then(
       () => null,
       (error: unknown) => ArchipelagoError.from(error, 'checking the target').toBody(),
     );

@@ -12,7 +12,7 @@ import { repeatRun } from './repeat.ts';
 import { beginRun } from './run.ts';
 import { splitGroupWarnings, volumesOf } from './selection.ts';
 import { createSchedule, updateSchedule } from './settings.ts';
-import type { ScheduleOptions } from './targets.ts';
+import { checkActiveTargets, type ScheduleOptions } from './targets.ts';
 import { scheduleView, scheduleViews } from './views.ts';
 
 export type { ScheduleOptions };
@@ -69,6 +69,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       requireFeature(registry.level, 'scheduleOptions', 'reporting damaged backups');
       return view(await cluster.propose({ type: 'recordBackupDamage', scheduleId, damage }));
     },
+    checkBackupTargets: (_, { signal }) => checkActiveTargets(cluster, options, signal),
     async removeSchedule({ name }, { principal }) {
       const { scheduleId } = await findToChange(cluster, name, principal);
       return view(await cluster.propose({ type: 'removeSchedule', scheduleId }));

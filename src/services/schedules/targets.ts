@@ -1,4 +1,4 @@
-/** Prepares the target of a backup schedule. */
+/** Prepares and checks the targets of backup schedules. */
 
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -27,4 +27,19 @@ export async function prepareTarget(
   for (const check of checks)
     if (check.status === 'fulfilled' && check.value !== null) throw ArchipelagoError.fromBody(check.value);
   return { target, warnings, uncheckedNodes: voters.filter((_, index) => checks[index]!.status === 'rejected') };
+}
+
+/** Omits paused schedules, because the check writes, and their target may belong to another site. */
+export async function checkActiveTargets(cluster: ClusterAccess, options: ScheduleOptions, signal: AbortSignal) {
+  await cluster.barrier();
+  const { schedules, standby } = cluster.registry;
+  const targets = [...schedules.values()].flatMap(({ target, paused }) => (target === null || paused ? [] : target));
+  if (standby?.promotion === null) targets.push(standby.target);
+  const distinct = new Map(targets.map((target) => [`${target.id} ${target.location}`, target]));
+  return Promise.all(
+    Array.from(distinct.values(), async (target) => ({
+      location: target.location,
+      error: await options.backupProcesses.problemOf(target, signal),
+    })),
+  );
 }

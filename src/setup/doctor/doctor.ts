@@ -1,5 +1,5 @@
 /**
- * `archipelago doctor`: runs all checks. Checks are read-only and have a time limit. A check that cannot run is
+ * `archipelago doctor`: runs all checks. Checks repair nothing and have a time limit. A check that cannot run is
  * reported as a finding.
  */
 
@@ -17,6 +17,7 @@ import { checkClockSkew, checkFileLimits, checkLogDisk, checkVoterFileLimit } fr
 import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
+import { checkBackupTargets, checkGroups } from './schedule-checks.ts';
 import { checkStore } from './store-checks.ts';
 import { checkUnits } from './unit-checks.ts';
 import { checkInstalledVersion } from './version-check.ts';
@@ -107,7 +108,22 @@ async function checkNodes(
     ...nodes.map((node) => checkHostNode(node, remedies)),
     ...ports.map(({ findings }) => findings),
     checkCluster(nodes, reported, remedies, environment),
+    checkSchedules(nodes),
     ...storeChecks,
+  ]);
+  return groups.flat();
+}
+
+/** A node that is down or lacks a quorum has its own finding. */
+async function checkSchedules(nodes: readonly ContactedNode[]): Promise<Finding[]> {
+  const usable = nodes.flatMap(({ name, contact }) =>
+    contact instanceof ArchipelagoError || !contact.view.quorum ? [] : { name: name!, request: contact.request },
+  );
+  const groups = await Promise.all([
+    ...usable.map(({ name, request }) =>
+      attempt('schedules', `The backup targets of node ${name}`, () => checkBackupTargets(name, request)),
+    ),
+    ...usable.slice(0, 1).map(({ request }) => attempt('schedules', 'Volume groups', () => checkGroups(request))),
   ]);
   return groups.flat();
 }

@@ -1,5 +1,5 @@
 /** `archipelago doctor` on real daemons. The slower conditions are in doctor-faults and doctor-ceph. */
-import { chmodSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { startCluster } from '../support/cluster.ts';
 import { applyRemedy, finding, problems } from '../support/doctor.ts';
@@ -30,4 +30,30 @@ it('finds nothing in a healthy cluster, and then open sockets, a low file limit 
     ...cluster.names.map((name) => finding('error', 'node', `Node ${name} is down`)),
     finding('unchecked', 'node', 'Quorum, versions, clocks'),
   ]);
+});
+
+it('finds a missing backup mount before any run, and a split group', async () => {
+  const cluster = await startCluster({ nodes: 1, store: 'file' });
+  const target = `${cluster.directory}/backups`;
+  await cluster.json('account', 'create', 'demo');
+  for (const name of ['root', 'data']) {
+    await cluster.json('volume', 'create', name, '--size', '1M', '--label', 'tier=gold', '--label', 'vm=web');
+    const settings = ['--label', 'tier=gold', '--cron', '0 0 29 2 *', '--keep', '1', '--to', target];
+    await cluster.json('schedule', 'create', name, ...settings);
+  }
+  await cluster.json('schedule', 'update', 'root', '--group-by', 'vm');
+  expect(await problems(cluster)).toEqual([]);
+
+  renameSync(target, `${target}.unmounted`);
+  mkdirSync(target);
+  await cluster.json('volume', 'label', 'root', 'archipelago/account=demo');
+  expect(await problems(cluster)).toMatchObject([
+    { finding: `Node n1 cannot use the backup target ${target}.`, remedy: expect.stringContaining('mount') },
+    { finding: 'Schedule root splits a group of volumes.', reason: expect.stringContaining("'data'") },
+  ]);
+  expect(readdirSync(target)).toEqual([]);
+
+  await cluster.json('volume', 'label', 'data', 'archipelago/account=demo');
+  for (const name of ['root', 'data']) await cluster.json('schedule', 'pause', name);
+  expect(await problems(cluster)).toEqual([finding('warning', 'schedules', 'paused')]);
 });

@@ -116,6 +116,7 @@ const EXPECTED = {
     'GET /v1/backups',
     'POST /v1/backups',
     'POST /v1/schedules/:name/damage',
+    'POST /v1/diagnostics/backup-targets',
     'POST /v1/backups/change-key',
     'POST /v1/backups/confirm',
     'POST /v1/backups/init',

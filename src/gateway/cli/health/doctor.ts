@@ -56,8 +56,8 @@ export function addDoctorCommand(program: Command, session: CliSession, doctor: 
     summary: 'Diagnose this host and its cluster, and suggest fixes',
     details:
       "Shows the findings of `health`, and also checks clocks, open file limits, the Raft log's disk, the " +
-      'store, Ceph, sockets, certificates, systemd units, kernel modules and tools. ' +
-      'It changes nothing, and also works while ' +
+      'store, Ceph, backup targets, sockets, certificates, systemd units, kernel modules and tools. ' +
+      'It repairs nothing, and also works while ' +
       'the node is down. Exits with status 1 if it finds an error or a warning, or cannot run a check.',
     options: [new Option('--config <file>', 'path to node.toml, for a stopped node outside the default directories')],
     examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],

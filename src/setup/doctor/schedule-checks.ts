@@ -1,0 +1,31 @@
+/** The checks of schedules that cost too much for each health assessment. They need a quorum. */
+import type { AdminRequest } from '../../api/client/client.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Finding } from '../../gateway/cli/health/doctor.ts';
+import { remedyOf, sentence, warning } from './findings.ts';
+
+/** Outlasts the 25 s after which a node gives up on a target. */
+const TARGETS_TIMEOUT_MS = 40_000;
+
+/** Runs succeed while other nodes do the work, so a host without the target goes unnoticed until they fail. */
+export async function checkBackupTargets(node: string, request: AdminRequest): Promise<Finding[]> {
+  const targets = await request('checkBackupTargets', {}, { timeoutMs: TARGETS_TIMEOUT_MS });
+  return targets.flatMap(({ location, error }) => {
+    if (error === null) return [];
+    const remedy = remedyOf(ArchipelagoError.fromBody(error), 'Check the mount or the S3 server from this host.');
+    const finding = `Node ${node} cannot use the backup target ${location}.`;
+    return warning('schedules', finding, sentence(error.message), remedy);
+  });
+}
+
+export async function checkGroups(request: AdminRequest): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  for (const { name, groupBy } of await request('listSchedules')) {
+    if (!groupBy) continue;
+    const { warnings = [] } = await request('scheduleInfo', { name });
+    const finding = `Schedule ${name} splits a group of volumes.`;
+    const remedy = 'Give all volumes of a group the same account.';
+    findings.push(...warnings.map((text) => warning('schedules', finding, sentence(text), remedy)));
+  }
+  return findings;
+}
