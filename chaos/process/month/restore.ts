@@ -47,6 +47,7 @@ export async function restoreSite(month: CloudContext, cloud: Cloud, backup: Las
   });
   await phases.run('confirmation', () => cluster.json('backup', 'confirm'));
   expectSame(month, 'restored settings', await describeSite(request), backup.settings);
+  await phases.run('object trash', () => cloud.tenants.restoreTrash(cluster));
   await phases.run('scrub', () => scrub({ ...month, request }));
 }
 

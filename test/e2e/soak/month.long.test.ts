@@ -16,7 +16,7 @@ const MINUTES = soak.minutes / 10;
 const EXERCISED = [
   ...['prunedSnapshots', 'prunedBackups', 'removedDisks', 'scrubbedBytes', 'restoredTransactions'],
   ...['diskCacheHits', 'refusedKeys', 'restoredFiles', 'greedyUploads', 'greedyRefusals', 'greedyReads'],
-  ...['clockJumps', 'drilledDisks', 'promotedDisks', 'promotedTransactions'],
+  ...['clockJumps', 'drilledDisks', 'promotedDisks', 'promotedTransactions', 'refusedTokens', 'refusedBuckets'],
 ];
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root', 'nbdfuse', 'nbdcopy', 'faketime', 's3-applications'])(

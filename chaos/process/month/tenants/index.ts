@@ -95,6 +95,10 @@ export class Tenants {
     );
   }
 
+  async restoreTrash(cluster: Cluster): Promise<void> {
+    for (const { selfService } of this.tenants) await selfService?.restoreTrash(gatewayOrigins(cluster)[0]!);
+  }
+
   private async upload(tenant: Tenant): Promise<void> {
     const { owner, folder } = tenant;
     await runAs(

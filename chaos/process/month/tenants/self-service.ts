@@ -5,12 +5,14 @@ import { Trash } from '../../../../src/object-client/objects/trash.ts';
 import type { Session } from '../../../../src/object-client/protocol.ts';
 import { expectStatus } from '../../../../src/object-client/responses.ts';
 import type { DeletedFile } from './folder.ts';
-import { actAs, connectTo, isRefused, type TenantContext, type User } from './user.ts';
+import { actAs, connectTo, isRefused, readerOf, requestToken, type TenantContext, type User } from './user.ts';
 
 /** The tenant empties its trash long before. */
 const RETENTION_SECONDS = 86_400;
 const KEY_OPTIONS = { readOnly: false, expiresInSeconds: 86_400 };
 const CHECKED_REVOCATIONS = 2;
+
+const otherBucketOf = ({ account }: User) => `${account}-other`;
 
 export const trashOf = (session: Session, container: string, name = '') =>
   new Trash(session, { account: session.account, container, name, isFolder: name === '' });
@@ -21,7 +23,9 @@ export class SelfService {
   private readonly month: TenantContext;
   private readonly owner: User;
   private readonly container: string;
-  private readonly revoked: User[] = [];
+  private readonly revoked: { user: User; token: string | null }[] = [];
+  /** A token of the laptop's key, from the last check. */
+  private token: string | null = null;
   /** The files that the last sync has deleted, the newest first. A renamed file is not in the trash. */
   private deleted: DeletedFile[] = [];
 
@@ -33,7 +37,11 @@ export class SelfService {
   }
 
   static async start(month: TenantContext, owner: User, container: string): Promise<SelfService> {
-    await actAs(owner, month, (session) => trashOf(session, container).setRetention(RETENTION_SECONDS, true));
+    await actAs(owner, month, async (session) => {
+      await trashOf(session, container).setRetention(RETENTION_SECONDS, true);
+      const resource = [owner.account, otherBucketOf(owner)];
+      expectStatus('a second bucket', await session.send({ method: 'PUT', resource }), 201, 202);
+    });
     const service = new SelfService(month, owner, container);
     await service.rotateKey();
     return service;
@@ -48,8 +56,9 @@ export class SelfService {
         if (name !== DEFAULT_KEY && name !== key.name) await revokeKey(session, name);
       return key;
     });
-    if (this.laptop !== owner) this.revoked.push(this.laptop);
+    if (this.laptop !== owner) this.revoked.push({ user: this.laptop, token: this.token });
     this.laptop = issued;
+    this.token = null;
   }
 
   /**
@@ -60,12 +69,7 @@ export class SelfService {
     const { owner, month, container } = this;
     const restored = this.deleted.slice(0, 1);
     await actAs(owner, month, async (session) => {
-      for (const { name, bytes } of restored) {
-        await trashOf(session, container, name).restore();
-        const response = await session.send({ method: 'GET', resource: [owner.account, container, name] });
-        if (Buffer.compare(expectStatus(name, response, 200).body!, bytes) === 0) month.count('restoredFiles');
-        else month.violation('tenants', `${container}/${name} has left the trash with the wrong content`);
-      }
+      await this.restore(session, restored);
       const trash = trashOf(session, container);
       await trash.empty((await trash.status()).horizon, true);
     });
@@ -77,8 +81,34 @@ export class SelfService {
     const listing = await connectTo(origin, laptop, month.signal, (session) => trashOf(session, container).list());
     const [found, expected] = [listing, this.deleted].map((files) => String(files.map(({ name }) => name).sort()));
     if (found !== expected) month.violation('tenants', `the trash of ${container} has [${found}], not [${expected}]`);
-    for (const user of this.revoked.slice(-CHECKED_REVOCATIONS))
+    for (const { user, token } of this.revoked.slice(-CHECKED_REVOCATIONS)) {
       if (await isRefused(user, origin, container)) month.count('refusedKeys');
       else month.violation('tenants', `${origin} accepts the revoked key ${user.s3.accessKey}`);
+      if (token === null) continue;
+      const { status } = await readerOf(user, token, origin)(user.account, container);
+      if (status === 401) month.count('refusedTokens');
+      else month.violation('tenants', `a token of the revoked key ${user.s3.accessKey} gets ${status} at ${origin}`);
+    }
+    this.token = await requestToken(laptop, origin);
+    for (const isS3 of [false, true]) {
+      const { status } = await readerOf(laptop, this.token, origin)(laptop.account, otherBucketOf(laptop), isS3);
+      if (status === 403) month.count('refusedBuckets');
+      else month.violation('tenants', `the key ${laptop.s3.accessKey} gets ${status} outside its bucket`);
+    }
+  }
+
+  /** Ends the tenant's month, because the bucket then differs from its folder. */
+  restoreTrash(origin: string): Promise<void> {
+    return connectTo(origin, this.owner, this.month.signal, (session) => this.restore(session, this.deleted));
+  }
+
+  private async restore(session: Session, files: readonly DeletedFile[]): Promise<void> {
+    const { owner, month, container } = this;
+    for (const { name, bytes } of files) {
+      await trashOf(session, container, name).restore();
+      const response = await session.send({ method: 'GET', resource: [owner.account, container, name] });
+      if (Buffer.compare(expectStatus(name, response, 200).body!, bytes) === 0) month.count('restoredFiles');
+      else month.violation('tenants', `${container}/${name} has left the trash with the wrong content`);
+    }
   }
 }

@@ -103,10 +103,11 @@ export async function isRefused(user: User, origin: string, bucket: string): Pro
   return swift.status === 401 && typeof s3 !== 'string' && s3.status === 403;
 }
 
+export const authenticate = async (user: User, origin: string) =>
+  readerOf(user, await requestToken(user, origin), origin);
+
 /** Returns a function that sends one GET for a path in the account `owner`. */
-export async function authenticate(user: User, origin: string) {
-  const { s3 } = user;
-  const token = await requestToken(user, origin);
+export function readerOf({ s3 }: User, token: string, origin: string) {
   return async (owner: string, path: string, isS3 = false) => {
     const service = { storageUrls: [`${origin}/v1/AUTH_${owner}`], token, s3 };
     const response = await requestObject(service, 0, path, { method: 'GET', timeoutMs: REQUEST_MS, isS3 });
