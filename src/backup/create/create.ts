@@ -55,7 +55,12 @@ export async function createBackup(request: BackupRequest, context: ClusterConte
       throw ArchipelagoError.fromBody({ ...failure, message: `${message}: ${failure.message}` });
     });
     const backup = await attemptBackup(next, again, { ...context, chunks });
-    return { ...backup, warnings: [`the backup has started again, because ${error.message}`, ...backup.warnings] };
+    return {
+      ...backup,
+      readBytes: backup.readBytes + error.traffic.readBytes,
+      transferredBytes: backup.transferredBytes + error.traffic.transferredBytes,
+      warnings: [`the backup has started again, because ${error.message}`, ...backup.warnings],
+    };
   }
 }
 

@@ -68,6 +68,11 @@ export interface ChunkSink {
   isUsable(hash: string): Promise<boolean>;
 }
 
+interface Traffic {
+  readonly readBytes: number;
+  readonly transferredBytes: number;
+}
+
 export class BackupWriter {
   private readonly source: StreamSource;
   private readonly context: TargetContext;
@@ -81,15 +86,14 @@ export class BackupWriter {
   /** True while `table` lacks the inherited chunks. */
   private hasRest = false;
   private totalBytes: number | null = null;
-  private readBytes = 0;
-  private transferredBytes = 0;
+  private readonly traffic = { readBytes: 0, transferredBytes: 0 };
   private readonly sink: ChunkSink = {
     put: (index, data) => this.put(index, data),
     store: (index, data) => this.store(index, data),
     inherit: (index, hash) => void this.table.set(index, hash),
     isUsable: (hash) => this.isUsable(hash),
     expect: (bytes, chunks) => {
-      this.totalBytes = this.readBytes + bytes;
+      this.totalBytes = this.traffic.readBytes + bytes;
       this.index.expect(chunks);
     },
     report: (bytes) => this.report(bytes),
@@ -104,7 +108,7 @@ export class BackupWriter {
   }
 
   /** A failure leaves the uploaded chunks in the target, for the next attempt. */
-  async run(): Promise<{ header: Header; readBytes: number; transferredBytes: number }> {
+  async run(): Promise<Traffic & { header: Header }> {
     const { source, table, context } = this;
     const { target } = context;
     // Prunes spare the files of a backup that is running or was interrupted. That only saves sending them twice.
@@ -118,7 +122,7 @@ export class BackupWriter {
       const header = { ...fields, dataBytes: dataBytes ?? totalLength(fields, table.keys()) };
       this.hasRest = root !== undefined;
       await this.publish(header, encodeManifest(root ? { header, root } : { header, table }));
-      return { header, readBytes: this.readBytes, transferredBytes: this.transferredBytes };
+      return { header, ...this.traffic };
     };
     return withHeartbeat(heartbeat, context, work, (error) =>
       this.offered.size === 0 || hasCode(error, 'no-space') ? null : `${INTERRUPTED}/${source.id}`,
@@ -192,7 +196,7 @@ export class BackupWriter {
       await Promise.allSettled(leftovers.map((key) => target.remove(key)));
     }
     await target.sync(UNCONFIRMED);
-    this.transferredBytes += 2 * manifest.length;
+    this.traffic.transferredBytes += 2 * manifest.length;
   }
 
   /**
@@ -217,7 +221,7 @@ export class BackupWriter {
     if (this.hasRest && !(source.trustsBases && (await areProtective(target, source.bases)))) {
       this.hasRest = false;
       await source.inheritRest?.(this.sink).catch((error: unknown) => {
-        throw hasCode(error, 'corrupt') ? new ChunkLost(error.message) : error;
+        throw hasCode(error, 'corrupt') ? new ChunkLost(error.message, this.traffic) : error;
       });
     }
     const options = { index: this.index, bases: source.bases, sizes: this.sizes, report: () => this.report() };
@@ -227,7 +231,7 @@ export class BackupWriter {
     await this.forEachChunk(header, missing, async (index) => {
       const hash = table.get(index)!;
       const data = await source.reread?.(index, hash);
-      if (!data) throw new ChunkLost(`${target.name}/${missingChunk(hash)}`);
+      if (!data) throw new ChunkLost(`${target.name}/${missingChunk(hash)}`, this.traffic);
       if ((await target.hash(data)) !== hash) throw changedData(header, index);
       const key = chunkKey(await this.send(hash, id, data));
       // A bucket may archive files as they arrive.
@@ -240,7 +244,7 @@ export class BackupWriter {
 
   private forEachChunk(geometry: Geometry, indexes: readonly number[], work: (index: number) => Promise<unknown>) {
     this.totalBytes =
-      this.readBytes +
+      this.traffic.readBytes +
       totalLength(
         geometry,
         indexes.filter((index) => index >= 0),
@@ -253,22 +257,26 @@ export class BackupWriter {
   private async send(hash: string, id: string, data: Uint8Array): Promise<string> {
     const file = await writeChunk(this.context.target, hash, id, data);
     this.index.add(file);
-    this.transferredBytes += file.sizeBytes;
+    this.traffic.transferredBytes += file.sizeBytes;
     return file.name;
   }
 
   private report(readBytes = 0): void {
     this.context.signal.throwIfAborted();
-    this.readBytes += readBytes;
-    const totalBytes = this.totalBytes === null ? null : Math.max(this.totalBytes, this.readBytes);
-    this.context.onProgress?.({ doneBytes: this.readBytes, totalBytes });
+    this.traffic.readBytes += readBytes;
+    const totalBytes = this.totalBytes === null ? null : Math.max(this.totalBytes, this.traffic.readBytes);
+    this.context.onProgress?.({ doneBytes: this.traffic.readBytes, totalBytes });
   }
 }
 
 /** The target has lost a chunk that the source cannot read again. */
 export class ChunkLost extends ArchipelagoError {
-  constructor(problem: string) {
+  /** The counters of the failed attempt, to which its uploads in flight still add. */
+  readonly traffic: Traffic;
+
+  constructor(problem: string, traffic: Traffic) {
     super('unavailable', `a chunk was pruned or damaged during the backup: ${problem}`, { hint: 'repeat the backup' });
+    this.traffic = traffic;
   }
 }
 

@@ -90,6 +90,7 @@ class SeriesWriter {
       return rows;
     } catch (error) {
       if (!(error instanceof ChunkLost) || attempt === MAX_ATTEMPTS) throw error;
+      result.transferredBytes += error.traffic.transferredBytes;
       return this.writePart(part, { ...context, chunks: new ChunkIndex(context.target) }, attempt + 1);
     }
   }

@@ -1,11 +1,14 @@
 /** Lost packs and index nodes: what verifications, prunes, restores and later backups do about them. */
+import { setImmediate } from 'node:timers/promises';
 import { zstdDecompressSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
+import { chunkKey } from '../../../src/backup/chunks/chunks.ts';
+import { MAX_BYTES_IN_FLIGHT } from '../../../src/backup/context.ts';
 import { backUpGroup } from '../../../src/backup/create/batch.ts';
 import { PAGE_BYTES } from '../../../src/backup/layers/format.ts';
 import { withBackupDisk } from '../../../src/backup/serve/open.ts';
 import { EMPTY_SHARE, verifyBackups } from '../../../src/backup/verify/verify.ts';
-import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ArchipelagoError, MAX_BLOCK_BYTES } from '../../../src/base/index.ts';
 import { CHUNK_BYTES, freshData, REGION_BYTES, startSite } from './support.ts';
 
 /** Two regions. The second backup has a layer with three pages in the first. */
@@ -119,6 +122,26 @@ it('reports no damage if a prune deletes unlisted chunks during their verificati
   expect(site.chunkKeys()).toEqual([]);
 });
 
+it('keeps to its memory budget while the length of unlisted chunks is unknown', async () => {
+  const { site } = await layeredSite();
+  const name = site.chunkKeys()[0]!.split('/').at(-1)!;
+  // So many files are scanned in several shards at once.
+  const keys = new Set(Array.from({ length: 3000 }, () => chunkKey(freshData(32).toString('hex') + name.slice(64))));
+  for (const key of keys) site.files.set(key, Buffer.from('damaged'));
+  const context = site.newContext();
+  const { read } = context.target;
+  let [reads, inFlight, mostInFlight] = [0, 0, 0];
+  context.target.read = async (key, maxBytes) => {
+    if (!keys.has(key)) return read(key, maxBytes);
+    if (++reads > 100) throw new ArchipelagoError('unavailable', 'the test has seen enough reads');
+    mostInFlight = Math.max(mostInFlight, ++inFlight);
+    await setImmediate();
+    return read(key, maxBytes).finally(() => inFlight--);
+  };
+  await expect(verifyBackups([], context)).rejects.toThrow('enough reads');
+  expect(mostInFlight * MAX_BLOCK_BYTES).toBeLessThanOrEqual(MAX_BYTES_IN_FLIGHT);
+});
+
 it('does not read the whole target for one unreadable backup, or for a schedule', async () => {
   const { site, id } = await siteWithHiddenDamage('manifest');
   const warnings = [expect.stringContaining('run `archipelago backup verify` without ids')];
@@ -185,8 +208,12 @@ it.each([false, true])('starts again if its base is pruned meanwhile; trusted: %
   await site.disk.write(REGION_BYTES, freshData(PAGE_BYTES));
   site.beforeWrite = (key) =>
     key.startsWith('pending/') && site.files.has(`manifests/${second.id}`) ? site.remove(second.id) : undefined;
+  site.requests.length = 0;
   const third = await site.backUp({ trustsBase });
   expect(third.warnings[0]).toContain('has started again, because a chunk was pruned');
+  const uploads = site.requests.filter(({ method, key }) => method === 'write' && key.startsWith('chunks/'));
+  expect(third.transferredBytes).toBeGreaterThan(uploads.reduce((sum, { bytes }) => sum + bytes, 0));
+  expect(third.readBytes).toBeGreaterThan(80 * CHUNK_BYTES);
   expect([...site.files.keys()].filter((key) => key.startsWith('manifests/'))).toEqual([`manifests/${third.id}`]);
   expect(await site.check(third)).toEqual([]);
 });
