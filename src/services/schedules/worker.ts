@@ -144,9 +144,15 @@ export class ScheduleWorker implements LeaderWorker {
     // The schedule's record has the failures of a finished run.
     tenure?.succeeded();
     const [failure] = outcome.failures;
-    if (failure !== undefined) throw job.signal.reason ?? ArchipelagoError.fromBody(failure.error);
+    if (failure !== undefined) throw job.signal.reason ?? jobErrorOf(failure);
     return outcome;
   }
+}
+
+/** The cancellation of one backup fails the run, which is then repeated. */
+function jobErrorOf({ volume, error }: RunOutcome['failures'][number]): ArchipelagoError {
+  const isPartial = volume !== null && error.code === 'cancelled';
+  return ArchipelagoError.fromBody(isPartial ? { ...error, code: 'unavailable' } : error);
 }
 
 /** A run of snapshots ends soon by itself. */

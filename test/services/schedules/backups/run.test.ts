@@ -306,6 +306,15 @@ it.each(['cancelled', 'paused'])('stops all workers of a %s run, and does not re
   expect(workers.backups).toEqual([]);
 });
 
+it('shows its job as failed if only one of its backups is cancelled', async () => {
+  const { begin, finish, job, api, workers } = await setUp();
+  workers.errors.set(1, 'cancelled');
+  await begin();
+  const { id } = await job();
+  expect(await finish()).toMatchObject({ failed: 1, failures: [{ error: { code: 'cancelled' } }] });
+  expect(await api('jobInfo', { id })).toMatchObject({ state: 'failed' });
+});
+
 it('starts again when its target changes', async () => {
   const { node, begin, finish, workers, time } = await setUp({ parallel: 3 });
   await begin();
