@@ -15,10 +15,7 @@ import { prepareClock } from './faults/clocks.ts';
 
 /** Small, like the disks, so that the cache is full long before memory figures are compared. */
 const CACHE_BYTES = 8 << 20;
-/**
- * All hosts share this machine's cores, on which a new leader's jobs can delay its heartbeats beyond the election
- * timeout. Further threads and child processes do not inherit this priority.
- */
+/** As in archipelago@.service. Without it, a new leader's jobs can delay its heartbeats beyond the election timeout. */
 const MAIN_THREAD_PRIORITY = ['chrt', '--reset-on-fork', '--other', '0', 'nice', '--adjustment=-10'];
 
 export interface Site {

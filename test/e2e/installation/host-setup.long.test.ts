@@ -108,6 +108,10 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
       archipelago volume import disk.qcow2 imported`);
     for (const volume of ['cloned', 'imported']) await qemuIo(host, volume, 'read -P 7 0 1M');
     expect(await processUsers(host, 'n1')).toBe('archipelago');
+    expect(
+      await host.run(`ps -eLo tid,nice,unit:60 | awk '$2 < 0 && $3 ~ /^archipelago/ { print $1 }'`),
+      'only the thread that runs Raft has a raised priority',
+    ).toBe(await host.run('systemctl show --value --property=MainPID archipelago@n1'));
     expect(await host.run('cd /usr; vlmc list')).toContain('imported');
     expect(await host.run('cd /usr; archipelago ganeti install --dir /tmp/providers')).toContain(
       '/srv/archipelago-data/n1/admin.sock',
