@@ -127,7 +127,7 @@ class Verifier {
     const backups = files.flatMap(({ id }) => verdicts.get(id) ?? []);
     const warnings: string[] = [];
     if (this.share === undefined) {
-      if (isWholeTarget) warnings.push(...(await this.checkUnlisted()));
+      if (isWholeTarget) warnings.push(...(await this.checkUnlisted().catch(warnIfForbidden)));
       else if (this.hasUnlistedChunks) warnings.push(UNLISTED_WARNING);
     }
     if (this.markerProblem !== null) warnings.push(this.markerProblem);
@@ -157,7 +157,9 @@ class Verifier {
     });
     const [first] = damaged;
     if (first === undefined) return [];
-    return [`unusable chunks that no readable backup lists: ${damaged.size}; for example, ${this.problemOf(first)}`];
+    const outlook = this.markerProblem === null ? '; new backups will not use them' : '';
+    const example = `for example, ${this.problemOf(first)}`;
+    return [`unusable chunks that no readable backup lists: ${damaged.size}; ${example}${outlook}`];
   }
 
   private async measure(files: readonly ManifestFile[]): Promise<number> {
@@ -340,4 +342,10 @@ class Verifier {
 function describeDamage(error: unknown): string {
   if (isUnreadable(error) || hasCode(error, 'io-error')) return error.message;
   throw error;
+}
+
+/** A file that no backup needs must not cost the verdicts of the backups. */
+function warnIfForbidden(error: unknown): string[] {
+  if (!(error instanceof ArchipelagoError) || error.code !== 'forbidden') throw error;
+  return [`not all unlisted chunks were checked, so new backups may inherit their damage: ${error.message}`];
 }

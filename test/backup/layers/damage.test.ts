@@ -79,7 +79,7 @@ it.each(['pack', 'layer', 'table', 'patched chunk'] as const)(
   },
 );
 
-const UNLISTED_DAMAGE = expect.stringMatching(/no readable backup lists: 1; .* fails its checksum/);
+const UNLISTED_DAMAGE = expect.stringMatching(/no readable backup lists: 1; .* fails its checksum.*will not use them/);
 
 /** The only backup has a chunk with a wrong byte, and cannot list that chunk. */
 async function siteWithHiddenDamage(unreadable: 'table' | 'manifest') {
@@ -120,6 +120,20 @@ it('reports no damage if a prune deletes unlisted chunks during their verificati
   const onProgress = ({ doneBytes }: { doneBytes: number }) => doneBytes > 0 && lose(site.chunkKeys());
   expect(await verifyBackups([], { ...site.newContext(), onProgress })).toMatchObject({ ok: true, warnings: [] });
   expect(site.chunkKeys()).toEqual([]);
+});
+
+it('keeps its verdicts, and warns, if it may not read an unlisted chunk', async () => {
+  const { site } = await layeredSite();
+  const unlisted = chunkKey(freshData(32).toString('hex') + site.chunkKeys()[0]!.split('/').at(-1)!.slice(64));
+  site.files.set(unlisted, Buffer.from('private'));
+  const context = site.newContext();
+  const { read } = context.target;
+  const refusal = new ArchipelagoError('forbidden', 'permission denied');
+  context.target.read = (key, maxBytes) => (key === unlisted ? Promise.reject(refusal) : read(key, maxBytes));
+  expect(await verifyBackups([], context)).toMatchObject({
+    backups: [{ ok: true }, { ok: true }],
+    warnings: [expect.stringMatching(/^not all unlisted chunks were checked.*permission denied/)],
+  });
 });
 
 it('keeps to its memory budget while the length of unlisted chunks is unknown', async () => {
