@@ -26,7 +26,9 @@ export async function checkTarget(target: Target, reference: TargetReference): P
       : 'give all nodes the same S3 endpoint';
   const problem = id === null ? 'is missing or empty' : 'is not the one with which the schedule was created';
   throw new ArchipelagoError(id === null ? 'not-found' : 'conflict', `the target ${target.name} ${problem}`, {
-    hint: `${remedy}; if the target was replaced, run \`archipelago schedule update\` with --to`,
+    hint:
+      `${remedy}; if the target was replaced, run \`archipelago schedule update\` with --to, ` +
+      'or on a standby `standby stop` and `standby follow`',
   });
 }
 

@@ -1,11 +1,16 @@
 /** Prepares and checks the targets of backup schedules. */
 
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, pause, requireFeature, Semaphore } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { ScheduleTarget } from '../../registry/index.ts';
 import type { Preparation, TargetReference } from '../backups/methods.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
+
+/** Leaves one of the node's query processes to other requests. */
+const PARALLEL_CHECKS = 3;
+/** Unresponsive targets delay the checks behind them. `doctor` waits 40 s for the response. */
+const CHECKS_WITHIN_MS = 35_000;
 
 export interface ScheduleOptions {
   readonly raft: RaftNode;
@@ -36,10 +41,20 @@ export async function checkActiveTargets(cluster: ClusterAccess, options: Schedu
   const targets = [...schedules.values()].flatMap(({ target, paused }) => (target === null || paused ? [] : target));
   if (standby?.promotion === null) targets.push(standby.target);
   const distinct = new Map(targets.map((target) => [`${target.id} ${target.location}`, target]));
+  const ended = new AbortController();
+  const checking = AbortSignal.any([signal, ended.signal]);
+  const expired = pause(cluster.clock, CHECKS_WITHIN_MS, ended.signal).then(() => unfinishedCheck().toBody());
+  const slots = new Semaphore(PARALLEL_CHECKS);
+  const check = (target: ScheduleTarget) => slots.run(() => options.backupProcesses.problemOf(target, checking));
   return Promise.all(
     Array.from(distinct.values(), async (target) => ({
       location: target.location,
-      error: await options.backupProcesses.problemOf(target, signal),
+      error: await Promise.race([check(target), expired]),
     })),
-  );
+  ).finally(() => ended.abort());
 }
+
+const unfinishedCheck = () =>
+  new ArchipelagoError('timeout', `the check has not finished within ${CHECKS_WITHIN_MS / 1000} s`, {
+    hint: 'check that the mounts and S3 servers of all targets respond',
+  });

@@ -4,7 +4,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { remedyOf, sentence, warning } from './findings.ts';
 
-/** Outlasts the 25 s after which a node gives up on a target. */
+/** Outlasts the 35 s after which a node reports its unfinished checks. */
 const TARGETS_TIMEOUT_MS = 40_000;
 
 /** Runs succeed while other nodes do the work, so a host without the target goes unnoticed until they fail. */
