@@ -20,7 +20,7 @@ import { type Remedies, remediesFor } from './remedies.ts';
 import { checkBackupTargets, checkGroups } from './schedule-checks.ts';
 import { checkStore } from './store-checks.ts';
 import { checkUnits } from './unit-checks.ts';
-import { checkInstalledVersion } from './version-check.ts';
+import { checkInstalledVersion, nodesOfOtherVersions } from './version-check.ts';
 
 interface DoctorEnvironment {
   readonly clock: Clock;
@@ -108,17 +108,19 @@ async function checkNodes(
     ...nodes.map((node) => checkHostNode(node, remedies)),
     ...ports.map(({ findings }) => findings),
     checkCluster(nodes, reported, remedies, environment),
-    checkSchedules(nodes),
+    checkSchedules(nodes, environment.version),
     ...storeChecks,
   ]);
   return groups.flat();
 }
 
-/** A node that is down or lacks a quorum has its own finding. */
-async function checkSchedules(nodes: readonly ContactedNode[]): Promise<Finding[]> {
-  const usable = nodes.flatMap(({ name, contact }) =>
-    contact instanceof ArchipelagoError || !contact.view.quorum ? [] : { name: name!, request: contact.request },
-  );
+/** A node that is down, lacks a quorum or runs another version has its own finding. */
+async function checkSchedules(nodes: readonly ContactedNode[], version: string): Promise<Finding[]> {
+  const usable = nodes.flatMap(({ name, contact }) => {
+    if (contact instanceof ArchipelagoError || !contact.view.quorum) return [];
+    const isOutdated = nodesOfOtherVersions(contact.view, [name!], version).length > 0;
+    return isOutdated ? [] : { name: name!, request: contact.request };
+  });
   const groups = await Promise.all([
     ...usable.map(({ name, request }) =>
       attempt('schedules', `The backup targets of node ${name}`, () => checkBackupTargets(name, request)),

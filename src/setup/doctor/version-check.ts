@@ -3,21 +3,22 @@ import type { Finding } from '../../gateway/cli/health/doctor.ts';
 import { warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
+export const nodesOfOtherVersions = ({ nodes }: ClusterView, names: readonly string[], installed: string) =>
+  nodes.filter(({ name, up, version }) => up && names.includes(name) && version !== '' && version !== installed);
+
 /** `local` lists the nodes of this host, which will run version `installed` after a restart. */
 export function checkInstalledVersion(
-  { nodes }: ClusterView,
+  view: ClusterView,
   local: readonly string[],
   installed: string,
   remedies: Remedies,
 ): Finding[] {
-  return nodes
-    .filter(({ name, up, version }) => up && local.includes(name) && version !== '' && version !== installed)
-    .map(({ name, version }) =>
-      warning(
-        'versions',
-        `Node ${name} runs version ${version}, but this program is version ${installed}.`,
-        'A node keeps its version until it restarts.',
-        `If this is the version that the node should run, restart it: ${remedies.restart(name)}.`,
-      ),
-    );
+  return nodesOfOtherVersions(view, local, installed).map(({ name, version }) =>
+    warning(
+      'versions',
+      `Node ${name} runs version ${version}, but this program is version ${installed}.`,
+      'A node keeps its version until it restarts.',
+      `If this is the version that the node should run, restart it: ${remedies.restart(name)}.`,
+    ),
+  );
 }
