@@ -14,7 +14,7 @@ const USAGE = `Usage: npm run package -- [options]
 Builds archipelago_VERSION_ARCH.deb and prints its path.
 
   --output DIRECTORY   where to put it (default: dist)
-  --version VERSION    the version of package and program, such as 0.6.0+site1 (default: that of package.json)
+  --version VERSION    the version of package and program, such as 0.7.0+site1 (default: that of package.json)
   --compression TYPE   gzip (default), xz (smallest, slow) or none (fastest)
 `;
 

@@ -13,9 +13,10 @@ const EARLIER = [
   { version: '0.3.0', commit: '50a6b2f87f6351ec33470693b7073b85a2b0e66c' },
   { version: '0.4.0', commit: 'f72f27c8b6967d64e2c0b999176d99c3c574564c' },
   { version: '0.5.0', commit: '1ebcecc5a91624749fbe596b813afd5ae6c4c8dc' },
+  { version: '0.6.0', commit: '8542c51fda95cef59a09ac466f8805a49ac4cf5a' },
 ] as const;
 
-export type EarlierLevel = 1 | 2 | 3 | 4 | 5;
+export type EarlierLevel = 1 | 2 | 3 | 4 | 5 | 6;
 /** The level of the latest release. */
 export const PREVIOUS_LEVEL = EARLIER.length;
 
