@@ -14,6 +14,7 @@ const STEPS: readonly { name: string; command: string; args: readonly string[] }
     args: ['--config', '.dependency-cruiser.mjs', ...SOURCES],
   },
   { name: 'cycles between folders', command: process.execPath, args: ['scripts/folder-cycles.ts'] },
+  { name: 'new Python, Perl and shell files', command: process.execPath, args: ['scripts/lint-scripts.ts'] },
   { name: 'unused code (knip)', command: 'knip', args: ['--treat-config-hints-as-errors'] },
 ];
 

@@ -32,6 +32,7 @@ packages=(
   dpkg-dev binutils lintian man-db # the Debian package and its checks
   faketime strace acl             # clock skew, a slow disk and ACLs, for the tests of `doctor`
   glusterfs-server                # a directory that several hosts share
+  mypy libperl-critic-perl shellcheck # `npm run check`
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
 )
@@ -62,17 +63,19 @@ if ! compgen -G '/usr/share/ganeti/3.*' >/dev/null && ! compgen -G '/usr/local/s
   unpack "$(apt-cache search --names-only '^ganeti-3\.[0-9]+$' | cut -d ' ' -f 1 | sort -V | tail -n 1)" ./usr/share/ganeti /usr/local/share
 fi
 
-# The checker of the hosted workflows, which Debian lacks.
-if ! command -v actionlint >/dev/null; then
+# The checkers of the hosted workflows and of Python, which Debian lacks.
+for package in actionlint=1.7 ruff=0.16; do
+  program=${package%=*}
+  if command -v "$program" >/dev/null; then continue; fi
   if installer=$(command -v micromamba); then
     folder=$(mktemp -d)
-    "$installer" create --yes --prefix "$folder/env" --override-channels -c conda-forge actionlint=1.7
-    "${sudo[@]}" install "$folder/env/bin/actionlint" /usr/local/bin
+    "$installer" create --yes --prefix "$folder/env" --override-channels -c conda-forge "$package"
+    "${sudo[@]}" install "$folder/env/bin/$program" /usr/local/bin
     rm -rf "$folder"
   else
-    echo "actionlint is not installed, so test/workflows.system.test.ts cannot run: put micromamba on the PATH, and run this again" >&2
+    echo "$program is not installed, so some checks cannot run: put micromamba on the PATH, and run this again" >&2
   fi
-fi
+done
 
 # The packages of the hosts that tests boot. The first test that boots one builds their root file system, without network.
 "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download
