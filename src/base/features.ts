@@ -178,6 +178,9 @@ export const FEATURES = {
   backupLayers: 6,
   /** A standby follows the backups of another cluster, and a schedule pauses when its standby was promoted. */
   standby: 6,
+
+  /** The NBD export for guests, which lets QEMU see a new size. */
+  guestExports: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -229,9 +229,9 @@ export class Volumes implements DeviceDirectory {
     if (record === undefined || opening === null || isOpenSince(record, this.context.node, opening)) return;
     throw new ArchipelagoError(
       'not-found',
-      `node ${this.context.node} has closed volume '${record.name}' since this device was created`,
+      `node ${this.context.node} has closed volume '${record.name}' since the open to which the export is bound`,
       {
-        hint: 'remove the device and create a new one',
+        hint: 'remove the device and create a new one, or stop the guest and generate its URI again',
       },
     );
   }

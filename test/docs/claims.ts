@@ -64,7 +64,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     'When a host fails': { notRun: 'the Kubernetes cluster of the tests has one host' },
   },
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },
-  'docs/guides/virtual-machines.md': { '*': GUIDES },
+  'docs/guides/virtual-machines.md': { 'Grow a disk': { test: 'e2e/nbd/guest-growth.long.test.ts' }, '*': GUIDES },
   'docs/guides/data-protection.md': { '*': GUIDES },
   'docs/guides/instant-recovery.md': { '*': { test: 'e2e/manual/instant-recovery.system.test.ts' } },
   'docs/guides/objects.md': { '*': GUIDES },

@@ -31,7 +31,7 @@ const streamOf = (mutator: Mutator, messages: Uint8Array[]) =>
   join(...mutator.list(messages, 0.2).map((message) => mutator.bytes(message, RARELY)));
 
 export function fuzzServer(mutator: Mutator): Promise<void> {
-  const name = mutator.pick(['v', 'pinned/v/cluster', 'device/v//cluster']);
+  const name = mutator.pick(['v', 'pinned/v/cluster', 'guest/id:1/cluster/1', 'device/v//cluster']);
   const string = (text: string) => withLength(Buffer.from(mutator.text(text, RARELY)));
   const option = (type: number, ...data: Uint8Array[]) =>
     join(Buffer.from('IHAVEOPT'), bigEndian(4, type), withLength(mutator.bytes(join(...data), RARELY)));

@@ -5,6 +5,8 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { AtEnd } from '../ending.ts';
 import { eventually } from '../wait.ts';
+import type { LinuxImage } from './linux.ts';
+import { GuestShell, SHELL_BOOT_OPTIONS } from './shell.ts';
 
 export interface Disk {
   readonly socket: string;
@@ -57,8 +59,8 @@ export class Machine {
   }
 
   /**
-   * Starts QEMU. With `incoming` it waits for a migration on that socket, and otherwise boots from its disk. Its
-   * sockets are created in `directory` and named after `name`.
+   * Starts QEMU. With `incoming` it waits for a migration on that socket, and otherwise boots `linux`, or from its
+   * disk. Its sockets are created in `directory` and named after `name`.
    */
   static async start(
     atEnd: AtEnd,
@@ -66,20 +68,24 @@ export class Machine {
     name: string,
     disk: DiskOptions,
     incoming: string | null,
+    linux?: LinuxImage,
   ): Promise<Machine> {
     const qmpSocket = join(directory, `${name}.qmp`);
     const child = spawn(
       'qemu-system-x86_64',
       [
-        ...['-nodefaults', '-no-user-config', '-display', 'none', '-machine', 'pc,accel=tcg', '-m', '16'],
+        ...['-nodefaults', '-no-user-config', '-display', 'none', '-machine', 'pc,accel=tcg'],
+        ...(linux
+          ? ['-m', '256', '-kernel', linux.kernel, '-initrd', linux.initrd, '-append', SHELL_BOOT_OPTIONS]
+          : ['-m', '16']),
         ...optionsOf(disk),
         // Each write is acknowledged only when it is durable.
-        ...['-device', 'virtio-blk-pci,drive=disk,write-cache=off,bootindex=0'],
+        ...['-device', `virtio-blk-pci,id=virtio,drive=disk,write-cache=off,bootindex=${linux ? 1 : 0}`],
         ...['-chardev', 'stdio,id=serial,signal=off', '-serial', 'chardev:serial'],
         ...['-qmp', `unix:${qmpSocket},server=on,wait=off`],
         ...(incoming === null ? [] : ['-incoming', `unix:${incoming}`]),
       ],
-      { stdio: ['ignore', 'pipe', 'pipe'] },
+      { stdio: [linux ? 'pipe' : 'ignore', 'pipe', 'pipe'] },
     );
     const machine = new Machine(child);
     atEnd(async () => {
@@ -88,6 +94,11 @@ export class Machine {
     });
     await machine.converse(await eventually('QEMU responds', () => machine.failIfEnded() || connected(qmpSocket)));
     return machine;
+  }
+
+  /** Returns the shell of a Linux guest. */
+  shell(): GuestShell {
+    return new GuestShell(this.child);
   }
 
   private failIfEnded(): false {
@@ -122,6 +133,11 @@ export class Machine {
     ]);
     if (error) throw new Error(`QEMU refuses '${command}': ${error.desc}`);
     return value as Value;
+  }
+
+  /** Runs a qemu-io command on the guest's disk. QEMU prints the result to the serial output. */
+  async io(command: string): Promise<void> {
+    await this.execute('human-monitor-command', { 'command-line': `qemu-io -d virtio/virtio-backend "${command}"` });
   }
 
   /** Resolves when QEMU has emitted the event, even if that was before the call. */

@@ -7,6 +7,7 @@ import type { AtEnd } from '../ending.ts';
 import { eventually } from '../wait.ts';
 import type { LinuxImage } from './linux.ts';
 
+export const SHELL_BOOT_OPTIONS = 'console=ttyS0 quiet panic=-1 no_timer_check';
 const BOOT_TIMEOUT_MS = 180_000;
 const COMMAND_TIMEOUT_MS = 180_000;
 
@@ -15,7 +16,8 @@ export class GuestShell {
   private output = '';
   private commands = 0;
 
-  private constructor(child: ChildProcess) {
+  /** `child` is a QEMU with the guest's serial port on its standard streams. */
+  constructor(child: ChildProcess) {
     this.child = child;
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding('latin1').on('data', (text: string) => {
@@ -42,7 +44,7 @@ export class GuestShell {
           '-serial',
           'stdio',
         ],
-        ...['-kernel', kernel, '-initrd', initrd, '-append', 'console=ttyS0 quiet panic=-1 no_timer_check'],
+        ...['-kernel', kernel, '-initrd', initrd, '-append', SHELL_BOOT_OPTIONS],
         ...['-netdev', 'user,id=net', '-device', 'virtio-net-pci,netdev=net'],
         ...disks,
       ],
@@ -54,8 +56,13 @@ export class GuestShell {
       await closed;
     });
     const guest = new GuestShell(child);
-    await guest.until('READY\n', BOOT_TIMEOUT_MS);
+    await guest.whenReady();
     return guest;
+  }
+
+  /** Resolves when the guest has booted. */
+  whenReady(): Promise<void> {
+    return this.until('READY\n', BOOT_TIMEOUT_MS);
   }
 
   /** Runs a one-line script and returns its output. Rejects if the last command fails. */

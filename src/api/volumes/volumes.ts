@@ -363,6 +363,8 @@ export const volumeOperations = {
           .optional()
           .describe("return this program's configuration as `uri`, as `volume uri --format` does"),
         pinned: queryFlag(z, 'name the ids of the volume and the cluster; from feature level 6 on'),
+        guest: queryFlag(z, 'use the guest export, for a client that reconnects; from feature level 7 on'),
+        bound: queryFlag(z, "use the guest export, bound to the node's sticky open; from feature level 7 on"),
       }),
     response: (z) =>
       z.object({
@@ -380,6 +382,7 @@ export const volumeOperations = {
         id: z.string(),
         labels: z.record(z.string(), z.string()),
         clusterId: z.string().exactOptional().describe('only from feature level 6 on; a host device is bound to it'),
+        guestExport: z.string().exactOptional().describe('the name of the guest export; only from feature level 7 on'),
         readOnly: z.boolean().exactOptional().describe('true for a snapshot; since 0.6.0'),
       }),
   },

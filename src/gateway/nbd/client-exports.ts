@@ -2,7 +2,15 @@
  * The exports as one client sees them. Every name that a client sends is resolved here. A TLS client sees only what its
  * grants cover, and gets the same error for everything else as for a name that does not exist.
  */
-import { ArchipelagoError, FEATURES, type PageRef, supports, type VolumeId, volumeIdIn } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  FEATURES,
+  type PageRef,
+  requireFeature,
+  supports,
+  type VolumeId,
+  volumeIdIn,
+} from '../../base/index.ts';
 import {
   type AccessMode,
   type CatalogEntry,
@@ -12,7 +20,7 @@ import {
   type DeviceDirectory,
   VolumeCatalog,
 } from '../../volume/index.ts';
-import { clusterIn, isHostDevice, openingIn, volumeOf } from './export-names.ts';
+import { clusterIn, isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { readOnlyDevice } from './read-only-device.ts';
 
 /** How a connection has ended. A client that has not closed it may reconnect. */
@@ -91,6 +99,7 @@ export class ClientExports {
   async describe(exportName: string): Promise<DeviceDescription> {
     this.checkCluster(exportName);
     const name = volumeOf(exportName);
+    if (isGuestExport(exportName)) await this.checkGuestExport(name);
     if (this.client === null) return this.directory.describe(name);
     const entry = await this.registry.current(() => this.find(name));
     const { sizeBytes } = await this.directory.describe(this.addressOf(entry));
@@ -100,6 +109,7 @@ export class ClientExports {
   async attach(exportName: string): Promise<Device> {
     this.checkCluster(exportName);
     const name = volumeOf(exportName);
+    if (isGuestExport(exportName)) await this.checkGuestExport(name);
     const errorFor = (id: VolumeId | null) => id !== null && this.registry.writers?.reconnectError(id, name, this.peer);
     // The retries of a refused guest must not move the volume's ownership.
     let refusal = errorFor(this.idOf(name));
@@ -142,6 +152,18 @@ export class ClientExports {
     if (clusterId === null || clusterId === this.registry.clusterId) return;
     const hint = isHostDevice(exportName) ? 'unmap the device' : 'stop the client, and generate its URI again';
     throw new ArchipelagoError('not-found', 'the export belongs to another cluster', { hint });
+  }
+
+  /**
+   * The read barrier also brings the volume's size up to date. QEMU keeps the size of its first connection, so the
+   * target of a migration would otherwise fail the I/O beyond an outdated one.
+   */
+  private checkGuestExport(name: string): Promise<void> {
+    return this.registry.current(() => {
+      requireFeature(this.registry.level(), 'guestExports', 'a guest export');
+      // A volume from before feature level 3 may have the id of another one as its name.
+      if (this.idOf(name) !== volumeIdIn(name)) throw this.notFound(`volume or snapshot '${name}'`);
+    });
   }
 
   private async open(exportName: string): Promise<Device> {

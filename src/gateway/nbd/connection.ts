@@ -15,7 +15,7 @@ import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './a
 import type { NbdBufferPool } from './buffers.ts';
 import type { ClientExports } from './client-exports.ts';
 import { ClientProbe } from './client-probe.ts';
-import { isHostDevice, openingIn, volumeOf } from './export-names.ts';
+import { isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
 import { Intake } from './intake.ts';
 import { BlockStatus } from './meta-contexts.ts';
@@ -116,6 +116,8 @@ export class Connection implements LateReader, AttachedClient {
   private exportName = '';
   /** The export size that was announced to the client. */
   private sizeBytes = 0;
+  /** True if the connection must close at the client's next request. See `checkSize`. */
+  private hasOutgrownSize = false;
   private readonly handOverIfIdle = (): void => {
     if (this.transmission?.submittedRequests === 0) this.handOver();
   };
@@ -217,6 +219,7 @@ export class Connection implements LateReader, AttachedClient {
 
   received(length: number): boolean {
     this.intake.received(length);
+    if (this.hasOutgrownSize && !this.stopping) this.stopForNewSize();
     this.work();
     return !this.paused;
   }
@@ -255,18 +258,23 @@ export class Connection implements LateReader, AttachedClient {
     this.disconnect();
   }
 
-  /** Disconnects a host device whose size has changed. It reconnects immediately and gets the new size. */
+  /**
+   * Makes a client reconnect, and so get the volume's new size. A host device is disconnected at once.
+   *
+   * QEMU reconnects only when it has a request. A guest therefore stays connected until then, or its volume would have
+   * no client, and could be removed or reverted under it. A shrink never disconnects a guest: QEMU aborts at a read
+   * beyond the announced size.
+   */
   checkSize(): void {
-    if (
-      this.transmission === null ||
-      !isHostDevice(this.exportName) ||
-      this.transmission.device.sizeBytes === this.sizeBytes
-    )
-      return;
-    this.log.info(
-      { sizeBytes: this.transmission.device.sizeBytes },
-      'disconnecting a host device so that it reconnects with its new size',
-    );
+    const sizeBytes = this.transmission?.device.sizeBytes ?? this.sizeBytes;
+    if (sizeBytes === this.sizeBytes && !this.hasOutgrownSize) return;
+    if (isHostDevice(this.exportName)) this.stopForNewSize();
+    else this.hasOutgrownSize = sizeBytes > this.sizeBytes && isGuestExport(this.exportName);
+  }
+
+  private stopForNewSize(): void {
+    const sizeBytes = this.transmission?.device.sizeBytes;
+    this.log.info({ sizeBytes }, 'disconnecting an NBD client so that it reconnects with its new size');
     this.stop();
   }
 

@@ -4,34 +4,56 @@
  * - `VOLUME`
  * - `pinned/VOLUME/CLUSTER` is served only by the cluster with that id, because the volume ids of a reinstalled cluster
  *   start again.
+ * - `guest/id:N/CLUSTER/OPENING` is pinned too, and is for a QEMU that reconnects. NBD announces a size only in the
+ *   handshake, so the node closes the connection when the volume has grown. The last part is optional.
  * - `device/VOLUME/OPENING/CLUSTER` is for a host device (`volume map`), which reconnects whenever its connection ends.
- *   It is served only while the node has had the volume open since that opening: after a later one, the host's page
- *   cache would be stale. OPENING may be empty, and the last two parts are optional.
+ *   OPENING may be empty, and the last two parts are optional.
+ *
+ * An export with an OPENING is served only while the node has had the volume open since that opening: after a later
+ * one, the client's page cache would be stale.
  */
 import type { VolumeId } from '../../base/index.ts';
 
 const PINNED = /^pinned\/([^/]+)\/([^/]+)$/;
+const GUEST = /^guest\/(id:\d+)\/([^/]+)(?:\/(\d+))?$/;
 
 export function pinnedExportName(id: VolumeId, clusterId: string): string {
   return `pinned/id:${id}/${clusterId}`;
+}
+
+export function guestExportName(id: VolumeId, clusterId: string, opening: number | null = null): string {
+  return `guest/id:${id}/${clusterId}${opening === null ? '' : `/${opening}`}`;
 }
 
 export function isHostDevice(exportName: string): boolean {
   return exportName.startsWith('device/');
 }
 
+export function isGuestExport(exportName: string): boolean {
+  return GUEST.test(exportName);
+}
+
 /** Returns the volume name for the device directory. */
 export function volumeOf(exportName: string): string {
-  return isHostDevice(exportName) ? (exportName.split('/')[1] ?? '') : (PINNED.exec(exportName)?.[1] ?? exportName);
+  return partsOf(exportName).volume ?? exportName;
 }
 
 /** Returns the opening to which the client is bound, or null. */
 export function openingIn(exportName: string): number | null {
-  const [, , opening = ''] = isHostDevice(exportName) ? exportName.split('/') : [];
+  const { opening = '' } = partsOf(exportName);
   return opening === '' ? null : Number(opening);
 }
 
 /** Returns the id of the cluster to which the client is bound, or null. */
 export function clusterIn(exportName: string): string | null {
-  return (isHostDevice(exportName) ? exportName.split('/')[3] : PINNED.exec(exportName)?.[2]) ?? null;
+  return partsOf(exportName).cluster ?? null;
+}
+
+function partsOf(exportName: string): Record<'volume' | 'cluster' | 'opening', string | undefined> {
+  if (isHostDevice(exportName)) {
+    const [, volume, opening, cluster] = exportName.split('/');
+    return { volume, cluster, opening };
+  }
+  const [, volume, cluster, opening] = GUEST.exec(exportName) ?? PINNED.exec(exportName) ?? [];
+  return { volume, cluster, opening };
 }

@@ -682,7 +682,7 @@ def attach_volume():
         record_action("lookup")
     seconds = text[text.index('"reconnectSeconds":') + 19 :].partition(",")[0]
     node = '{"driver":"nbd","server":{"type":"unix","path":%s},"export":"%s","reconnect-delay":%s}'
-    export = "pinned/id:%s/%s" % (own, cluster) if cluster else "id:" + own
+    export = field(without_labels(text), "guestExport") or ("pinned/id:%s/%s" % (own, cluster) if cluster else "id:" + own)
     # Ganeti reuses the URI on the target of a migration.
     server = socket_of(field(without_labels(text), "commonUri") or uri)
     address = 'json:{"driver":"raw","file":%s}' % (node % (_json.encode_basestring_ascii(server), export, seconds))

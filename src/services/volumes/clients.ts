@@ -17,14 +17,25 @@ export async function listClients(
   const { id, name } = record;
   // Older nodes lack the method.
   if (!supports(cluster.registry.level, 'clientLists')) return { attached: [], unresponsiveNodes: [] };
-  const reported = await cluster.reportedClients([id]);
-  const nodes = cluster.members().filter((node) => reported.get(node)?.length !== 0);
+  const { nodes, reported } = await findClientNodes(cluster, record);
   const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name, attachedAs }));
   const failed = nodes.flatMap((node, place) => (lists[place] === null ? { node, reported: reported.get(node) } : []));
   return {
     attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => clientView(cluster, node, address))),
     unresponsiveNodes: unresponsiveNodesOf(cluster, record, failed),
   };
+}
+
+/** Waits until the responsive nodes with clients of the volume have applied all commands that are committed now. */
+export async function settleClientNodes(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
+  const { nodes } = await findClientNodes(cluster, record);
+  await cluster.tryNodes(nodes, 'settle', () => ({}));
+}
+
+/** A node without a current report may have clients too. */
+async function findClientNodes(cluster: ClusterAccess, { id }: VolumeRecord) {
+  const reported = await cluster.reportedClients([id]);
+  return { nodes: cluster.members().filter((node) => reported.get(node)?.length !== 0), reported };
 }
 
 function clientView({ registry }: ClusterAccess, node: string, address: string): ClientView {

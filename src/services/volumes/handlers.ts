@@ -3,18 +3,15 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
-import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
-import { pinnedExportName } from '../../gateway/nbd/export-names.ts';
-import { unixNbdUri } from '../../nbd/uri.ts';
 import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
 import { acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
-import { disconnectClients, listClients } from './clients.ts';
+import { disconnectClients, listClients, settleClientNodes } from './clients.ts';
 import { volumeFamily } from './families.ts';
 import { createIfMissing } from './if-missing.ts';
 import { refuseInUse } from './in-use.ts';
@@ -24,6 +21,7 @@ import { removeVolume } from './removing.ts';
 import { renameAndWarn } from './renaming.ts';
 import { formerNamesView } from './reserved-names.ts';
 import { revertVolume } from './reverting.ts';
+import { volumeUri } from './uris.ts';
 import { holdView, volumeView } from './views.ts';
 import { refuseAbandoned, type VolumeChange } from './volume-change.ts';
 
@@ -59,7 +57,12 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         refuseBackupName(name);
         return takeSnapshot(cluster, origin, name, signal);
       }),
-    resizeVolume: async (input, { signal }) => viewVolume(cluster, await resizeVolume(cluster, input, signal)),
+    async resizeVolume(input, { signal }) {
+      const record = await resizeVolume(cluster, input, signal);
+      // The caller resizes the guest's disk next, which QEMU refuses until the guest's node has the new size.
+      const [view] = await Promise.all([viewVolume(cluster, record), settleClientNodes(cluster, record)]);
+      return view;
+    },
     revertVolume: async ({ name, body }, { signal }) =>
       volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),
     renameVolume: (input, { signal }) => renameAndWarn(cluster, input, signal),
@@ -76,32 +79,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       refuseAbandoned(signal);
       return viewVolume(cluster, await acceptVolume(cluster, record, body.acceptLoss));
     },
-    async volumeUri({ name, query }) {
-      const record = await cluster.find(name);
-      const status = await cluster.atNode(query.node ?? cluster.node, 'status', {});
-      const { nbdSocket, nbdAlias, nbdAddress, nbdTls } = status;
-      if (query.pinned) requireFeature(registry.level, 'clusterDevices', 'a pinned URI');
-      // Below level 3, a node may not accept an id as the export name.
-      const volume = supports(registry.level, 'volumeIds') ? name : record.name;
-      const exportName = query.pinned ? pinnedExportName(record.id, config.clusterId) : volume;
-      const reconnectSeconds = Math.ceil(config.ioTimeoutMs / 1000);
-      const readOnly = record.kind === 'snapshot';
-      const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds, readOnly);
-      const commonUri = nbdAlias && unixNbdUri(nbdAlias, exportName);
-      return {
-        uri: format(localUriFor(query.format ?? 'uri', unixNbdUri(nbdSocket, exportName), commonUri)),
-        ...(commonUri !== undefined && { commonUri: commonUri && format(commonUri) }),
-        ...(nbdAddress !== undefined && {
-          tcpUri: format(`${nbdTls ? 'nbds' : 'nbd'}://${nbdAddress}/${encodeURIComponent(exportName)}`),
-        }),
-        reconnectSeconds,
-        id: String(record.id),
-        // A node that returns to version 0.5.0 would refuse a device that names its cluster.
-        ...(supports(registry.level, 'clusterDevices') && { clusterId: config.clusterId }),
-        labels: { ...record.labels },
-        readOnly,
-      };
-    },
+    volumeUri: (input) => volumeUri(cluster, config, input),
     disconnectClients: async ({ name, body }, { signal }) =>
       disconnectClients(cluster, await cluster.find(name), body.client, signal),
   } satisfies Partial<AdminHandlers>;

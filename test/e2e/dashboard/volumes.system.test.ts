@@ -154,6 +154,8 @@ requireTools(['chromium', 'qemu-io', 'python3'])('the volume pages', () => {
     await link(page, MARKUP).click();
     await heading(page, MARKUP).waitFor();
     const [, blockdev] = await words(await copy('QEMU'));
+    expect(JSON.parse(blockdev!).export).toMatch(/^guest\//);
+    expect(await copy('libvirt'), 'an old libvirt does not reconnect').not.toContain('guest/');
     await qemuIo(`json:{"file":${blockdev}}`, 'read -P 7 0 4k');
     await qemuIo(await copy('URI'), 'read -P 7 0 4k');
     expect((await words(await copy('Device'))).slice(0, 4)).toEqual(['archipelago', 'volume', 'map', MARKUP]);

@@ -70,7 +70,12 @@ requireTools([...HYPERVISOR_TOOLS, 'jq', 'openssl', 'nbdinfo'])('the guide to vi
     const { uri, virsh } = await startLibvirt(reader.home, 1);
     await reader.type(`export LIBVIRT_DEFAULT_URI='${uri}'; echo "${DOMAIN}" > domain.xml; virsh define domain.xml`);
     await follow(reader, page, {
-      replace: { '10.0.0.1': addressOf(cluster), '/etc/pki/nbd': join(reader.home, 'host7') },
+      replace: {
+        '10.0.0.1': addressOf(cluster),
+        '/etc/pki/nbd': join(reader.home, 'host7'),
+        // The guide says so for Debian 12's libvirt.
+        'libvirt --guest': 'libvirt --pinned',
+      },
       before: {
         'volume migrate': () =>
           eventually('the guest powers off', async () => (await virsh('domstate', 'guest1')).includes('shut off')),

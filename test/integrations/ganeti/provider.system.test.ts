@@ -79,13 +79,18 @@ requireTools(['python3'])('the provider', () => {
       const uri = (path: string) => `nbd+unix:///d?socket=${path}`;
       const rest = { reconnectSeconds: 1, id: '1', labels: { commonUri: uri('/label') } };
       const lookUp = vi.spyOn(admin.handlers, 'volumeUri');
-      const callWith = (action: string, fields: { commonUri?: string | null; clusterId?: string }) => {
+      const callWith = (
+        action: string,
+        fields: { commonUri?: string | null; clusterId?: string; guestExport?: string },
+      ) => {
         lookUp.mockResolvedValue({ uri: uri('/own'), ...fields, ...rest });
         return call(directory, action, { EXTP_ACCESS: 'userspace', VOL_OPEN_EXCLUSIVE: 'False' });
       };
       expect((await callWith('attach', { commonUri: uri('/common') })).stdout).toContain('"path":"/common"');
       expect((await callWith('attach', {})).stdout).toContain('"path":"/own"},,"export":"id:1"');
       expect((await callWith('attach', { clusterId: 'c' })).stdout).toContain('"export":"pinned/id:1/c"');
+      const atLevel7 = { clusterId: 'c', guestExport: 'guest/id:1/c' };
+      expect((await callWith('attach', atLevel7)).stdout).toContain('"export":"guest/id:1/c"');
       expect((await callWith('open', { commonUri: null })).stderr).toContain('disk d cannot migrate');
     } finally {
       await stop();

@@ -4,10 +4,9 @@ import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../../api/client/client.ts';
 import { parseArgument } from '../../../api/text/arguments.ts';
 import { parseNewSize } from '../../../api/text/quantities.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, requireFeature } from '../../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
 import { appearance, visible } from '../../../terminal/text.ts';
-import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../../nbd/attaching.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { ensureLabels, labelChange, labelOption, parseLabels } from '../options/labels.ts';
@@ -28,7 +27,7 @@ import {
 } from '../views.ts';
 import { addListCommand } from './list.ts';
 import { addLockCommands } from './locks.ts';
-import { remoteUri, requireTcpUri } from './remote-uri.ts';
+import { addUriCommand } from './uri.ts';
 
 /** Timeout of the optional lookup for similar names. */
 const LOOKALIKE_TIMEOUT_MS = 1_000;
@@ -52,7 +51,8 @@ export function addVolumeCommands(volume: Command, session: CliSession): void {
   addInspectCommands(volume, session);
   addModifyCommands(volume, session);
   addRemoveCommand(volume, session);
-  addServeCommands(volume, session);
+  addUriCommand(volume, session);
+  addMigrateCommand(volume, session);
   addLockCommands(volume, session);
   addDisconnect(volume, session);
 }
@@ -255,7 +255,9 @@ function addModifyCommands(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; shrink?: true; force?: true }>(volume, session, {
     usage: 'resize <volume>',
     summary: 'Grow or shrink a volume',
-    details: 'Attached clients see the new size after they reconnect.',
+    details:
+      'Host devices follow the new size. A guest with the export of `volume uri --guest` sees it after one more ' +
+      "request and QEMU's block_resize. Other clients see it after they reconnect.",
     options: [
       sizeOption().makeOptionMandatory(),
       new Option('--shrink', 'allow a smaller size; data beyond the new end is lost'),
@@ -339,42 +341,7 @@ function addRemoveCommand(volume: Command, session: CliSession): void {
   });
 }
 
-function addServeCommands(volume: Command, session: CliSession): void {
-  addLeaf<{ node?: string; format: AttachFormat; tcp?: true; pinned?: true }>(volume, session, {
-    usage: 'uri <volume>',
-    summary: "Print a volume's NBD URI, or its QEMU, libvirt or Ganeti configuration",
-    details:
-      'Every node serves every volume; without --node, the URI points to the node that handles this command. ' +
-      'With a plain URI QEMU does not reconnect, so the guest gets I/O errors when the node restarts. The other ' +
-      "formats enable reconnection: `qemu` is for -blockdev, `libvirt` for a domain's XML, and `ganeti` " +
-      "for Ganeti's KVM parameters. With ARCHIPELAGO_URL, the URI names the node's TCP address if it has one. " +
-      'With TLS, the QEMU configuration refers to a tls-creds-x509 object with the id tls0.',
-    options: [
-      new Option('--node <name>', 'node that the URI points to'),
-      new Option('--tcp', "use the node's TCP address (nbd.listen), for a client on another host"),
-      new Option(
-        '--pinned',
-        'name the ids of the volume and the cluster, so that the client never reaches another volume',
-      ),
-      new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
-    ],
-    nodeIsParameter: true,
-    examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
-    async run({ args, options, client, clock }) {
-      const input = { name: checkedName(args[0]!), query: { node: options.node, pinned: options.pinned } };
-      const node = await client();
-      // An older node would only report an unknown parameter.
-      if (options.pinned) requireFeature((await node.request('clusterStatus', {})).level, 'clusterDevices', '--pinned');
-      const response = await node.request('volumeUri', input);
-      const view = { ...response, uri: localUriFor(options.format, response.uri, response.commonUri) };
-      const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
-      // Older nodes do not report `readOnly` or `reconnectSeconds`.
-      const isSnapshot = async () => (await node.request('volumeInfo', { name: input.name })).kind === 'snapshot';
-      const readOnly = options.format !== 'uri' && (view.readOnly ?? (await isSnapshot()));
-      const uri = attachText(options.format, plain, view.reconnectSeconds ?? 300, readOnly);
-      return { json: { uri }, text: uri };
-    },
-  });
+function addMigrateCommand(volume: Command, session: CliSession): void {
   addLeaf<{ to: string }>(volume, session, {
     usage: 'migrate <volume>',
     summary: "Move a volume's ownership to another node while I/O continues",

@@ -17,19 +17,24 @@ const USES = {
 
 type Use = keyof typeof USES;
 
+/** The feature level of `guestExports`. */
+const GUEST_EXPORT_LEVEL = 7;
+
 interface SnippetRequest {
   volume: Target;
   /** The name, or the id as `id:42`. */
   name: string;
   use: Use;
   node: string | undefined;
+  /** An older node would refuse the parameter, even if it is false. */
+  guest: true | undefined;
 }
 
-async function snippetFor({ volume, name, use, node }: SnippetRequest, signal: AbortSignal): Promise<string> {
+async function snippetFor({ volume, name, use, node, guest }: SnippetRequest, signal: AbortSignal): Promise<string> {
   const isSnapshot = volume.kind === 'snapshot';
   if (use === 'map') return `archipelago volume map ${shellWord(name)}${isSnapshot ? ' --read-only' : ''}`;
   if (use === 'export') return `archipelago volume export ${shellWord(name)} ${volume.kind}-${volume.id}.raw`;
-  const { uri } = ofVolume(volume.id, await api('volumeUri', { name, query: { node, format: use } }, signal));
+  const { uri } = ofVolume(volume.id, await api('volumeUri', { name, query: { node, format: use, guest } }, signal));
   if (use !== 'qemu') return uri;
   return `-blockdev ${shellWord(uri)} -device virtio-blk-pci,drive=${JSON.parse(uri)['node-name']}`;
 }
@@ -38,21 +43,30 @@ export function ConnectCard({ volume, owner }: { volume: Target; owner: string |
   const use = useSignal<Use>('qemu');
   const chosenNode = useSignal<string | undefined>(undefined);
   const prefersId = useSignal(false);
+  // By default only for QEMU: growth would end the I/O of a guest whose libvirt cannot reconnect.
+  const choseGuest = useSignal<boolean | undefined>(undefined);
   const nodes = cluster.value?.nodes.filter(({ up }) => up).map(({ name }) => name) ?? [];
   const node = [chosenNode.value, owner].find((name) => name !== undefined && nodes.includes(name)) ?? nodes[0];
   const needsId = !isSnippetName(volume.name);
   const name = needsId || prefersId.value ? `id:${volume.id}` : volume.name;
-  const request = { volume, name, use: use.value, node };
-  const snippet = useResource((signal) => snippetFor(request, signal), [name, use.value, node]);
+  const offersGuest =
+    (use.value === 'qemu' || use.value === 'libvirt') && (cluster.value?.level ?? 0) >= GUEST_EXPORT_LEVEL;
+  const guest = (offersGuest && (choseGuest.value ?? use.value === 'qemu')) || undefined;
+  const request = { volume, name, use: use.value, node, guest };
+  const snippet = useResource((signal) => snippetFor(request, signal), [name, use.value, node, guest]);
   const [, label, hint] = USES[use.value];
   const chooseUse = (value: Use) => {
     use.value = value;
+    choseGuest.value = undefined;
   };
   const chooseNode = (value: string) => {
     chosenNode.value = value;
   };
   const toggleId = () => {
     prefersId.value = !prefersId.value;
+  };
+  const toggleGuest = () => {
+    choseGuest.value = !guest;
   };
   const needsNode = use.value !== 'map' && use.value !== 'export' && nodes.length > 0;
   return (
@@ -76,10 +90,17 @@ export function ConnectCard({ volume, owner }: { volume: Target; owner: string |
         )}
         <Checkbox
           label="Use the id, which survives a rename"
-          checked={name !== volume.name}
-          disabled={needsId}
+          checked={name !== volume.name || guest === true}
+          disabled={needsId || guest === true}
           onChange={toggleId}
         />
+        {offersGuest && (
+          <Checkbox
+            label={`Allow online growth${use.value === 'libvirt' ? ' (needs libvirt 9.2 or later)' : ''}`}
+            checked={guest === true}
+            onChange={toggleGuest}
+          />
+        )}
       </div>
       <Loaded resource={snippet}>{(text) => <Snippet text={text} label={label} />}</Loaded>
       <p class="muted small">{hint}</p>
