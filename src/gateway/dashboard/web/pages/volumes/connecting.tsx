@@ -1,5 +1,6 @@
 /** The snippets that attach a volume to QEMU, to libvirt or to a host, or export it. */
 import { useSignal } from '@preact/signals';
+import type { FEATURES } from '../../../../../base/features.ts';
 import { isSnippetName, shellWord } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
@@ -17,8 +18,7 @@ const USES = {
 
 type Use = keyof typeof USES;
 
-/** The feature level of `guestExports`. */
-const GUEST_EXPORT_LEVEL = 7;
+const GUEST_EXPORT_LEVEL: typeof FEATURES.guestExports = 7;
 
 interface SnippetRequest {
   volume: Target;
