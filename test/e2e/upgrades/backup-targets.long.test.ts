@@ -2,16 +2,15 @@
 import { globSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { earlierVersion } from '../../../chaos/process/released.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
-import { previousLauncher } from '../support/health/member-faults.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
 
-it.each([4, PREVIOUS_LEVEL] as const)('shares a backup target with the release of level %i', async (level) => {
+it.each([4, 5] as const)('shares a backup target with the release of level %i', async (level) => {
   const released = join(await earlierVersion(level), 'bin', basename(LAUNCHER));
-  const cluster = await startCluster({ nodes: 1, launcher: await previousLauncher() });
+  const cluster = await startCluster({ nodes: 1, launcher: join(await earlierVersion(5), 'bin', basename(LAUNCHER)) });
   await cluster.down();
   cluster.launcher = LAUNCHER;
   await cluster.up('--keep-level');
