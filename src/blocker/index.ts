@@ -10,6 +10,7 @@ export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './fi
 export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';
 export { countsWarnings } from './file/sync/ext4-warnings.ts';
+export { requireSyncPrograms } from './file/system/syncfs-command.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';
 export { ObjectNames } from './object-names.ts';
 export { type PoolReport, RadosInspector } from './rados/inspect.ts';

@@ -358,6 +358,11 @@ export interface NodeStore extends BlockStore, StatusRecordStore {
   incarnation(): Promise<number>;
   /** Durably records a new incarnation. A full store accepts it if it can. */
   beginIncarnation(incarnation: number): Promise<void>;
+  /**
+   * Rejects with the cause if requests of guests would fail or wait although status records may still be written: Ceph
+   * lacks a pool or refuses the key, or the host lacks a program. Changes nothing in the store.
+   */
+  checkAccess?(): Promise<void>;
   readonly backups: BackupParts;
   /** The directory of a `file` store. Writes wait while it is displaced. */
   readonly pin?: PinnedDirectory | undefined;

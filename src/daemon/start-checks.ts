@@ -1,6 +1,7 @@
-/** Checks that keep a node from starting if it is no longer a member, or has lost its Raft state. */
+/** Checks that keep a node from starting if it is no longer a member, has lost its Raft state, or lacks a program. */
 import { join } from 'node:path';
 import { ArchipelagoError, type Log, pathExists } from '../base/index.ts';
+import { requireSyncPrograms } from '../blocker/index.ts';
 import { closedDirectory } from '../sockets/unix-socket.ts';
 import type { NodeConfig } from './config.ts';
 import * as layout from './layout.ts';
@@ -35,6 +36,11 @@ export function refuseWithoutLog({
   throw new ArchipelagoError('corrupt', `${raftDirectory} is gone, though node ${name} has run before`, {
     hint: `restore it as it was last, or remove ${name} from the cluster and let a new node join`,
   });
+}
+
+/** Throws if the store would need a missing program after a crash. Only a local directory needs any. */
+export async function refuseWithoutPrograms({ store }: Pick<NodeConfig, 'store'>): Promise<void> {
+  if (store.kind === 'file' && !store.sharedDirectory) await requireSyncPrograms();
 }
 
 /** Warns if a socket's group cannot traverse its directory. That is no error, because an ACL may grant access. */

@@ -24,6 +24,7 @@ import type {
   CollectedKind,
   IndexReserve,
   ListingCursor,
+  NodeStore,
   ObjectHold,
   ObjectName,
   RemovalResult,
@@ -66,7 +67,7 @@ import { padsFiles } from './system/padding.ts';
 import { completingInPlace, pinnedFiles } from './system/pinned-files.ts';
 import { onServer } from './system/shared-files.ts';
 import { StallBackoff } from './system/stall-backoff.ts';
-import { canSyncfsByDescriptor } from './system/syncfs-command.ts';
+import { canSyncfsByDescriptor, requireSyncPrograms } from './system/syncfs-command.ts';
 import { FileVolumeStore, type VolumeStoreObserver } from './volume-store.ts';
 
 /** Up to this size, a transfer to or from the page cache is not worth a round trip through libuv's thread pool. */
@@ -131,7 +132,7 @@ export async function openFileStore(
   pin: PinnedDirectory | undefined,
   reserve: Reserve | null,
   isNfs: boolean,
-): Promise<BlockStore> {
+): Promise<BlockStore & Pick<NodeStore, 'checkAccess'>> {
   const { directory, sharedDirectory } = options;
   const isShared = sharedDirectory === true;
   const plain = completingInPlace(pinnedFiles(isNfs ? nfsFiles : systemFiles, pin), pin);
@@ -427,6 +428,13 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     } catch (error) {
       throw ArchipelagoError.from(error, `measuring the reserve of ${directory}`);
     }
+  }
+
+  /** See `NodeStore.checkAccess`. */
+  async checkAccess(): Promise<void> {
+    const { isShared, fileSystemSyncs } = this.parts;
+    if (!isShared) await requireSyncPrograms();
+    if (fileSystemSyncs.obstacle !== null) throw fileSystemSyncs.obstacle;
   }
 
   async close(): Promise<void> {

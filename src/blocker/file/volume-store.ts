@@ -104,7 +104,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.settled = this.settling.ended;
     // Start early, so that the first flush waits less, but not while a guest waits for the takeover: spawning a process
     // takes milliseconds. Any error is kept for that flush.
-    const syncAll = () => parts.fileSystemSyncs.cover(this.markers.knownFailures).catch((error: unknown) => error);
+    const syncAll = () =>
+      parts.fileSystemSyncs.coverPatiently(this.markers.knownFailures).catch((error: unknown) => error);
     this.inherited = log.unsynced ? this.settled.then(syncAll) : null;
   }
 

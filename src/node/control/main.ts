@@ -14,7 +14,12 @@ import { openLog } from '../../daemon/log.ts';
 import { NbdAlias } from '../../daemon/nbd-alias.ts';
 import { pinNodeDirectory } from '../../daemon/node-directory.ts';
 import { notifyWhenReady } from '../../daemon/service-manager.ts';
-import { refuseRemoved, refuseWithoutLog, warnOfUnreachableSockets } from '../../daemon/start-checks.ts';
+import {
+  refuseRemoved,
+  refuseWithoutLog,
+  refuseWithoutPrograms,
+  warnOfUnreachableSockets,
+} from '../../daemon/start-checks.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster/cluster.ts';
 import { localBasesOf, removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
 import { DRAIN_TIMEOUT_MS } from '../../services/nodes/drain.ts';
@@ -34,6 +39,7 @@ type StartOptions = Parameters<CliHandlers['start']>[1];
 export async function runControlProcess(config: NodeConfig, options: StartOptions): Promise<void> {
   refuseRemoved(config);
   refuseWithoutLog(config);
+  await refuseWithoutPrograms(config);
   const log = openLog(config, 'control');
   const signal = new Promise<string>((resolve) => {
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => resolve(name));

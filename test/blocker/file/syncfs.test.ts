@@ -1,11 +1,19 @@
 /** The child process that runs syncfs. */
 import { spawn } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterEach, expect, it } from 'vitest';
-import { NoMarkerError, runSyncfs } from '../../../src/blocker/file/system/syncfs-command.ts';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import {
+  NoMarkerError,
+  NotRunError,
+  requireSyncPrograms,
+  runSyncfs,
+} from '../../../src/blocker/file/system/syncfs-command.ts';
+import type { FileVolumeStore } from '../../../src/blocker/file/volume-store.ts';
+import { done, epochOf, generationOf, owner, pattern, volumeId } from '../../contract/store-support.ts';
+import { pathWith } from '../../support/search-path.ts';
 import { waitFor } from '../../support/wait.ts';
-import { freshDirectory, removeDirectory } from '../support.ts';
+import { freshDirectory, openFiles, realClock, removeDirectory } from '../support.ts';
 
 const directory = freshDirectory();
 afterEach(() => removeDirectory(directory));
@@ -36,4 +44,59 @@ it('completes and records its success after its parent has been killed', async (
 
 it('does not start without its marker', async () => {
   await expect(runSyncfs(dirname(directory), join(directory, 'missing/marker'))).rejects.toThrow(NoMarkerError);
+});
+
+describe('with missing programs', () => {
+  function setUp(programs: readonly string[]): string {
+    const home = freshDirectory();
+    vi.stubEnv('PATH', pathWith(`${home}/bin`, programs));
+    onTestFinished(() => {
+      vi.unstubAllEnvs();
+      removeDirectory(home);
+    });
+    return home;
+  }
+
+  it.each([
+    ['setsid', ['sh', 'sync', 'perl', 'rm']],
+    ['sh', ['setsid', 'sync', 'perl', 'rm']],
+    ['sync', ['setsid', 'sh', 'rm']],
+  ])('a flush after a crash waits for %s, and no write counts as lost', async (missing, programs) => {
+    const home = setUp(programs);
+    const clock = { ...realClock, setTimer: (_: number, callback: () => void) => realClock.setTimer(10, callback) };
+    const store = await openFiles(`${home}/store`, { clock });
+    const dead = await owner(store);
+    await done((waiter) => dead.object(generationOf(1), 0).create(0, pattern(1, 4096), waiter));
+    await expect(requireSyncPrograms()).rejects.toThrow(`the program \`${missing}\``);
+    await expect(store.checkAccess?.()).rejects.toThrow(`the program \`${missing}\``);
+    await expect(runSyncfs(home, `${home}/marker`)).rejects.toThrow(NotRunError);
+    expect(existsSync(`${home}/marker`)).toBe(false);
+
+    const heir = await owner(store, 1, 2, false);
+    let isFlushed = false;
+    const flush = heir.sync().then(() => (isFlushed = true));
+    const { fileSystemSyncs } = (heir as FileVolumeStore).parts;
+    await waitFor(() => expect(fileSystemSyncs.obstacle).not.toBeNull());
+    expect(isFlushed).toBe(false);
+    vi.unstubAllEnvs();
+    await flush;
+    await store.checkAccess?.();
+    expect((await store.takeOver(volumeId(1), epochOf(3), true)).lost).toBeNull();
+    expect(readdirSync(`${home}/store/syncs`)).toEqual([]);
+    await store.close();
+  });
+
+  it('a sync needs no `rm`', async () => {
+    const home = setUp(['setsid', 'sh', 'sync']);
+    await requireSyncPrograms();
+    await runSyncfs(home, `${home}/marker`);
+    expect(existsSync(`${home}/marker`)).toBe(false);
+  });
+
+  it('a sync that has failed keeps its marker', async () => {
+    const home = setUp(['setsid', 'sh', 'rm']);
+    writeFileSync(`${home}/bin/sync`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+    await expect(runSyncfs(home, `${home}/marker`)).rejects.toThrow('status 1');
+    expect(existsSync(`${home}/marker`)).toBe(true);
+  });
 });

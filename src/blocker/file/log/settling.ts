@@ -9,6 +9,7 @@ import { removeIfEmpty } from '../listing.ts';
 import type { FileStoreParts } from '../parts.ts';
 import { syncAndClose } from '../sync/pending-sync.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from '../system/durability.ts';
+import { NotRunError } from '../system/syncfs-command.ts';
 import { READ_ATTEMPTS, readFailures } from './stored-logs.ts';
 
 /**
@@ -81,7 +82,8 @@ async function expectWrittenBack(parts: FileStoreParts, path: string): Promise<v
   const syncing = isShared ? Promise.resolve() : fileSystemSyncs.cover(readFailures(files, path));
   const isSynced = await syncing.then(
     () => true,
-    (error: unknown) => (error instanceof ArchipelagoError ? false : Promise.reject(error)),
+    (error: unknown) =>
+      error instanceof ArchipelagoError && !(error instanceof NotRunError) ? false : Promise.reject(error),
   );
   if (await parts.runLogTask('isWrittenBack', path, isSynced)) return;
   throw new ArchipelagoError('io-error', `write-back may have failed for part of ${path}`, {

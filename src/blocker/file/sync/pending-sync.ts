@@ -49,9 +49,9 @@ export class PendingSync {
  */
 export async function syncPending(parts: FileStoreParts, batch: PendingSync, knownFailures: number): Promise<void> {
   const startsWithClosed = batch.hasClosedObjects;
-  if (startsWithClosed) await parts.fileSystemSyncs.cover(knownFailures);
+  if (startsWithClosed) await parts.fileSystemSyncs.coverPatiently(knownFailures);
   await syncEach(parts, batch);
-  if (batch.hasClosedObjects && !startsWithClosed) await parts.fileSystemSyncs.cover(knownFailures);
+  if (batch.hasClosedObjects && !startsWithClosed) await parts.fileSystemSyncs.coverPatiently(knownFailures);
 }
 
 /**

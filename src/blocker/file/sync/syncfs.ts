@@ -14,7 +14,7 @@ import { constants } from 'node:fs';
 import { ArchipelagoError, type Clock, CoalescedRuns, hex16, isSystemError, pause } from '../../../base/index.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import type { OwnerProcess } from '../system/owner-process.ts';
-import { NoMarkerError } from '../system/syncfs-command.ts';
+import { NoMarkerError, NotRunError } from '../system/syncfs-command.ts';
 import type { Ext4Warnings } from './ext4-warnings.ts';
 
 /** The directory of the markers, below the store directory. */
@@ -27,6 +27,8 @@ const POLL_MS = 20;
  */
 const ORPHAN_WAIT_MS = 5000;
 const LONGEST_WAIT_MS = 60_000;
+/** The pause after a sync that could not be started. */
+const RETRY_MS = 1000;
 
 export interface FileSystemSyncsOptions {
   readonly directory: string;
@@ -53,6 +55,9 @@ export function failedSyncs({ files, directory }: Pick<FileSystemSyncsOptions, '
 }
 
 export class FileSystemSyncs {
+  /** Set while `coverPatiently` waits for a sync that can be started. */
+  obstacle: NotRunError | null = null;
+  private isClosed = false;
   private readonly options: FileSystemSyncsOptions;
   private readonly directory: string;
   private readonly rounds = new CoalescedRuns(() => this.round());
@@ -72,6 +77,7 @@ export class FileSystemSyncs {
   }
 
   close(): void {
+    this.isClosed = true;
     if (this.errorDescriptor !== null) this.options.files.closeSync(this.errorDescriptor);
     this.errorDescriptor = null;
   }
@@ -90,7 +96,7 @@ export class FileSystemSyncs {
 
   /**
    * Makes durable everything written before the call. Rejects if any of it may be lost. `known` is the number of syncs
-   * that had failed before the data was written.
+   * that had failed before the data was written. After `NotRunError`, nothing is lost or durable yet.
    */
   async cover(known: number): Promise<void> {
     await this.rounds.run();
@@ -101,6 +107,20 @@ export class FileSystemSyncs {
     });
   }
 
+  /** Like `cover`, but waits while no sync can be started. An owner would have to record that error as lost writes. */
+  async coverPatiently(known: number): Promise<void> {
+    for (;;) {
+      try {
+        await this.cover(known);
+        return;
+      } catch (error) {
+        if (!(error instanceof NotRunError) || this.isClosed) throw error;
+        this.obstacle = error;
+      }
+      await pause(this.options.clock, RETRY_MS);
+    }
+  }
+
   private async round(): Promise<void> {
     await this.countOwnFailure();
     // The child creates the marker. If this process did and was killed before the child had started, the marker would
@@ -109,10 +129,15 @@ export class FileSystemSyncs {
     let failure = await this.trySync(marker);
     // This creates a missing directory, or throws the cause, such as a full disk.
     if (failure instanceof NoMarkerError) failure = await this.trySync(await this.createMarker(marker));
+    if (failure instanceof NotRunError) {
+      await this.options.files.promises.rm(marker, { force: true });
+      throw failure;
+    }
+    this.obstacle = null;
     if (failure !== null) {
       this.reason = failure;
       this.uncounted = marker;
-      // A child that could not be started has left no marker to count.
+      // A child that was killed early has left no marker to count.
       await this.createMarker(marker);
       await this.countOwnFailure();
       return;

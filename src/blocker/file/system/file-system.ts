@@ -88,8 +88,9 @@ export interface FileSystem {
   mountOf(path: string): string;
   /**
    * Makes durable everything that any process has written to the file system that holds `path`. It first creates the
-   * file `marker` if that is missing, or rejects with `NoMarkerError`, and removes the file on success. A sync that has
-   * created its marker continues if this process dies. Without `fd`, it reports the write-back errors that
+   * file `marker` if that is missing, or rejects with `NoMarkerError`, and removes the file on success. It rejects with
+   * `NotRunError` if a program cannot be started. A sync that has created its marker continues if this process dies.
+   * Without `fd`, it reports the write-back errors that
    * no earlier call of any program has reported. With `fd`, a descriptor on the same file system, it also reports all
    * errors since that was opened or last used here, unless the host lacks the means (`syncfs-command.ts`).
    */
