@@ -17,6 +17,7 @@ packages=(
   fio                             # load with verification
   xz-utils zstd bzip2             # compressed images
   e2fsprogs xfsprogs util-linux   # mke2fs, e2fsck; mkfs.xfs; mount, losetup
+  btrfs-progs                     # mkfs.btrfs, for a store whose file system has checksums
   exfatprogs exfat-fuse           # a file system that ignores case
   etcd-server etcd-client         # the peer of the raft benchmark
   python3-swiftclient rclone      # clients of object storage

@@ -41,8 +41,8 @@ export function openPaths(): string[] {
 }
 
 /** Two daemons on one host. */
-export async function openTwice(options: Partial<FileStoreOptions> = {}): Promise<StoreUnderTest> {
-  const directory = freshDirectory();
+export async function openTwice(options: Partial<FileStoreOptions> = {}, parent?: string): Promise<StoreUnderTest> {
+  const directory = freshDirectory(parent);
   const [first, second] = await Promise.all([openFiles(directory, options), openFiles(directory, options)]);
   return {
     first,

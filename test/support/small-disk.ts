@@ -1,12 +1,22 @@
 /** Small file systems that tests fill. Mounting needs root. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { closeSync, fsyncSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Returns the mount point. `options` are appended to those of a tmpfs. */
+/** Returns the mount point. `options` are appended to the mount options. */
 export function mountSmall(
-  kind: 'tmpfs' | 'ext4',
+  kind: 'tmpfs' | 'ext4' | 'btrfs',
   bytes: number,
   atEnd: (end: () => void) => void,
   options = '',
@@ -20,12 +30,17 @@ export function mountSmall(
     rmSync(home, { recursive: true, force: true });
   });
   if (kind === 'ext4') execFileSync('mkfs.ext4', ['-q', '-E', 'lazy_journal_init=1', image, `${bytes / 1024}k`]);
-  execFileSync(
-    'mount',
-    kind === 'ext4'
-      ? ['-o', 'loop,noinit_itable', image, mount]
-      : ['-t', 'tmpfs', '-o', `size=${bytes}${options}`, 'tmpfs', mount],
-  );
+  if (kind === 'btrfs') {
+    writeFileSync(image, '');
+    truncateSync(image, bytes);
+    execFileSync('mkfs.btrfs', ['-q', image]);
+  }
+  const source = {
+    tmpfs: ['-t', 'tmpfs', '-o', `size=${bytes}${options}`, 'tmpfs'],
+    ext4: ['-o', `loop,noinit_itable${options}`, image],
+    btrfs: ['-o', `loop${options}`, image],
+  };
+  execFileSync('mount', [...source[kind], mount]);
   return mount;
 }
 

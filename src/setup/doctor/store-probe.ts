@@ -21,6 +21,7 @@ import {
   type RadosLocation,
   shareWith,
 } from './ceph-checks.ts';
+import { checkChecksums } from './checksum-check.ts';
 import { error, note, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
 import { type ProbeRequest, STORE_PROBE_JOB } from './store-checks.ts';
@@ -93,6 +94,7 @@ async function probeDirectory(
     const cause = thrown as ArchipelagoError;
     return reportUnusable(sentence(cause.message), remedyOf(cause, 'Check its disk or mount.'));
   }
+  report(...(await checkChecksums(directory)));
   const nfs = await nfsMountOf(directory);
   if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));
   if (nfs !== null && sharedDirectory) report(...checkNfsNeighbors(nfs, nodeCount));
