@@ -64,6 +64,7 @@ const storeProbe = (z: Zod) =>
     usedBytes: z.number().nullable(),
     availableBytes: z.number().nullable(),
     error: cause(z),
+    hint: z.string().exactOptional().describe('the remedy for that cause, if it is known; since 0.7.0'),
   });
 
 export type CertificateProbe = Infer<typeof certificateProbe>;

@@ -56,7 +56,7 @@ export interface ErrorBody {
 }
 
 /** The causes that a caller must distinguish from others with the same code. No decision may depend on a message. */
-const REASONS = ['account-overload', 'backing-file', 'name-reserved', 'no-node'] as const;
+const REASONS = ['account-overload', 'backing-file', 'name-reserved', 'no-node', 'volume-removed'] as const;
 
 type ErrorReason = (typeof REASONS)[number];
 

@@ -160,6 +160,8 @@ export interface DataProbes
   readonly isLogOnStoreDisk: boolean;
   /** Set while the directory of the store is displaced. */
   readonly storeProblem?: string | undefined;
+  /** Set while `NodeStore.checkAccess` fails. */
+  readonly accessFault?: Pick<NodeProbes['store'], 'error' | 'hint'> | undefined;
 }
 
 export type NodeLoad = LoadReport & Pick<NodeProbes, 'diskCache'>;

@@ -195,5 +195,5 @@ export class Admission {
 }
 
 export function goneError({ name }: VolumeRecord): ArchipelagoError {
-  return new ArchipelagoError('not-found', `volume '${name}' was removed`);
+  return new ArchipelagoError('not-found', `volume '${name}' was removed`, { reason: 'volume-removed' });
 }

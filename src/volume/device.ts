@@ -93,6 +93,11 @@ export abstract class VolumeIo {
     return false;
   }
 
+  /** For the meter: returns true if the front end would retry this I/O after `no-space`, and not report the error. */
+  waitsForSpace(): boolean {
+    return false;
+  }
+
   /** For a device that has delayed this I/O: calls back once `isAbandoned` is up to date, possibly at once. */
   checkClient(callback: () => void): void {
     callback();

@@ -14,7 +14,7 @@ import { MAX_MICROSECONDS, type VolumeCounters } from './load/counters.ts';
 /** Indexed by I/O kind. */
 export const IO_NAMES = ['read', 'write', 'flush', 'zero'] as const;
 
-/** The error codes that count as failures. Any other code rejects an invalid request. */
+/** The codes by which the metrics count failures. Any other failure counts as the first. */
 export const FAILURES = [
   'io-error',
   'corrupt',
@@ -51,6 +51,14 @@ const MAX_FAILED_VOLUMES = 1024;
 /** The start time that marks a free slot. */
 const FREE = Number.POSITIVE_INFINITY;
 const INITIAL_SLOTS = 256;
+
+/**
+ * Returns true if the request was refused before it reached the store, which uses none of these errors. Every other
+ * error is a failure, whatever its code.
+ */
+function isRejection({ code, reason }: ArchipelagoError): boolean {
+  return code === 'invalid-argument' || code === 'read-only' || reason === 'volume-removed';
+}
 
 export class IoMeter {
   private readonly clock: Clock;
@@ -91,8 +99,8 @@ export class IoMeter {
     io.counters = counters;
   }
 
-  /** `code` is the error code, or null on success. */
-  ended(io: VolumeIo, code: ErrorCode | null): void {
+  /** `error` is null on success. */
+  ended(io: VolumeIo, error: ArchipelagoError | null): void {
     const slot = io.meterSlot;
     const kind = this.kinds[slot]!;
     const elapsedMs = this.clock.nowMs() - this.beganMs[slot]!;
@@ -100,10 +108,10 @@ export class IoMeter {
     this.beganMs[slot] = FREE;
     this.free[this.freeSlots++] = slot;
     io.meter = null;
-    if (code === null) {
+    if (error === null) {
       this.bytes[kind]! += io.length;
       io.counters!.succeeded(kind, io.length, Math.min(elapsedMs * 1000 + 0.5, MAX_MICROSECONDS) | 0);
-    } else if (!io.isAbandoned()) this.failed(io, kind, code);
+    } else if (!io.isAbandoned() && !isRejection(error)) this.failed(io, kind, error.code);
   }
 
   /** Records a completed store operation that started at `beganMs`. */
@@ -115,10 +123,15 @@ export class IoMeter {
     this.lastRefusals.delete(id);
   }
 
-  /** Records that no node could serve the volume to a new client, unless a full store or a lock is the cause. */
+  /** Records that no node could serve the volume to a new client, unless a lock is the cause. */
   refused(id: VolumeId, { code, cause }: ArchipelagoError): void {
-    if (cause instanceof ArchipelagoError && (cause.code === 'no-space' || cause.code === 'in-use')) return;
+    if (cause instanceof ArchipelagoError && cause.code === 'in-use') return;
     this.lastRefusals.set(id, { id, code, atMs: this.clock.nowMs() });
+  }
+
+  /** Records a failed request for the extents of a volume. */
+  extentsFailed(id: VolumeId, error: ArchipelagoError): void {
+    if (!isRejection(error)) this.lastFailures.set(id, { id, code: error.code, atMs: this.clock.nowMs() });
   }
 
   handedOver(pauseMs: number): void {
@@ -140,7 +153,6 @@ export class IoMeter {
     };
   }
 
-  /** Omits `no-space`: the store reports that itself, and the request may only be waiting for space. */
   failedVolumes(step: 'io' | 'attach', withinMs: number): VolumeFailure[] {
     const sinceMs = this.clock.nowMs() - withinMs;
     const failures = step === 'io' ? this.lastFailures : this.lastRefusals;
@@ -148,12 +160,11 @@ export class IoMeter {
   }
 
   private failed(io: VolumeIo, kind: number, code: ErrorCode): void {
-    const at = (FAILURES as readonly ErrorCode[]).indexOf(code);
-    if (at < 0) return;
+    const at = Math.max(0, (FAILURES as readonly ErrorCode[]).indexOf(code));
     this.failures[kind * FAILURES.length + at]!++;
     io.counters!.failed();
     const { id } = io.counters!;
-    if (code !== 'no-space') this.lastFailures.set(id, { id, code, atMs: this.clock.nowMs() });
+    if (code !== 'no-space' || !io.waitsForSpace()) this.lastFailures.set(id, { id, code, atMs: this.clock.nowMs() });
   }
 
   /** Called when every slot is in use. */

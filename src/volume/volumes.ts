@@ -546,6 +546,15 @@ function withinBounds(io: VolumeIo, sizeBytes: number): boolean {
   return false;
 }
 
+/** Records a failure, except that of a comparison, which also fails if its base is removed meanwhile. */
+function metered(extents: Promise<Extent[]>, base: PageRef | null | undefined, meter: IoMeter | null, id: VolumeId) {
+  if (base !== undefined) return extents;
+  return extents.catch((error: unknown) => {
+    meter?.extentsFailed(id, ArchipelagoError.from(error, 'finding extents'));
+    throw error;
+  });
+}
+
 class VolumeDevice implements Device {
   private readonly volume: Volume;
   private readonly attachedEpoch: Epoch;
@@ -598,7 +607,7 @@ class VolumeDevice implements Device {
   }
 
   extents(offset: number, length: number, maxExtents = MAX_EXTENTS, base?: PageRef | null): Promise<Extent[]> {
-    return this.volume.extents(offset, length, maxExtents, base);
+    return metered(this.volume.extents(offset, length, maxExtents, base), base, this.meter, this.volumeId);
   }
 
   async close(): Promise<void> {
@@ -648,12 +657,13 @@ class SnapshotDevice implements Device {
       io.done(
         new ArchipelagoError('read-only', 'a snapshot does not change', { hint: 'clone it, and write to the clone' }),
       );
-    else if (this.opened.removed) io.done(new ArchipelagoError('not-found', `snapshot '${this.name}' was removed`));
+    else if (this.opened.removed)
+      io.done(new ArchipelagoError('not-found', `snapshot '${this.name}' was removed`, { reason: 'volume-removed' }));
     else if (withinBounds(io, this.sizeBytes)) this.opened.served.submit(io);
   }
 
   extents(offset: number, length: number, maxExtents = MAX_EXTENTS, base?: PageRef | null): Promise<Extent[]> {
-    return this.opened.served.extents(offset, length, maxExtents, base);
+    return metered(this.opened.served.extents(offset, length, maxExtents, base), base, this.meter, this.volumeId);
   }
 
   async close(): Promise<void> {

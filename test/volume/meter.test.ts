@@ -1,7 +1,15 @@
 /** Statistics of client I/O: latency, bytes, failures and requests in flight. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { ArchipelagoError, TIMING_BOUNDS_MS, type VolumeId } from '../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  ERROR_CODES,
+  type ErrorCode,
+  TIMING_BOUNDS_MS,
+  type VolumeId,
+} from '../../src/base/index.ts';
+import type { VolumeRecord } from '../../src/registry/index.ts';
+import { goneError } from '../../src/volume/admission.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
 import { FAILED, VolumeCounters } from '../../src/volume/load/counters.ts';
 import { LoadSum } from '../../src/volume/load/rates.ts';
@@ -23,6 +31,7 @@ class TestIo extends VolumeIo {
   }
 }
 
+const failure = (code: ErrorCode) => new ArchipelagoError(code, '');
 const newCounters = () => new VolumeCounters(1 as VolumeId);
 
 function begin(meter: IoMeter, kind: IoKind = IO_READ, length = 4096, counters = newCounters()): TestIo {
@@ -51,14 +60,31 @@ it('sums latency and bytes by the requested kind of I/O', () => {
 
 it('counts failures, but not rejected or abandoned requests', () => {
   const meter = new IoMeter(new ManualClock());
-  meter.ended(begin(meter), 'io-error');
-  meter.ended(begin(meter), 'read-only');
+  meter.ended(begin(meter), failure('io-error'));
+  meter.ended(begin(meter), failure('read-only'));
   const io = begin(meter);
   io.isGone = true;
-  meter.ended(io, 'unavailable');
+  meter.ended(io, failure('unavailable'));
   const { failures, bytes } = meter.statistics();
   expect(failures[IO_READ]).toEqual(FAILURES.map((code) => (code === 'io-error' ? 1 : 0)));
   expect(bytes[IO_READ]).toBe(0);
+});
+
+it.each(ERROR_CODES.filter((code) => code !== 'invalid-argument' && code !== 'read-only'))(
+  'counts a request that has failed with %s',
+  (code) => {
+    const meter = new IoMeter(new ManualClock());
+    meter.ended(begin(meter), failure(code));
+    expect(meter.statistics().failures[IO_READ]!.filter((count) => count > 0)).toEqual([1]);
+    expect(meter.failedVolumes('io', 1000)).toMatchObject([{ id: 1, code }]);
+  },
+);
+
+it('lists no volume that was removed, or whose request waits for space', () => {
+  const meter = new IoMeter(new ManualClock());
+  meter.ended(begin(meter), goneError({ name: 'gone' } as VolumeRecord));
+  meter.ended(Object.assign(begin(meter), { waitsForSpace: () => true }), failure('no-space'));
+  expect(meter.failedVolumes('io', 1000)).toEqual([]);
 });
 
 it('counts a request for its volume once, even if it is resubmitted after a failure', () => {
@@ -67,7 +93,7 @@ it('counts a request for its volume once, even if it is resubmitted after a fail
   const counters = newCounters();
   const write = begin(meter, IO_WRITE, 8192, counters);
   meter.ended(begin(meter, IO_WRITE), null);
-  meter.ended(write, 'no-space');
+  meter.ended(write, failure('no-space'));
   meter.began(write, counters);
   write.kind = IO_ZERO;
   clock.advance(2.5);
@@ -94,9 +120,9 @@ it('reports the oldest of any number of requests in flight', () => {
   expect(meter.statistics()).toMatchObject({ waiting: 1, oldestMs: 0 });
 });
 
-it('records no attach that a full store or the lock of another node has refused', () => {
+it('records no attach that the lock of another node has refused', () => {
   const meter = new IoMeter(new ManualClock());
   for (const [id, code] of (['no-space', 'in-use', 'timeout'] as const).entries())
     meter.refused(id as VolumeId, new ArchipelagoError('unavailable', '', { cause: new ArchipelagoError(code, '') }));
-  expect(meter.failedVolumes('attach', 1000)).toMatchObject([{ id: 2 }]);
+  expect(meter.failedVolumes('attach', 1000)).toMatchObject([{ id: 0 }, { id: 2 }]);
 });

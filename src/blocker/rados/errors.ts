@@ -20,6 +20,14 @@ export const CLOSED = -ERRNO.ENOTCONN;
 /** An epoch guard failed. */
 export const STALE = -ERRNO.ECANCELED;
 
+const REFUSAL = {
+  code: 'forbidden',
+  what: "is not allowed: Ceph has refused this node's key for lack of a capability",
+  hint:
+    'give the Ceph user the capabilities that docs/guides/stores.md lists, and restart the node: ' +
+    'its open sessions keep the old ones',
+} as const;
+
 const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>([
   [ERRNO.ENOENT, { code: 'not-found', what: 'does not exist' }],
   [ERRNO.EEXIST, { code: 'exists', what: 'already exists' }],
@@ -53,22 +61,8 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     ERRNO.ETIMEDOUT,
     { code: 'unavailable', what: 'timed out', hint: 'check that the monitors and OSDs are running: ceph -s' },
   ],
-  [
-    ERRNO.EACCES,
-    {
-      code: 'forbidden',
-      what: 'is not allowed',
-      hint: 'give the user the capabilities that docs/guides/stores.md lists',
-    },
-  ],
-  [
-    ERRNO.EPERM,
-    {
-      code: 'forbidden',
-      what: 'is not allowed',
-      hint: 'give the user the capabilities that docs/guides/stores.md lists',
-    },
-  ],
+  [ERRNO.EACCES, REFUSAL],
+  [ERRNO.EPERM, REFUSAL],
 ]);
 
 /** `result` is negative; `what` names the object or the operation. */
@@ -86,9 +80,19 @@ export function radosError(result: number, what: string): ArchipelagoError {
 
 /** `step` is the failed step as the binding reports it. */
 export function connectError(result: number, step: string, user: string, confFile: string): ArchipelagoError {
+  const isRefused = CODES.get(-result) === REFUSAL;
+  if (step === 'configuration' && isRefused)
+    return new ArchipelagoError('forbidden', `reading Ceph's configuration file ${confFile} is not allowed`, {
+      hint: "give the node's user access to the file and its parents",
+    });
   if (step === 'configuration') return radosError(result, `Ceph's configuration file ${confFile}`);
   if (step !== 'connection') return radosError(result, `Ceph's ${step}, accessed as client.${user} with ${confFile},`);
-  if (result !== MISSING) return radosError(result, `connecting to Ceph as client.${user} with ${confFile}`);
+  const connecting = `connecting to Ceph as client.${user} with ${confFile}`;
+  if (isRefused)
+    return new ArchipelagoError('forbidden', `${connecting} is not allowed: Ceph has refused this node's key`, {
+      hint: `compare the keyring with \`ceph auth get client.${user}\`; docs/guides/stores.md lists the capabilities`,
+    });
+  if (result !== MISSING) return radosError(result, connecting);
   return new ArchipelagoError(
     'not-found',
     `there is no keyring for client.${user} at the path set in ${confFile} or at Ceph's default paths`,

@@ -1,14 +1,10 @@
 /** Read-only inspection of a store's pools, for checks of a node's setup. */
 import { ArchipelagoError, type Clock, silentLog } from '../../base/index.ts';
-import { BLOCK, GUARD, PAGE, STAMP } from './binding.ts';
+import { requireAccess } from './access.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
-import { MISSING, radosError } from './errors.ts';
 import { countOsds, monitorCommand } from './monitors.ts';
 import { hasFlag, isErasureCoded, lacksOverwrites, poolDetails } from './pools.ts';
-import { type RadosPlace, Superblocks } from './superblock.ts';
-
-/** No generation gets this number. */
-const UNUSED_GENERATION = Number.MAX_SAFE_INTEGER;
+import type { RadosPlace } from './superblock.ts';
 
 export interface PoolReport {
   readonly name: string;
@@ -85,27 +81,8 @@ export class RadosInspector {
     }
   }
 
-  /**
-   * Rejects unless the user can read and write both pools and they hold this cluster's store. It has no timeout: it
-   * waits for the OSDs.
-   */
-  async checkAccess(): Promise<void> {
-    const { mapsPool, blocksPool, namespace } = this.place;
-    for (const [pool, kind] of [
-      [mapsPool, PAGE],
-      [blocksPool, BLOCK],
-    ] as const) {
-      // The OSD checks the capabilities first. The guard then fails on the missing object, so nothing is written.
-      const result = await this.client.run((operation) => {
-        operation.kind = kind;
-        operation.first = UNUSED_GENERATION;
-        operation.second = 0;
-        operation.steps = GUARD | STAMP;
-      });
-      if (result < 0 && result !== MISSING)
-        throw radosError(result, `reading and writing in pool '${pool}', namespace '${namespace}',`);
-    }
-    await new Superblocks(this.client, this.place).check(true);
+  checkAccess(): Promise<void> {
+    return requireAccess(this.client, this.place);
   }
 
   close(): Promise<void> {

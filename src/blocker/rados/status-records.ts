@@ -23,5 +23,5 @@ export async function writeStatusRecord(client: RadosClient, node: string, recor
     operation.steps = WRITE_FULL | EVEN_WHEN_FULL;
     operation.bytes = record;
   });
-  if (result < 0) throw radosError(result, `the status record of node ${node}`);
+  if (result < 0) throw radosError(result, `writing the status record of node ${node}`);
 }

@@ -21,6 +21,7 @@ import type {
   VolumeLog,
 } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
+import { AccessCheck } from './access.ts';
 import { backupPartsIn } from './backup-parts.ts';
 import { BLOCK, PAGE } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
@@ -77,19 +78,18 @@ class RadosStore implements NodeStore {
   private readonly space: () => Promise<PoolSpace>;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
+  private readonly access: AccessCheck;
   private readonly location: string;
   private readonly cache: ObjectCache | null;
   private readonly volumes = new Set<RadosVolumeStore>();
   /** The last epoch under which this store owned each volume and closed it, leaving no operation in flight. */
   private readonly lastClosed = new Map<VolumeId, Epoch>();
 
-  constructor(
-    client: RadosClient,
-    superblocks: Superblocks,
-    { mapsPool, blocksPool, namespace, cacheBytes, diskCache, clock }: RadosStoreOptions,
-  ) {
+  constructor(client: RadosClient, superblocks: Superblocks, options: RadosStoreOptions) {
+    const { mapsPool, blocksPool, namespace, cacheBytes, diskCache, clock } = options;
     this.client = client;
     this.superblocks = superblocks;
+    this.access = new AccessCheck(client, options, clock);
     this.backups = backupPartsIn(client);
     this.meter = radosSpaceMeter(client, (volume) => this.readLog(volume));
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
@@ -105,6 +105,10 @@ class RadosStore implements NodeStore {
 
   writeStatusRecord(node: string, record: Uint8Array): Promise<void> {
     return writeStatusRecord(this.client, node, record);
+  }
+
+  checkAccess(): Promise<void> {
+    return this.access.run();
   }
 
   incarnation(): Promise<number> {

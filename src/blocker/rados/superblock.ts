@@ -44,8 +44,10 @@ export class Superblocks {
   }
 
   private async read(pool: number): Promise<Superblock> {
-    const bytes = await readObject(this.client, SUPERBLOCK, pool, 0);
     const where = this.nameOf(pool);
+    const bytes = await readObject(this.client, SUPERBLOCK, pool, 0).catch((error: ArchipelagoError) => {
+      throw ArchipelagoError.fromBody({ ...error.toBody(), message: `in ${where}, ${error.message}` });
+    });
     if (bytes === null) {
       throw new ArchipelagoError('not-found', `there is no store in ${where}`, {
         hint: 'configure the pools and the namespace that hold the store; see docs/guides/stores.md',

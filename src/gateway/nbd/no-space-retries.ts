@@ -18,11 +18,14 @@ export class NoSpaceRetries {
     this.again = again;
   }
 
+  mayRetry({ refusedSinceMs }: NbdRequest): boolean {
+    return refusedSinceMs === 0 || this.clock.nowMs() - refusedSinceMs < this.waitMs;
+  }
+
   /** Schedules a retry. Returns false if the request has timed out. */
   scheduleRetry(request: NbdRequest): boolean {
-    const nowMs = this.clock.nowMs();
-    if (request.refusedSinceMs === 0) request.refusedSinceMs = nowMs;
-    if (nowMs - request.refusedSinceMs >= this.waitMs) return false;
+    if (request.refusedSinceMs === 0) request.refusedSinceMs = this.clock.nowMs();
+    if (!this.mayRetry(request)) return false;
     this.waiting++;
     this.clock.setTimer(RETRY_MS, () => {
       this.waiting--;

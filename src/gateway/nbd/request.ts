@@ -9,6 +9,7 @@ import type { ClientProbe } from './client-probe.ts';
 interface RequestOwner {
   readonly clientGone: boolean;
   readonly probe: ClientProbe | null;
+  waitsForSpace(request: NbdRequest): boolean;
   completed(request: NbdRequest, error: ArchipelagoError | null): void;
 }
 
@@ -53,12 +54,16 @@ export class NbdRequest extends VolumeIo {
   }
 
   override done(error: ArchipelagoError | null): void {
-    this.meter?.ended(this, error === null ? null : error.code);
+    this.meter?.ended(this, error);
     this.owner.completed(this, error);
   }
 
   override isAbandoned(): boolean {
     return this.owner.clientGone;
+  }
+
+  override waitsForSpace(): boolean {
+    return this.owner.waitsForSpace(this);
   }
 
   override checkClient(callback: () => void): void {

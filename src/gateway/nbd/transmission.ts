@@ -216,6 +216,10 @@ export class Transmission {
     return concatBytes([...requests.map((request) => request.encode()), this.intake.unserved()]);
   }
 
+  waitsForSpace(request: NbdRequest): boolean {
+    return this.noSpaceRetries?.mayRetry(request) ?? false;
+  }
+
   completed(request: NbdRequest, error: ArchipelagoError | null): void {
     assert(request.submitted, 'a device completes each request once');
     request.submitted = false;

@@ -43,6 +43,7 @@ import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.t
 import { WriterPidFiles } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
+import { StoreAccessWatch } from '../../services/probes/store-access.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter, locateBlocks } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
@@ -59,6 +60,7 @@ interface DataProcess extends DataServices {
   readonly peers: Peers;
   readonly notices: ControlNotices;
   readonly nodeStore: NodeStore;
+  readonly storeAccess: StoreAccessWatch;
   readonly statusRecord: OwnStatusRecord;
   readonly mount: SharedMount;
   readonly isLogOnStoreDisk: boolean;
@@ -211,6 +213,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     peers,
     notices,
     nodeStore: store,
+    storeAccess: new StoreAccessWatch(store),
     statusRecord: statusRecordStore(store, config.name),
     mount: new SharedMount(store.pin),
     isLogOnStoreDisk: await isLogOnStoreDisk(config),
@@ -284,6 +287,7 @@ function probe(): DataProbes {
     losses: peers.losses(),
     isLogOnStoreDisk: data().isLogOnStoreDisk,
     storeProblem: nodeStore.pin?.problem ?? undefined,
+    accessFault: data().storeAccess.sample(),
   };
 }
 

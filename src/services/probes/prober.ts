@@ -78,7 +78,7 @@ export class Prober {
       front: this.front.probe,
       gateway: gateway.probe,
       objectIndex: isServing && latest !== null ? latest.objectIndex : { state: 'unknown' },
-      store: { ...this.storeState(), usedBytes: null, availableBytes: null },
+      store: { ...this.storeProbe(), usedBytes: null, availableBytes: null },
       logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
       ...(isServing && latest?.diskCache && { diskCache: latest.diskCache }),
       linksDown: { control: this.controlLinks.unreachablePeers, data: this.dataLinks.unreachablePeers },
@@ -89,6 +89,15 @@ export class Prober {
     };
   }
 
+  private storeProbe(): Pick<StoreProbe, 'state' | 'error' | 'hint'> {
+    const state = this.storeState();
+    const { accessFault, storeProblem } = this.data.latest ?? {};
+    // Its cause is more exact than the error of a status record.
+    const isCause = accessFault !== undefined && storeProblem === undefined && state.state !== 'unknown';
+    return isCause ? { state: 'failing', ...accessFault } : state;
+  }
+
+  /** The state for the node status record alone. After other faults, a gateway may still serve some requests. */
   storeState(): Pick<StoreProbe, 'state' | 'error'> {
     // Only the data process accesses the store.
     if (this.data.probe.state !== 'serving') return { state: 'unknown' };

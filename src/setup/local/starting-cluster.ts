@@ -102,7 +102,9 @@ export class StartingCluster {
       const hasLease = await this.hasLease(node);
       const view = await this.clientOf(node).request('clusterStatus');
       const stage = view.leader === null ? 'noLeader' : !view.quorum ? 'noQuorum' : !hasLease ? 'noLease' : 'ready';
-      this.monitor.setStage(name, stage);
+      // A node whose store refuses it takes no part in elections.
+      const cause = view.nodes.find((each) => each.name === name)?.probes?.dataProcess.error;
+      this.monitor.setStage(name, stage, cause ?? null);
       return stage === 'ready' ? view : null;
     } catch (error) {
       const { code, message } = ArchipelagoError.from(error, `node ${name}`);

@@ -1,11 +1,18 @@
 import { expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { type ErrorCode, type LivenessEpoch, nextTurn, type VolumeId } from '../../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  type ErrorCode,
+  type LivenessEpoch,
+  nextTurn,
+  type VolumeId,
+} from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import { FlapWatch } from '../../../src/services/probes/flapping.ts';
 import { recentErrors } from '../../../src/services/probes/io-errors.ts';
 import { LinkWatch } from '../../../src/services/probes/links.ts';
 import { LogDiskWatch } from '../../../src/services/probes/log-disk.ts';
+import { StoreAccessWatch } from '../../../src/services/probes/store-access.ts';
 import type { VolumeIo } from '../../../src/volume/device.ts';
 import { IoMeter, VolumeCatalog } from '../../../src/volume/index.ts';
 import { VolumeCounters } from '../../../src/volume/load/counters.ts';
@@ -61,17 +68,36 @@ it('reports a log disk that fails twice, is full or hangs, with one test in flig
   expect(test).toHaveBeenCalledOnce();
 });
 
-it('lists I/O errors for five minutes, without invalid requests, lack of space and removed volumes', () => {
+it("reports the fault of the store's last check, and runs one check at a time", async () => {
+  const checkAccess = vi.fn<() => Promise<void>>();
+  const watch = new StoreAccessWatch({ checkAccess });
+  const afterCheck = async () => {
+    watch.sample();
+    await nextTurn();
+    watch.sample();
+    return watch.sample();
+  };
+  checkAccess.mockRejectedValueOnce(new ArchipelagoError('forbidden', 'refused', { hint: 'allow it' }));
+  expect([await afterCheck(), await afterCheck()]).toEqual([{ error: 'refused', hint: 'allow it' }, undefined]);
+  checkAccess.mockRejectedValueOnce(new ArchipelagoError('no-space', 'full'));
+  expect(await afterCheck()).toBeUndefined();
+  checkAccess.mockClear().mockReturnValue(new Promise(() => undefined));
+  await afterCheck();
+  await afterCheck();
+  expect(checkAccess).toHaveBeenCalledOnce();
+});
+
+it('lists I/O errors for five minutes, without invalid requests and removed volumes', () => {
   const clock = new ManualClock();
   const meter = new IoMeter(clock);
   const records = new Map<VolumeId, VolumeRecord>();
-  const codes: ErrorCode[] = ['io-error', 'corrupt', 'invalid-argument', 'read-only', 'no-space'];
+  const codes: ErrorCode[] = ['io-error', 'corrupt', 'invalid-argument', 'read-only'];
   for (const [place, code] of codes.entries()) {
     const id = (place + 1) as VolumeId;
     if (place > 0) records.set(id, { id, name: `v${id}`, kind: 'volume' } as VolumeRecord);
     const io = { kind: 0, isAbandoned: () => false } as VolumeIo;
     meter.began(io, new VolumeCounters(id));
-    meter.ended(io, code);
+    meter.ended(io, new ArchipelagoError(code, ''));
   }
   const catalog = new VolumeCatalog(records, new Map());
   clock.advance(299_000);

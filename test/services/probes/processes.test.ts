@@ -112,6 +112,12 @@ it('blames the store only while the data process responds', async () => {
   expect((await after(0)).store.state).toBe('ok');
 });
 
+it('reports a fault of access although the status record is written', async () => {
+  const { child, after } = setUp();
+  Object.assign(child.sample, { accessFault: { error: 'refused', hint: 'allow it' } });
+  expect((await after(1)).store).toMatchObject({ state: 'failing', error: 'refused', hint: 'allow it' });
+});
+
 it.each([
   [null, true],
   ['0.9.1', true],

@@ -12,6 +12,7 @@ import {
   namesOf,
   problemOf,
   type RuleResults,
+  sentenceOf,
 } from '../problem.ts';
 
 /** Below this fraction of free space, the object gateway may already refuse uploads. */
@@ -77,9 +78,9 @@ function checkStore(cluster: ClusterView): RuleResults {
       hint: `${check} No restart is needed when it is back.`,
       affected: affectedOf('node', waiting),
     },
-    problemOf('store-failing', 'node', failing, () => ({
+    problemOf('store-failing', 'node', failing, (_, { hint }) => ({
       message: `The store is failing on ${namesOf('node', failing)}.${causeOf(failing)}`,
-      hint: `${check} No restart is needed when it is back.`,
+      hint: hint === undefined ? `${check} No restart is needed when it is back.` : sentenceOf(hint),
     })),
   ];
 }
