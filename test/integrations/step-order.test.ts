@@ -36,7 +36,14 @@ vi.mock('../../src/integrations/host-shutdown/processes.ts', () => ({
   terminate: () => step('terminate'),
 }));
 
-const devices = { attach: () => step('attach'), detach: () => step('detach') } as never;
+const devices = {
+  attach: () => step('attach'),
+  detach: () => step('detach'),
+  use: (_id: string, _device: string, work: () => Promise<void>) =>
+    step('pin')
+      .then(work)
+      .then(() => step('unpin')),
+} as never;
 
 beforeEach(() => void trace.splice(0));
 
@@ -55,12 +62,14 @@ it('formatting writes the superblock only when all other pages are durable', asy
     return { id: '2' };
   };
   await format(api as never, devices, { volume: { id: '1', name: 'disk', labels: {} }, device: 'device' }, 'ext4');
-  expect(trace.join(', ')).toBe('fsync, attach, mkfs.ext4, sync, detach, write 4096, fsync, write 0, fsync');
+  expect(trace.join(', ')).toBe(
+    'fsync, attach, pin, mkfs.ext4, sync, unpin, detach, write 4096, fsync, write 0, fsync',
+  );
 });
 
 it('a shutdown syncs before any step that can hang, and again if a device stays mapped', async () => {
   const unmap = () => step('unmap').then(() => Promise.reject(new ArchipelagoError('in-use', 'the device is busy')));
-  await releaseDevices([{ device: 'device' } as never], { unmap, report: vi.fn() } as never);
+  await releaseDevices({ list: async () => [{ device: 'device' }], unmap, report: vi.fn() } as never);
   expect(trace.join(', ')).toMatch(/^sync, terminate, umount, .*unmap, sync, sync$/);
 });
 

@@ -68,7 +68,9 @@ async function unstage(devices: HostDevices, volumeId: string, path: string): Pr
   await unmount(path);
   // A volume of this cluster may have the number of a lost cluster's handle.
   const [id, clusterId] = [numberIn(volumeId), clusterIn(volumeId)];
-  if (id !== null && clusterId !== null) await devices.detach(id, clusterId);
+  if (id === null || clusterId === null) return;
+  await devices.removeMountCopies(id, path);
+  await devices.detach(id, clusterId);
 }
 
 function attachForStaging(
@@ -83,6 +85,7 @@ function attachForStaging(
     // stale.
     if (ArchipelagoError.from(error, 'staging').code !== 'in-use') throw error;
     await unmount(path);
+    await devices.removeMountCopies((await get(api, volumeId, 'volume')).id, path);
     return attach(api, devices, volumeId, capability);
   });
 }
@@ -145,7 +148,7 @@ function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeP
       if (capability.block !== null) {
         const { volume, device } = await attach(api, devices, volumeId, capability);
         const source = readOnly && !isForReading(capability) ? await devices.readOnlyView(volume.id, device) : device;
-        await publish({ source, kind: 'device', path, readOnly, exclusive });
+        await devices.use(volume.id, device, () => publish({ source, kind: 'device', path, readOnly, exclusive }));
         return {};
       }
       requireFields({ 'the staging path': stagingTargetPath });

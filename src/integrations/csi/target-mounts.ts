@@ -1,6 +1,6 @@
 /** Bind mounts at pods' target paths. Kubernetes chooses the path, and the driver creates and removes it. */
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { isSystemError } from '../../base/index.ts';
 import { mountPointIdentity } from '../host-device/mount-table.ts';
@@ -22,11 +22,14 @@ export async function publish({ source, kind, path, readOnly, exclusive }: Publi
   const existing = await mountAt(path);
   if (existing !== null) {
     const isReadOnly = existing.options.includes('ro');
-    if (isReadOnly === (readOnly || inherited.includes('ro'))) return;
-    throw new StatusError(
-      status.ALREADY_EXISTS,
-      `the volume is already published at ${path}, ${isReadOnly ? 'read-only' : 'for writing'}`,
-    );
+    if (isReadOnly !== (readOnly || inherited.includes('ro')))
+      throw new StatusError(
+        status.ALREADY_EXISTS,
+        `the volume is already published at ${path}, ${isReadOnly ? 'read-only' : 'for writing'}`,
+      );
+    if (kind === 'directory' || basename(existing.root) === basename(source)) return;
+    // The volume has a new device. The node of its previous one leads to whichever device has that number now.
+    await unmount(path);
   }
   await mkdir(kind === 'directory' ? path : dirname(path), { recursive: true, mode: 0o750 });
   // A device node is bind-mounted onto a regular file.

@@ -12,11 +12,14 @@ const PROGRAM = join(import.meta.dirname, 'keeper.pl');
 const CODES: Readonly<Record<number, ErrorCode>> = { 3: 'not-found', 5: 'unavailable' };
 const ALREADY_RUNNING = 4;
 
+/** The arguments of keeper.pl. */
+export type HelperValues = Readonly<Record<string, string>>;
+
 /**
  * Resolves when the device exists or, with `forget`, has been removed. Resolves to false if another helper has this
  * volume or is starting.
  */
-export async function startHelper(values: Readonly<Record<string, string>>): Promise<boolean> {
+export async function startHelper(values: HelperValues): Promise<boolean> {
   const words = [
     'perl',
     PROGRAM,
@@ -47,7 +50,7 @@ export async function startHelper(values: Readonly<Record<string, string>>): Pro
   if (outcome === ALREADY_RUNNING) return false;
   throw new ArchipelagoError(
     CODES[outcome ?? 1] ?? 'io-error',
-    complaint.trim() || `the device helper exited with status ${outcome}`,
+    complaint.trim() || `the device helper ${outcome === null ? 'was killed' : `exited with status ${outcome}`}`,
   );
 }
 

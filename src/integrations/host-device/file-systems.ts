@@ -8,6 +8,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystemName } from './file-system-names.ts';
 import { cleanUpFormatting, type FormatTarget, format } from './formatting.ts';
 import type { HostDevices } from './host-devices.ts';
+import { removeMountCopies } from './mount-copies.ts';
 import { probeMount } from './mount-health.ts';
 import { mount, mountAt, unmount } from './mounts.ts';
 import { run, tryRun } from './programs.ts';
@@ -31,11 +32,17 @@ export interface FileSystemMount extends FormatTarget {
 }
 
 /** Mounts a volume's file system unless it is already mounted, and grows it to the volume's current size. */
-export async function mountVolume(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
+export function mountVolume(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
+  return devices.use(request.volume.id, request.device, () => mountAndGrow(api, request, devices));
+}
+
+async function mountAndGrow(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
   const { volume, device, path, readOnly } = request;
   if (!(await devices.isMountedAt(volume.id, path))) {
     // Remove a stale mount of a device whose helper has died.
+    const stale = await mountAt(path);
     await unmount(path);
+    if (stale?.source.startsWith('/dev/')) await removeMountCopies(stale.source, path);
     await checkAndMount(api, request, devices);
   }
   const mounted = await mountAt(path);
@@ -61,12 +68,12 @@ async function checkAndMount(api: AdminRequest, request: FileSystemMount, device
     if (!readOnly) throw error;
     // The usual cause is a journal that needs a replay. Any other cause fails on the clone too, and is reported from
     // there.
-    await mount(await attachReplayClone(api, devices, volume.id), path, all, fileSystem).catch(
-      async (again: unknown) => {
-        await devices.detachStandIn(volume.id);
-        throw again;
-      },
-    );
+    const clone = await attachReplayClone(api, devices, volume.id);
+    const mountClone = () => mount(clone.device, path, all, fileSystem);
+    await devices.use(clone.id, clone.device, mountClone).catch(async (again: unknown) => {
+      await devices.detachStandIn(volume.id);
+      throw again;
+    });
   }
 }
 

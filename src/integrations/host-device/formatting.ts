@@ -30,7 +30,7 @@ const ZEROS = Buffer.alloc(PAGE_BYTES);
 
 export interface FormatTarget {
   readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels'>;
-  /** The volume's block device. */
+  /** The volume's block device, which the caller has pinned with `HostDevices.use`. */
   readonly device: string;
 }
 
@@ -171,9 +171,11 @@ async function makeFileSystem(
   fileSystem: FileSystemName,
 ): Promise<void> {
   const { device } = await devices.attach({ id, name, readOnly: false });
-  if (fileSystem === 'xfs') await run('mkfs.xfs', '-K', '-f', device);
-  else await run('mkfs.ext4', '-F', '-m', '0', '-E', 'nodiscard,lazy_itable_init=1,lazy_journal_init=1', device);
-  await run('sync', device);
+  await devices.use(id, device, async () => {
+    if (fileSystem === 'xfs') await run('mkfs.xfs', '-K', '-f', device);
+    else await run('mkfs.ext4', '-F', '-m', '0', '-E', 'nodiscard,lazy_itable_init=1,lazy_journal_init=1', device);
+    await run('sync', device);
+  });
   // After a failed copy the template must stay, but not its device.
   await devices.detach(id);
 }

@@ -21,6 +21,7 @@ my ($GETATTR, $SETATTR, $OPEN, $FUSE_READ, $FUSE_WRITE, $STATFS, $RELEASE, $FSYN
 my %UNANSWERED = map { $_ => 1 } 2, 36, 42;    # FORGET, INTERRUPT, BATCH_FORGET
 my ($READ, $WRITE, $SYNC, $TRIM, $ZERO) = (0, 1, 3, 4, 6);
 my ($ENOENT, $EINTR, $EIO, $EAGAIN, $ENODEV, $ENOSYS) = (2, 4, 5, 11, 19, 38);
+my ($LOOP_CLR_FD, $LOOP_SET_CAPACITY) = (0x4C01, 0x4C07);
 
 my ($kernel, $server, $size, $flags);
 my %asked;                # what the node has to answer, by the kernel's number: [order, command, length, message, where it begins]
@@ -33,6 +34,8 @@ my $opened  = 0;
 my $shown   = 0;           # the size that the loop device has
 my $lost_at = 0;
 my $helper;               # reads the path of the loop device
+my $diskseq = '';         # the identity of the loop device (identity.ts), if the kernel has one
+my $real_file;            # the path that the kernel shows for the file
 
 sub keep {
     forget();
@@ -42,21 +45,84 @@ sub keep {
     my $read_only = $given{readOnly} eq 'yes' || $flags & 2;
     $helper = beside('losetup', '--find', '--show', '--direct-io=on', ($read_only ? '--read-only' : ()), $file);
     local $SIG{CHLD} = 'IGNORE';
-    local $SIG{TERM} = sub { beside('losetup', '--detach', $given{device}) if $given{device} };
+    local $SIG{TERM} = \&detach;
     serve() while 1;
 }
 
 # A keeper that has died leaves a device that fails all I/O. If somebody still uses it, the kernel takes it away after that.
 sub forget {
+    opendir my $directory, $given{directory} or give_up(1, "cannot read $given{directory}: $!");
+    $real_file = readlink('/proc/self/fd/' . fileno $directory) . "/$given{id}.disk";
     my %earlier = recorded();
-    my ($name) = decoded($earlier{device} // '') =~ m{^/dev/(loop\d+)$} or return;
-    if (open my $backing, '<', "/sys/block/$name/loop/backing_file") {
-        system 'losetup', '--detach', "/dev/$name" if index(<$backing>, "/$given{id}.disk") >= 0;
-        close $backing;
+    if ($earlier{diskseq} && $earlier{boot} eq boot_id()) {
+        my $loop = pin(decoded($earlier{device}), $earlier{diskseq});
+        ioctl $loop, $LOOP_CLR_FD, 0 if $loop;
     }
-    system_call('umount2', $file, 2);
+    # Without a sequence number, the path finds the device. A container may have another file at that path, but only a device on this one loses the path
+    # with the mount.
+    opendir my $devices, '/sys/block' or give_up(1, "cannot read /sys/block: $!");
+    my %pinned = map { $_ => scalar pin($_, '') } map {"/dev/$_"} grep {/^loop\d+$/} readdir $devices;
+    remove_file();
+    ioctl $pinned{$_}, $LOOP_CLR_FD, 0 for grep { $pinned{$_} && !has_identity($_, '') } keys %pinned;
+    return;
+}
+
+# Unlinking the mount point removes the copies of the mount in other namespaces.
+sub remove_file {
+    my $lazy = 2;
+    1 while system_call('umount2', $file, $lazy) == 0;
     unlink $file;
     return;
+}
+
+sub loop_attribute {
+    my ($path, $name) = @_;
+    return read_line('/sys/block/' . ($path =~ s{.*/}{}r) . "/$name");
+}
+
+sub has_identity {
+    my ($path, $sequence) = @_;
+    my $backing = loop_attribute($path, 'loop/backing_file');
+    return $sequence ? $backing ne '' && loop_attribute($path, 'diskseq') eq $sequence : $backing eq $real_file;
+}
+
+# Opens a loop device if it has this identity. The kernel does not reuse its number while it is open.
+sub pin {
+    my ($path, $sequence) = @_;
+    has_identity($path, $sequence) or return;
+    open my $loop, '<', $path or return;
+    return has_identity($path, $sequence) ? $loop : ();
+}
+
+# A device that is open elsewhere goes at its last close.
+sub detach {
+    return if !$given{device};
+    leave() if $diskseq && !has_identity($given{device}, $diskseq);
+    in_child(
+        sub {
+            my $loop = pin($given{device}, $diskseq) or return;
+            ioctl $loop, $LOOP_CLR_FD, 0;
+        }
+    );
+    return;
+}
+
+# Does not wait for the end of the mount, of which any namespace may have a copy.
+sub leave {
+    remove_file();
+    detached();
+}
+
+# For work on the device, which may need answers of this process. If that dies, the child must not keep the file system waiting.
+sub in_child {
+    my ($work) = @_;
+    my $child = fork // return note("cannot start a process: $!");
+    return if $child;
+    local $SIG{TERM} = 'DEFAULT';
+    close $kernel;
+    close $server if $server;
+    $work->();
+    exit 0;
 }
 
 # Runs a command that needs answers of this process, which therefore must not wait for its end. What it says can be read.
@@ -65,6 +131,9 @@ sub beside {
     pipe my $output, my $said or give_up(1, "cannot make a pipe: $!");
     my $child = fork // give_up(1, "cannot start a process: $!");
     return $output if $child;
+    # A device that appeared after the death of this process would escape the cleanup.
+    my ($on_parent_death, $kill) = (1, 9);
+    system_call('prctl', $on_parent_death, $kill, 0, 0, 0);
     open STDOUT, '>&', $said;
     open STDERR, '>&', $said;
     exec @command or exit 1;
@@ -110,13 +179,19 @@ sub finish_loop {
     undef $helper;
     chomp $said;
     if ($said !~ m{^/dev/}) {
-        system_call('umount2', $file, 2);
-        unlink $file;
+        # The cleanup may close a device, which must not wait for this process.
+        close $kernel;
+        forget();
         give_up(5, "cannot make a loop device: $said");
+    }
+    $diskseq = loop_attribute($said, 'diskseq');
+    if (!$opened || !has_identity($said, '')) {
+        remove_file();
+        give_up(5, "another program has detached $said");
     }
     $given{device} = $said;
     $shown = $size;
-    attached($said);
+    attached($said, $diskseq ? (diskseq => $diskseq) : ());
     return;
 }
 
@@ -131,8 +206,7 @@ sub take_requests {
             last if $! == $EAGAIN;
             next if $! == $EINTR || $! == $ENOENT;
             note("cannot read requests: $!") if $! != $ENODEV;
-            unlink $file;
-            detached();
+            leave();
         }
         push @spare, $message if !take_request($message);
     }
@@ -192,7 +266,7 @@ sub reply_to {
     }
     if ($operation == $RELEASE) {
         # The loop device has gone, so nobody needs the file any more. While there is none yet, this is a device that somebody else was faster to take.
-        system_call('umount2', $file, 2) if --$opened == 0 && !$helper;
+        leave() if --$opened == 0 && !$helper;
         return (0, '');
     }
     return ($operation == $FLUSH ? 0 : $ENOSYS, '');
@@ -299,8 +373,17 @@ sub connected {
 sub show_size {
     note("the volume has $size bytes now, and had $shown");
     $shown = $size;
-    my $command = 'for turn in $(seq 100); do test -s "$0" && losetup --set-capacity "$1" && grep -qx "$2" "/sys/block/${1#/dev/}/size" && exit; sleep 0.1; done';
-    beside('sh', '-c', $command, $file, $given{device}, int($size / 512));
+    in_child(
+        sub {
+            for (1 .. 100) {
+                my $loop = pin($given{device}, $diskseq) or return;
+                ioctl $loop, $LOOP_SET_CAPACITY, 0 if -s $file;
+                return if loop_attribute($given{device}, 'size') == int($size / 512);
+                close $loop;
+                select undef, undef, undef, 0.1;
+            }
+        }
+    );
     return;
 }
 

@@ -2,10 +2,12 @@ import type { Output } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
-import { startHelper } from './device-helper.ts';
+import { type HelperValues, startHelper } from './device-helper.ts';
+import { hasItsDevice, whilePinned } from './identity.ts';
+import { removeMountCopies } from './mount-copies.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
-import { attachReadOnlyView, detachReadOnlyView } from './read-only-view.ts';
+import { attachReadOnlyView, detachReadOnlyView, refuseUsedView } from './read-only-view.ts';
 import {
   type DeviceRecord,
   type HostDeviceDriver,
@@ -14,6 +16,7 @@ import {
   readRecord,
   readRecords,
 } from './record.ts';
+import { removeDevice, removeUnrecorded } from './removal.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 import { mountsOf, userOf } from './users.ts';
 
@@ -23,7 +26,6 @@ const POLL_MS = 50;
 const START_TIMEOUT_MS = 60_000;
 /** How long to wait for a device to become unused: udev briefly opens each device after a write. */
 const FREE_TIMEOUT_MS = 3_000;
-const END_TIMEOUT_MS = 30_000;
 
 export interface MappedDevice {
   readonly id: string;
@@ -39,6 +41,9 @@ export interface MappedDevice {
   /** False if the device helper has died. Attaching the volume again starts a new one. */
   readonly kept: boolean;
 }
+
+/** What a record says. Its path may be that of any other device by now. */
+export type RecordedDevice = Pick<MappedDevice, 'id' | 'clusterId' | 'name' | 'device'>;
 
 export interface AttachRequest {
   readonly id: string;
@@ -71,11 +76,20 @@ export interface HostDevices {
   detach(id: string, clusterId?: string): Promise<void>;
   /** Detaches and removes the temporary clone of a volume, if it has one. */
   detachStandIn(id: string): Promise<void>;
+  /** Runs `work` while `device` is pinned as that of the volume. Fails with `unavailable` if it no longer is. */
+  use<Value>(id: string, device: string, work: () => Promise<Value>): Promise<Value>;
   /** Returns a second, read-only device for an attached volume. It is detached with the volume. */
   readOnlyView(id: string, device: string): Promise<string>;
   /** Whether the topmost mount at the path is from the device of the volume, or from that of its temporary clone. */
   isMountedAt(id: string, path: string): Promise<boolean>;
+  /**
+   * Completes the unmount of the volume from `path` in the mount namespaces that have copied that mount. Resolves to
+   * false if the file system stays in use.
+   */
+  removeMountCopies(id: string, path: string): Promise<boolean>;
   list(): Promise<MappedDevice[]>;
+  /** Lists the volumes whose device is gone, but which have left a record and perhaps a helper for `detach`. */
+  listStale(): Promise<RecordedDevice[]>;
 }
 
 export interface HostDevicesOptions {
@@ -108,21 +122,12 @@ class HelperDevices implements HostDevices {
     await makePrivateDirectory(this.directory);
     for (;;) {
       const known = await readRecord(this.directory, volume.id);
-      // A new helper finds the device of a dead one by its export name, which must therefore stay as it is.
-      const values = this.valuesFor(volume, location, known?.clusterId === null ? undefined : location.clusterId);
-      if (known !== null) {
-        refuseOtherNode(known, values);
-        const isOfEarlierOpen = volume.opening !== undefined && volume.opening !== known.opening;
-        if (isOfEarlierOpen || isOfOtherCluster(known, location.clusterId)) {
-          await this.detach(volume.id);
-          continue;
-        }
-        refuseOtherAccess(known, volume);
-        if (await isHelperRunning(known)) return { device: known.device, driver: known.driver };
-      }
-      // Only a helper with the same driver can take over the device of a dead one.
-      if (await startHelper({ ...values, driver: known?.driver ?? this.options.driver ?? 'auto' })) continue;
-      // Another process won the race, and its helper is not ready yet.
+      const values = this.valuesFor(volume, location);
+      if (known !== null && !(await this.hasItsDevice(known))) await this.remove(known);
+      else if (known !== null && isSuperseded(known, volume, values)) await this.detach(volume.id);
+      else if (known !== null && (await isHelperRunning(known))) return { device: known.device, driver: known.driver };
+      else if (await (known === null ? this.startFirstHelper(values) : this.replaceHelper(known, values))) continue;
+      // Another process may have won the race, with a helper that is not ready yet.
       if (clock.nowMs() >= deadline)
         throw new ArchipelagoError('timeout', `timed out waiting for another process to map '${volume.name}'`);
       await pause(clock, POLL_MS);
@@ -130,19 +135,14 @@ class HelperDevices implements HostDevices {
   }
 
   async detach(id: string, clusterId?: string): Promise<void> {
-    const { clock } = this.options;
     const record = await readRecord(this.directory, id);
     if (record !== null && isOfOtherCluster(record, clusterId)) return;
     await this.detachStandIn(id);
-    if (record === null) return;
-    await detachReadOnlyView(this.directory, id, record.device);
-    await this.whenFree(record);
-    if (await isHelperRunning(record)) process.kill(record.helperPid, 'SIGTERM');
-    else await startHelper({ directory: this.directory, id, forget: 'yes' });
-    const isGone = async () => (await readRecord(this.directory, id))?.helperPid !== record.helperPid;
-    if (await retryUntil({ clock, timeoutMs: END_TIMEOUT_MS, intervalMs: POLL_MS }, isGone)) return;
-    const hint = 'it may be in use again';
-    throw new ArchipelagoError('timeout', `timed out waiting for ${record.device} to be removed`, { hint });
+    if (record === null) return void (await removeUnrecorded(this.directory, id));
+    await this.whenFree(record, () => refuseUsedView(this.directory, id, record.device));
+    await this.detachView(record);
+    await this.whenFree(record, () => refuseUsed(record));
+    await this.remove(record);
   }
 
   async detachStandIn(id: string): Promise<void> {
@@ -154,19 +154,35 @@ class HelperDevices implements HostDevices {
     }
   }
 
+  async use<Value>(id: string, device: string, work: () => Promise<Value>): Promise<Value> {
+    const record = await readRecord(this.directory, id);
+    const done = record?.device === device ? await whilePinned(device, () => this.hasItsDevice(record), work) : null;
+    if (done !== null) return done.value;
+    throw new ArchipelagoError('unavailable', `${device} is no longer the device of volume ${id}`, {
+      hint: 'another program has unmapped it; try again',
+    });
+  }
+
   readOnlyView(id: string, device: string): Promise<string> {
-    return attachReadOnlyView(this.directory, id, device);
+    return this.use(id, device, () => attachReadOnlyView(this.directory, id, device));
   }
 
   async isMountedAt(id: string, path: string): Promise<boolean> {
     const source = (await mountAt(path))?.source;
-    return (await readRecords(this.directory)).some(
-      (record) => record.device === source && (record.id === id || record.standsInFor === id),
-    );
+    return (await this.devicesOf(id)).some((device) => device === source);
+  }
+
+  async removeMountCopies(id: string, path: string): Promise<boolean> {
+    for (const device of await this.devicesOf(id)) if (!(await removeMountCopies(device, path))) return false;
+    return true;
+  }
+
+  listStale(): Promise<RecordedDevice[]> {
+    return this.records('stale');
   }
 
   async list(): Promise<MappedDevice[]> {
-    const records = await readRecords(this.directory);
+    const records = await this.records('current');
     const listed = records.filter(({ standsInFor }) => !records.some(({ id }) => id === standsInFor));
     return Promise.all(
       listed.map(async (record) => {
@@ -187,11 +203,58 @@ class HelperDevices implements HostDevices {
     );
   }
 
+  private hasItsDevice(record: DeviceRecord): Promise<boolean> {
+    return hasItsDevice(this.directory, record);
+  }
+
+  private async records(kind: 'current' | 'stale'): Promise<DeviceRecord[]> {
+    const records = await readRecords(this.directory);
+    const isCurrent = await Promise.all(records.map((record) => this.hasItsDevice(record)));
+    return records.filter((_, index) => isCurrent[index] === (kind === 'current'));
+  }
+
+  /** Returns the devices of a volume and of its temporary clone. */
+  private async devicesOf(id: string): Promise<string[]> {
+    const records = await this.records('current');
+    return records.filter((record) => record.id === id || record.standsInFor === id).map(({ device }) => device);
+  }
+
+  private async startFirstHelper(values: HelperValues): Promise<boolean> {
+    const cleanUp = () => removeUnrecorded(this.directory, values['id']!);
+    if (!(await cleanUp())) return false;
+    return startHelper({ ...values, driver: this.options.driver ?? 'auto' }).catch(async (error: unknown) => {
+      // A failed cleanup must not hide the cause. The next attach or detach repeats it.
+      await cleanUp().catch(() => undefined);
+      throw error;
+    });
+  }
+
+  /** Starts the successor of a dead helper, which adopts an NBD device and replaces a loop device. */
+  private async replaceHelper(known: DeviceRecord, values: HelperValues): Promise<boolean> {
+    const { driver, backend, exportName, opening, clusterId, standsInFor } = known;
+    if (driver === 'fuse') {
+      await this.detachView(known);
+      return startHelper({ ...values, driver });
+    }
+    // The device stays tied to its open and its cluster, whatever this request says.
+    const { clusterId: _, ...rest } = values;
+    const ties = Object.entries({ opening, clusterId, standsInFor }).filter(([, value]) => value !== null);
+    return startHelper({ ...rest, ...Object.fromEntries(ties), driver, backend, export: exportName });
+  }
+
+  private async detachView(record: DeviceRecord): Promise<void> {
+    const { id, device } = record;
+    await detachReadOnlyView(this.directory, id, device, () => this.hasItsDevice(record));
+  }
+
+  private remove(record: DeviceRecord): Promise<void> {
+    return removeDevice(this.directory, record, this.options.clock);
+  }
+
   private valuesFor(
     { id, name, readOnly, opening, standsInFor }: AttachRequest,
-    { uri, reconnectSeconds = 300 }: Output<'volumeUri'>,
-    clusterId: string | undefined,
-  ): Record<string, string> {
+    { uri, reconnectSeconds = 300, clusterId }: Output<'volumeUri'>,
+  ): HelperValues {
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
     return {
@@ -208,18 +271,32 @@ class HelperDevices implements HostDevices {
     };
   }
 
-  private async whenFree({ name, device }: DeviceRecord): Promise<void> {
+  /** Waits until `check` no longer fails with `in-use`. The users of a stale record's device are of no concern. */
+  private async whenFree(record: DeviceRecord, check: () => Promise<void>): Promise<void> {
     const { clock } = this.options;
     const retryOn = ({ code }: ArchipelagoError) => code === 'in-use';
     await retryUntil({ clock, timeoutMs: FREE_TIMEOUT_MS, intervalMs: POLL_MS, retryOn }, async () => {
-      const user = await userOf(device);
-      if (user !== null) throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
+      if (await this.hasItsDevice(record)) await check();
     });
   }
 }
 
+async function refuseUsed({ name, device }: DeviceRecord): Promise<void> {
+  const user = await userOf(device);
+  if (user !== null) throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
+}
+
+/** Whether a device is of an earlier open or a previous cluster. Fails if it conflicts with the request otherwise. */
+function isSuperseded(known: DeviceRecord, wanted: AttachRequest, values: HelperValues): boolean {
+  refuseOtherNode(known, values);
+  const isOfEarlierOpen = wanted.opening !== undefined && wanted.opening !== known.opening;
+  if (isOfEarlierOpen || isOfOtherCluster(known, values['clusterId'])) return true;
+  refuseOtherAccess(known, wanted);
+  return false;
+}
+
 /** Rejects a record of another node, because another cluster uses the same ids for different volumes. */
-function refuseOtherNode({ id, device, server }: DeviceRecord, values: Readonly<Record<string, string>>): void {
+function refuseOtherNode({ id, device, server }: DeviceRecord, values: HelperValues): void {
   if (server === values['server']) return;
   throw new ArchipelagoError(
     'conflict',

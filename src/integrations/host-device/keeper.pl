@@ -5,7 +5,9 @@
 #
 # Arguments are names and values, the latter percent-encoded. They become the record of the device, DIRECTORY/ID, together with its path and with who keeps
 # it. When that is written, it says so on standard output. A keeper that cannot start says why on standard error, and what kind of failure it is by its exit
-# status, which is that of the command line. With `forget yes` it takes away what a keeper has left that has died, and ends.
+# status, which is that of the command line. With `forget yes` it takes away what a keeper has left that has died, and ends;
+# `ifKeeper` limits that to the record with this pid, or with `none` to a device without a record. Until the record exists, DIRECTORY/ID.starting has
+# the arguments, so that such a device can be found.
 #
 # Perl's own functions are all that is used here: each module would make each of these processes larger.
 use strict;
@@ -17,9 +19,14 @@ my $KEPT   = 4;
 our %device = @ARGV;
 my $record  = decoded("$device{directory}/$device{id}");
 my $folder  = __FILE__ =~ s{[^/]+$}{}r;
+umask 0077;
+be_the_only_one();
 if ($device{forget}) {
-    %device = (recorded(), %device);
-    exit 0 if !$device{driver};
+    my %earlier = recorded();
+    my $keeper  = $earlier{keeper} // 'none';
+    exit 0 if ($device{ifKeeper} // $keeper) ne $keeper;
+    %device = %earlier ? (%earlier, %device) : (%device, recorded("$record.starting"));
+    detached() if !$device{driver};
 }
 our %given = map { $_ => decoded($device{$_}) } keys %device;
 
@@ -27,15 +34,14 @@ $given{driver} = $device{driver} = has_nbd() ? 'nbd' : 'fuse' if $given{driver} 
 require "${folder}server.pl";
 require "$folder$given{driver}.pl";
 
-umask 0077;
 # A node may close its connection at the moment when something is written to it: then there is another one.
 local $SIG{PIPE} = 'IGNORE';
-be_the_only_one();
 if ($given{forget}) {
     forget();
     detached();
 }
 become_small_and_steady();
+write_values("$record.starting", %device);
 keep();
 
 # The kernel's own client. Before Linux 5.14 it does not say whose device is whose.
@@ -61,9 +67,10 @@ sub give_up {
 
 # One byte of a file is locked for each volume. The kernel frees it when the keeper ends, however that is.
 sub be_the_only_one {
-    open our $locks, '+>>', "$given{directory}/locks" or give_up($FAILED, "cannot open $given{directory}/locks: $!");
+    my $path = decoded("$device{directory}/locks");
+    open our $locks, '+>>', $path or give_up($FAILED, "cannot open $path: $!");
     my ($set_lock, $exclusive) = (6, 1);
-    fcntl $locks, $set_lock, pack 's s x4 q q l x4', $exclusive, 0, $given{id}, 1, 0 or give_up($KEPT, "volume $given{id} has a keeper");
+    fcntl $locks, $set_lock, pack 's s x4 q q l x4', $exclusive, 0, $device{id}, 1, 0 or give_up($KEPT, "volume $device{id} has a keeper");
     return;
 }
 
@@ -99,21 +106,41 @@ sub numbers_of_this_machine {
 
 # The device can be used, under this path.
 sub attached {
-    my ($path) = @_;
-    my %line = (%device, device => $path, keeper => $$, started => started());
-    open my $file, '>', "$record.new" or give_up($FAILED, "cannot write $record.new: $!");
-    print {$file} map { "$_ $line{$_}\n" } sort keys %line;
-    close $file or give_up($FAILED, "cannot write $record.new: $!");
-    rename "$record.new", $record or give_up($FAILED, "cannot write $record: $!");
+    my ($path, %identity) = @_;
+    write_values($record, %device, %identity, device => $path, keeper => $$, started => started(), boot => boot_id());
+    unlink "$record.starting";
     open STDERR, '>>', "$record.log" or give_up($FAILED, "cannot write $record.log: $!");
     print "ready\n";
     close STDOUT;
     return;
 }
 
+sub write_values {
+    my ($path, %line) = @_;
+    open my $file, '>', "$record.new" or give_up($FAILED, "cannot write $record.new: $!");
+    print {$file} map { "$_ $line{$_}\n" } sort keys %line;
+    close $file or give_up($FAILED, "cannot write $record.new: $!");
+    rename "$record.new", $path or give_up($FAILED, "cannot write $path: $!");
+    return;
+}
+
+sub boot_id {
+    return read_line('/proc/sys/kernel/random/boot_id');
+}
+
+sub read_line {
+    my ($path) = @_;
+    open my $file, '<', $path or return '';
+    my $line = <$file> // '';
+    close $file;
+    chomp $line;
+    return $line;
+}
+
 # What an earlier keeper has noted.
 sub recorded {
-    open my $file, '<', $record or return;
+    my ($path) = @_;
+    open my $file, '<', $path // $record or return;
     my @words = map {/^(\S+) (.*)$/} <$file>;
     close $file;
     return @words;
@@ -129,7 +156,7 @@ sub started {
 }
 
 sub detached {
-    unlink $record, "$record.log";
+    unlink "$record.starting", "$record.new", "$record.log", $record;
     exit 0;
 }
 

@@ -50,7 +50,8 @@ export async function mountMapped(
     await makePrivateDirectory(devices.directory);
     // A device that is tied to the open fails permanently once the open is broken. A device from a plain `map` stays
     // untied.
-    const opening = (await readRecord(devices.directory, id))?.opening === null ? undefined : lock?.opening;
+    const isUntied = before !== undefined && (await readRecord(devices.directory, id))?.opening === null;
+    const opening = isUntied ? undefined : lock?.opening;
     const attached = await devices.attach({ id, name, readOnly, ...(opening !== undefined && { opening }) });
     // Write the state files first, so that every mount is recorded.
     if (lock !== null) await writeFile(stateFileOf(devices, id, 'node'), admin.socketPath);
@@ -60,7 +61,7 @@ export async function mountMapped(
   } catch (error) {
     const now = (await devices.list()).find((each) => each.id === id);
     if (before === undefined && now !== undefined) {
-      await unmountMapped(devices, now);
+      await unmountMapped(devices, id);
       await devices.detach(id);
     }
     if (lock?.isNew) await release(api, devices, id);
@@ -105,17 +106,18 @@ async function release(api: AdminRequest, devices: HostDevices, id: string): Pro
 }
 
 /** Unmounts a device. Does nothing unless `mountMapped` mounted it. */
-export async function unmountMapped(devices: HostDevices, mapped: MappedDevice): Promise<void> {
-  const stateFile = stateFileOf(devices, mapped.id, 'mount');
+export async function unmountMapped(devices: HostDevices, id: string): Promise<void> {
+  const stateFile = stateFileOf(devices, id, 'mount');
   const path = await readIfPresent(stateFile);
   if (path === null) return;
-  if (await devices.isMountedAt(mapped.id, path)) {
+  if (await devices.isMountedAt(id, path)) {
     await unmount(path).catch((error: Error) => {
       const hint = `\`fuser --mount --verbose ${path}\` lists the processes that use it`;
       throw new ArchipelagoError('in-use', `${path} is in use: ${error.message}`, { cause: error, hint });
     });
   }
-  await rm(stateFile, { force: true });
+  // The next unmap needs the path if another namespace still uses its copy of the mount.
+  if (await devices.removeMountCopies(id, path)) await rm(stateFile, { force: true });
 }
 
 /**

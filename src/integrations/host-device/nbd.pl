@@ -22,7 +22,7 @@ my ($INDEX, $SIZE, $BLOCK_SIZE, $TIMEOUT, $SERVER_FLAGS, $CLIENT_FLAGS, $SOCKETS
 my $DISCONNECT_ON_CLOSE = 2;
 
 # Volumes of two clusters may have one number, and what an earlier opening has left is not for the next one.
-my $backend = "$given{directory}/$given{id} $given{server} $given{export}";
+my $backend = $given{backend} // "$given{directory}/$given{id} $given{server} $given{export}";
 my $family;
 my $index;          # the device is /dev/nbdINDEX
 my $leaving = 0;
@@ -74,6 +74,7 @@ sub let_go {
 }
 
 sub open_and_close {
+    return if !is_ours($index);
     open my $device, '<', "/dev/nbd$index" or return note("cannot open /dev/nbd$index: $!");
     close $device;
     return;
@@ -154,6 +155,8 @@ sub has_requests {
 sub end {
     my ($reason) = @_;
     note("requests fail: $reason");
+    # The kernel does not compare the backend here, and the last attempt to connect may have taken long.
+    detached() if !is_ours($index);
     ask($family, $DISCONNECT, attribute($INDEX, pack 'L', $index));
     select undef, undef, undef, $RETRY_SECONDS while is_ours($index);
     detached();
@@ -176,15 +179,6 @@ sub show_size {
     return if $seconds * 1000 < $RESEND_MS && has_requests();
     reconfigure(number($SIZE, $size));
     return;
-}
-
-sub read_line {
-    my ($path) = @_;
-    open my $file, '<', $path or return '';
-    my $line = <$file> // '';
-    close $file;
-    chomp $line;
-    return $line;
 }
 
 # ---- netlink ----

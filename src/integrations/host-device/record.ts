@@ -18,8 +18,17 @@ export interface DeviceRecord {
   /** Null if the device was mapped below feature level 6. */
   readonly clusterId: string | null;
   readonly driver: HostDeviceDriver;
-  /** Path of the block device. */
+  /** Path of the block device. It may be another program's by now: see identity.ts. */
   readonly device: string;
+  /** The directory of the record, as the helper was given it. */
+  readonly directory: string;
+  readonly exportName: string;
+  /** The identity of an NBD device. */
+  readonly backend: string;
+  /** The identity of a loop device. Null in records of version 0.6.0, and before Linux 5.15. */
+  readonly diskseq: string | null;
+  /** The kernel's boot id. Null in records of version 0.6.0. */
+  readonly boot: string | null;
   /** NBD address of the serving node: a socket path or HOST:PORT. */
   readonly server: string;
   /** The helper's pid; `started` is its start time in clock ticks since boot. */
@@ -56,15 +65,21 @@ function parseRecord(text: string, path: string): DeviceRecord {
       throw new ArchipelagoError('corrupt', `${path} is not a valid device record: it has no ${name}`);
     return decodeURIComponent(encoded);
   };
+  const optional = (name: string) => (values.has(name) ? value(name) : null);
   return {
     id: value('id'),
     name: value('name'),
     readOnly: value('readOnly') === 'yes',
     opening: values.has('opening') ? Number(value('opening')) : null,
     standsInFor: values.get('standsInFor') ?? null,
-    clusterId: values.has('clusterId') ? value('clusterId') : null,
+    clusterId: optional('clusterId'),
     driver: value('driver') as HostDeviceDriver,
     device: value('device'),
+    directory: value('directory'),
+    exportName: value('export'),
+    backend: optional('backend') ?? `${value('directory')}/${value('id')} ${value('server')} ${value('export')}`,
+    diskseq: optional('diskseq'),
+    boot: optional('boot'),
     server: value('server'),
     helperPid: Number(value('keeper')),
     started: value('started'),
@@ -72,13 +87,19 @@ function parseRecord(text: string, path: string): DeviceRecord {
 }
 
 /** Returns whether the record's helper is running. The start time guards against pid reuse. */
-export async function isHelperRunning({ helperPid, started }: DeviceRecord): Promise<boolean> {
-  const stat = await readFile(`/proc/${helperPid}/stat`, 'latin1').catch((error: NodeJS.ErrnoException) => {
+export async function isHelperRunning(record: DeviceRecord): Promise<boolean> {
+  if (!(await isOfThisBoot(record))) return false;
+  const stat = await readFile(`/proc/${record.helperPid}/stat`, 'latin1').catch((error: NodeJS.ErrnoException) => {
     if (isSystemError(error, 'ENOENT', 'ESRCH')) return '';
     throw error;
   });
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return fields[0] !== 'Z' && fields[19] === started;
+  return fields[0] !== 'Z' && fields[19] === record.started;
+}
+
+/** Start times and sequence numbers repeat after a reboot, which a directory outside /run survives. */
+export async function isOfThisBoot({ boot }: DeviceRecord): Promise<boolean> {
+  return boot === null || boot === (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
 }
 
 /** Reads a state file or a kernel file. Returns null if it does not exist. */

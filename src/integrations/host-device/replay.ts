@@ -4,10 +4,14 @@ import type { HostDevices } from './host-devices.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 
 /**
- * Resolves to a writable device with the current content of a volume or snapshot. Replaces a clone that an earlier
- * mount on this host has left.
+ * Resolves to a writable clone and its device, with the current content of a volume or snapshot. Replaces a clone that
+ * an earlier mount on this host has left.
  */
-export async function attachReplayClone(api: AdminRequest, devices: HostDevices, id: string): Promise<string> {
+export async function attachReplayClone(
+  api: AdminRequest,
+  devices: HostDevices,
+  id: string,
+): Promise<{ id: string; device: string }> {
   const name = replayCloneName(id, (await api('identity')).name);
   const snapshotName = `${name}@source`;
   await devices.detachStandIn(id);
@@ -19,7 +23,8 @@ export async function attachReplayClone(api: AdminRequest, devices: HostDevices,
       : await api('snapshotVolume', { name: `id:${id}`, body: { name: snapshotName } });
   try {
     const clone = await api('cloneSnapshot', { name: `id:${snapshot.id}`, body: { name } });
-    return (await devices.attach({ id: clone.id, name, readOnly: false, standsInFor: id })).device;
+    const { device } = await devices.attach({ id: clone.id, name, readOnly: false, standsInFor: id });
+    return { id: clone.id, device };
   } catch (error) {
     await removeTemporary(api, name);
     throw error;

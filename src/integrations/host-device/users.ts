@@ -20,12 +20,23 @@ export async function userOf(device: string): Promise<string | null> {
   if (mount !== undefined) return `it is mounted at ${mount}`;
   const number = await numberOf(device);
   const table = await mounts();
-  for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
-    if (await hasOpen(pid, number, table)) return `${await nameOf(pid)} (pid ${pid}) has it open`;
+  for (const pid of await processes()) {
+    const files = await filesOf(pid, table);
+    if (files.some((file) => file.isBlockDevice() && numberIn(file.rdev) === number))
+      return `${await nameOf(pid)} (pid ${pid}) has it open`;
   }
   return (await isBusy(device))
     ? 'the kernel uses it, for a mount in another namespace, as swap, or for another device'
     : null;
+}
+
+/** Whether a process of any mount namespace has a file or directory of the device's file system open. */
+export async function hasFilesInUse(device: string): Promise<boolean> {
+  const [number, table] = [await numberOf(device), await mounts()];
+  for (const pid of await processes()) {
+    if ((await filesOf(pid, table)).some((file) => numberIn(file.dev) === number)) return true;
+  }
+  return false;
 }
 
 /** Whether the kernel uses the device: for a mount in any namespace, as swap, or as part of another device. */
@@ -43,18 +54,23 @@ export function isBusy(device: string): Promise<boolean> {
 /** Returns MAJOR:MINOR, or null if the path does not exist. */
 async function numberOf(device: string): Promise<string | null> {
   const found = await stat(device).catch(nullIfGone);
-  return found === null ? null : numberIn(found);
+  return found === null ? null : numberIn(found.rdev);
 }
 
-function numberIn({ rdev }: Stats): string {
+function numberIn(encoded: number): string {
   // Linux stores 12 bits of the major number between the two parts of the minor number.
-  return `${(rdev >> 8) & 0xfff}:${(rdev & 0xff) | ((rdev >> 12) & 0xfff00)}`;
+  return `${(encoded >> 8) & 0xfff}:${(encoded & 0xff) | ((encoded >> 12) & 0xfff00)}`;
 }
 
-async function hasOpen(pid: string, device: string | null, table: readonly Mount[]): Promise<boolean> {
+async function processes(): Promise<string[]> {
+  return (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
+}
+
+async function filesOf(pid: string, table: readonly Mount[]): Promise<Stats[]> {
   const descriptors = (await readdir(`/proc/${pid}/fd`).catch(nullIfGone)) ?? [];
-  const found = await Promise.all(descriptors.map((descriptor) => statIfLocal(`/proc/${pid}/fd/${descriptor}`, table)));
-  return found.some((each) => each?.isBlockDevice() === true && numberIn(each) === device);
+  const links = ['cwd', 'root', 'exe', ...descriptors.map((descriptor) => `fd/${descriptor}`)];
+  const found = await Promise.all(links.map((link) => statIfLocal(`/proc/${pid}/${link}`, table)));
+  return found.filter((file) => file !== null);
 }
 
 async function statIfLocal(link: string, table: readonly Mount[]): Promise<Stats | null> {

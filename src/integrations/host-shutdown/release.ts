@@ -9,6 +9,8 @@ import { hasDeviceOpen, hasFilesOn, hasMounted, terminate } from './processes.ts
 const UNMOUNT_ATTEMPTS = 5;
 
 export interface ReleaseOptions {
+  /** Each step lists the devices again: a number that was unmapped meanwhile may be another program's. */
+  readonly list: () => Promise<readonly MappedDevice[]>;
   readonly unmap: (device: MappedDevice) => Promise<unknown>;
   readonly clock: Clock;
   /** Receives warnings. */
@@ -16,14 +18,11 @@ export interface ReleaseOptions {
 }
 
 /** Resolves to the devices that stay mapped. A failure at one device does not affect the others. */
-export async function releaseDevices(
-  devices: readonly MappedDevice[],
-  options: ReleaseOptions,
-): Promise<MappedDevice[]> {
-  await unmountAll(devices, options);
-  await closeAll(devices, options);
+export async function releaseDevices(options: ReleaseOptions): Promise<MappedDevice[]> {
+  await unmountAll(options);
+  await closeAll(options);
   const failed: MappedDevice[] = [];
-  for (const device of devices) {
+  for (const device of await options.list()) {
     try {
       await options.unmap(device);
     } catch (error) {
@@ -39,9 +38,9 @@ export async function releaseDevices(
   return failed;
 }
 
-async function unmountAll(devices: readonly MappedDevice[], options: ReleaseOptions): Promise<void> {
+async function unmountAll(options: ReleaseOptions): Promise<void> {
   const { clock, report } = options;
-  const initial = await mountsOn(devices);
+  const initial = await mountsOn(await options.list());
   if (initial.length === 0) return;
   // Sync first, so that closed files are durable even if a later step hangs.
   await attempt(options, 'sync', '--file-system', ...initial.map(({ path }) => path));
@@ -52,7 +51,7 @@ async function unmountAll(devices: readonly MappedDevice[], options: ReleaseOpti
       // Mount propagation may have removed it with an earlier one. `unmap` reports mounts that stay.
       if ((await mountAt(path))?.device === device) await tryRun('umount', '--recursive', path);
     }
-    left = await mountsOn(devices);
+    left = await mountsOn(await options.list());
   }
   await terminate(
     hasMounted(initial.filter(({ device }) => !left.some((mount) => mount.device === device))),
@@ -62,11 +61,11 @@ async function unmountAll(devices: readonly MappedDevice[], options: ReleaseOpti
 }
 
 /** Ends the use of volumes as raw devices. kubelet keeps each block volume of a pod open with a loop device. */
-async function closeAll(devices: readonly MappedDevice[], options: ReleaseOptions): Promise<void> {
-  const paths = devices.map(({ device }) => device);
-  const loops = await loopsOn(paths);
-  await terminate(await hasDeviceOpen([...paths, ...loops]), options.clock, options.report);
-  for (const loop of loops) await attempt(options, 'losetup', '--detach', loop);
+async function closeAll(options: ReleaseOptions): Promise<void> {
+  const listPaths = async () => (await options.list()).map(({ device }) => device);
+  const paths = await listPaths();
+  await terminate(await hasDeviceOpen([...paths, ...(await loopsOn(paths))]), options.clock, options.report);
+  for (const loop of await loopsOn(await listPaths())) await attempt(options, 'losetup', '--detach', loop);
 }
 
 /** Returns the loop devices stacked on these devices, topmost first. */

@@ -102,7 +102,11 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
 
   async unmap({ name: device }, { devices }) {
     const mapped = (await devices.list()).find((each) => each.device === device);
-    if (mapped === undefined) throw refusal(`${device}: Device doesn't exist`);
+    if (mapped === undefined) {
+      // The helper of a stale record may keep its volume in use.
+      for (const stale of await devices.listStale()) if (stale.device === device) await devices.detach(stale.id);
+      throw refusal(`${device}: Device doesn't exist`);
+    }
     if (mapped.mounts.length > 0) throw refusal(`${device}: Device is mounted. Cannot unmap device.`);
     await devices
       .detach(mapped.id)

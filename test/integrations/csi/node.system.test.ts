@@ -19,6 +19,8 @@ const host = vi.hoisted(() => ({
   mounts: [] as (Mount & { options: readonly string[] })[],
   attach: vi.fn(async ({ id }: AttachRequest) => ({ device: `/dev/fake${id}` })),
   detach: vi.fn(async (_id: string) => undefined),
+  use: (_id: string, _device: string, work: () => Promise<void>) => work(),
+  removeMountCopies: async () => true,
   mountVolume: vi.fn(async (_request: FileSystemMount) => undefined),
   growFileSystem: vi.fn(async () => undefined),
   sizeOf: vi.fn(async (_device: string) => 0),

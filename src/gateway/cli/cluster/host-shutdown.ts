@@ -29,9 +29,10 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
         return { json: { shuttingDown: false, failed: [] }, text: 'The host is not shutting down: nothing to do.' };
       await waitForStopJobs(clock, (line) => printDiagnostic(visible(line), 'info'));
       const report = (line: string) => printDiagnostic(visible(line), 'warn');
-      const devices = await openHostDevices({ api, clock }).list();
-      const unmap = ({ device }: MappedDevice) => run(process.execPath, process.argv[1]!, 'volume', 'unmap', device);
-      const failed = await releaseDevices(devices, { unmap, clock, report });
+      const host = openHostDevices({ api, clock });
+      const devices = await host.list();
+      const unmap = ({ id }: MappedDevice) => run(process.execPath, process.argv[1]!, 'volume', 'unmap', `id:${id}`);
+      const failed = await releaseDevices({ list: () => host.list(), unmap, clock, report });
       return {
         json: { shuttingDown: true, failed: failed.map(({ name }) => name) },
         text: `Unmapped ${devices.length - failed.length} of ${devices.length} volumes.`,

@@ -5,7 +5,12 @@ import type { AdminRequest } from '../../../api/client/client.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
 import { ArchipelagoError, volumeIdIn } from '../../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystemName } from '../../../integrations/host-device/file-system-names.ts';
-import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../../integrations/host-device/host-devices.ts';
+import type {
+  HostDevices,
+  HostDevicesOptions,
+  MappedDevice,
+  RecordedDevice,
+} from '../../../integrations/host-device/host-devices.ts';
 import { type HostDeviceDriver, isOfOtherCluster } from '../../../integrations/host-device/record.ts';
 import { printDiagnostic, type Result, table } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -105,11 +110,12 @@ async function unmap(call: CommandContext<object>): Promise<Result> {
   const devices = await hostDevices({ api: withLookupTimeout(call), clock: call.clock });
   const wanted = call.args[0]!;
   const mapped = await devices.list();
-  const target = await identify(withLookupTimeout(call), wanted, mapped);
+  // A stale record comes last, because its path may be another volume's by now.
+  const target = await identify(withLookupTimeout(call), wanted, [...mapped, ...(await devices.listStale())]);
   const found = mapped.find(({ id }) => id === target?.id);
-  if (found !== undefined) {
-    await unmountMapped(devices, found);
-    await devices.detach(found.id);
+  if (target !== undefined) {
+    await unmountMapped(devices, target.id);
+    await devices.detach(target.id);
   }
   const name = target?.name ?? wanted;
   if (target !== undefined) {
@@ -137,7 +143,7 @@ async function unmap(call: CommandContext<object>): Promise<Result> {
 async function identify(
   api: AdminRequest,
   wanted: string,
-  mapped: readonly MappedDevice[],
+  mapped: readonly RecordedDevice[],
 ): Promise<{ id: string; name: string } | undefined> {
   const exact = mapped.find(({ id, device }) => device === wanted || id === String(volumeIdIn(wanted)));
   if (exact !== undefined || wanted.includes('/')) return exact;
@@ -157,7 +163,7 @@ async function identify(
 }
 
 /** Returns null if the volume was removed, or if it was one of another cluster. */
-async function findVolumeOf(api: AdminRequest, device: MappedDevice): Promise<{ name: string } | null> {
+async function findVolumeOf(api: AdminRequest, device: RecordedDevice): Promise<{ name: string } | null> {
   const { findVolume } = await import('../../../integrations/host-device/temporary-volumes.ts');
   return isOfOtherCluster(device, (await api('identity')).clusterId) ? null : findVolume(api, `id:${device.id}`);
 }
