@@ -1,6 +1,6 @@
 /** The snippets that attach a volume to QEMU, to libvirt or to a host, or export it. */
 import { useSignal } from '@preact/signals';
-import type { FEATURES } from '../../../../../base/features.ts';
+import type { FEATURES } from '../../../../../base/index.ts';
 import { isSnippetName, shellWord } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
