@@ -8,7 +8,7 @@ export const UPGRADE_DAY = 3;
 /** The day that begins with `cluster upgrade --finish`. */
 export const FINISH_DAY = 4;
 
-/** The size of each node's disk cache, from `UPGRADE_DAY` on. The guests use more, so that the caches evict. */
+/** The size of each node's disk cache. The guests use more, so that the caches evict. */
 export const DISK_CACHE_BYTES = 16 << 20;
 
 export const diskCacheOf = ({ directory }: Month, node: string) => join(directory, `${node}.cache`);

@@ -36,13 +36,14 @@ export async function startSite(atEnd: AtEnd, launcher: string): Promise<Site> {
   return { cluster, ceph };
 }
 
-/** Restarts the nodes with fronts, as on installed hosts. */
+/** Restarts the nodes with fronts and disk caches, as on installed hosts. */
 export async function configureHosts(month: Month): Promise<void> {
   const { cluster } = month;
   const { names } = cluster;
   await Promise.all(names.map((node) => cluster.terminate(node)));
   for (const node of names) {
-    configureStore(cluster, node, { cacheBytes: CACHE_BYTES });
+    const diskCache = { diskCache: diskCacheOf(month, node), diskCacheBytes: DISK_CACHE_BYTES };
+    configureStore(cluster, node, { cacheBytes: CACHE_BYTES, ...diskCache });
     const clock = node === STEADY_NODE ? [] : await prepareClock(month, node);
     cluster.surroundings.set(node, [...MAIN_THREAD_PRIORITY, ...clock]);
     await cluster.startFront(node);
@@ -51,13 +52,12 @@ export async function configureHosts(month: Month): Promise<void> {
   await cluster.ready();
 }
 
-/** Restarts one node at a time with this version and a disk cache. The fronts keep their version. */
+/** Restarts one node at a time with this version. The fronts keep their version. */
 export async function upgradeNodes(month: Month, afterEach: () => Promise<void>): Promise<void> {
   const { cluster } = month;
   await install(cluster, LAUNCHER);
   for (const node of cluster.names) {
     await cluster.terminate(node);
-    configureStore(cluster, node, { diskCache: diskCacheOf(month, node), diskCacheBytes: DISK_CACHE_BYTES });
     await cluster.start(node);
     await cluster.ready();
     await afterEach();

@@ -38,9 +38,7 @@ export class DailyFaults {
     this.oldFronts = new Set(month.cluster.names);
     // A repair that outlasts the cleanup would leave its daemon behind.
     month.atEnd(() => Promise.allSettled([this.repair]));
-    // The first clock jump must follow the upgrade, because version 0.5.0 orders backups by their time.
-    const others = (Object.keys(FAULTS) as FaultKind[]).filter((kind) => kind !== 'clock');
-    while (this.plan.length < PERIOD_DAYS) this.plan.push(...shuffled(prng, others), 'clock');
+    while (this.plan.length < PERIOD_DAYS) this.plan.push(...shuffled(prng, Object.keys(FAULTS) as FaultKind[]));
   }
 
   /** Returns the incidents that have lasted beyond this value of `performance.now()`. */
