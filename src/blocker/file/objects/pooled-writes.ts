@@ -27,10 +27,12 @@ export class PooledWrites {
       writeWhole(dataFiles, fd, data, offset, done, this.choosePieceBytes(offset, data.byteLength));
       return;
     }
-    // Guests must not use free space that belongs to the reserve. An overwrite needs no space.
+    // Guests must not use free space that belongs to the reserve. An overwrite in place needs no space.
+    const isInPlace = () =>
+      reserve.overwritesInPlace && isAllocated(dataFiles, this.file.path, fd, offset, data.byteLength);
     reserve
       .admitsGrowth(data.byteLength)
-      .then((isAdmitted) => isAdmitted || isAllocated(dataFiles, this.file.path, fd, offset, data.byteLength))
+      .then((isAdmitted) => isAdmitted || isInPlace())
       .then((fits) => (fits ? writeWhole(dataFiles, fd, data, offset, done) : done(storeFull())), done);
   }
 

@@ -47,6 +47,7 @@ const CHECK_MS = 1000;
 const CHECK_WHILE_TIGHT_MS = 250;
 /** How long a starting node waits for the reserve. */
 const START_WAIT_MS = 2000;
+const BTRFS_SUPER_MAGIC = 0x9123_683e;
 
 /**
  * The kinds of write that can run out of space. Data releases no piece. Fences and pages must leave some pieces for
@@ -73,6 +74,8 @@ interface ReserveState extends FileSpace {
 export class Reserve implements IndexReserve {
   /** While true, guest writes must call `admitsGrowth`. */
   isTight = false;
+  /** False if the file system copies on write, so that every write is growth. Valid after a measurement. */
+  overwritesInPlace = true;
   private readonly directory: string;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -215,7 +218,9 @@ export class Reserve implements IndexReserve {
     // until the next measurement.
     const names = await this.names();
     this.hasLongJournals ||= names.includes(LONG_JOURNALS);
-    this.state = reserveState(await statfs(this.directory), names, this.hasLongJournals);
+    const counts = await statfs(this.directory);
+    this.overwritesInPlace = counts.type !== BTRFS_SUPER_MAGIC;
+    this.state = reserveState(counts, names, this.hasLongJournals);
     const { availableBytes, missing, freeBytes } = this.state;
     if (missing.length === 0) this.wasFull = false;
     // With a deficit, guests could write all free space before the next check.
