@@ -49,8 +49,7 @@ export async function isServiceRunning(node: string): Promise<boolean> {
 export async function installUnits(node: string): Promise<void> {
   if ((await unitProperties(unitOf(node), 'LoadState')).LoadState !== 'not-found') return;
   const source = join(installation().directory, 'systemd');
-  for (const file of readdirSync(source).filter((name) => name.endsWith('.service')))
-    copyFileSync(join(source, file), join(UNIT_DIRECTORY, file));
+  for (const file of readdirSync(source)) copyFileSync(join(source, file), join(UNIT_DIRECTORY, file));
 }
 
 /** Returns the last lines that a node's two units have logged since the wall-clock time `sinceMs`. */

@@ -12,9 +12,15 @@ const UNITS = [
   'archipelago-front@.service',
   'archipelago-host.service',
   'archipelago-map@.service',
+  'archipelago.slice',
 ];
-/** Units that the node's unit depends on. */
-const REQUIRED = ['archipelago-front@.service', 'archipelago-host.service'];
+const WRONG_ORDER = 'Without it, the node does not start and stop in the right order, and a shutdown can lose writes.';
+/** Units that the node's unit depends on, each with the consequence of its absence. */
+const REQUIRED: Readonly<Record<string, string>> = {
+  'archipelago-front@.service': WRONG_ORDER,
+  'archipelago-host.service': WRONG_ORDER,
+  'archipelago.slice': 'Without it, busy guests delay Raft and the I/O of other guests.',
+};
 
 export function checkUnits({ kind, directory }: Installation, copies: string, packageUnits = PACKAGE_UNITS): Finding[] {
   const hasCopies = existsSync(join(copies, 'archipelago@.service'));
@@ -26,13 +32,9 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
       `Run \`${replace}\` and \`systemctl daemon-reload\`, then restart the node. ` +
       'Keep your own settings in a drop-in (`systemctl edit`).';
     if (!existsSync(copy)) {
-      if (kind === 'deb' || !hasCopies || !REQUIRED.includes(unit)) return [];
-      return warning(
-        'units',
-        `The unit ${unit} is not installed.`,
-        'Without it, the node does not start and stop in the right order, and a shutdown can lose writes.',
-        remedy,
-      );
+      const consequence = REQUIRED[unit];
+      if (kind === 'deb' || !hasCopies || consequence === undefined) return [];
+      return warning('units', `The unit ${unit} is not installed.`, consequence, remedy);
     }
     const [actual, expected] = [settingsOf(copy), settingsOf(shipped)];
     // A masked unit is a link to /dev/null.

@@ -32,14 +32,15 @@ requireTools(['systemd-analyze'])('the units', () => {
           [],
       };
     });
-    expect(files.map(({ name }) => name).sort()).toEqual(Object.keys(OUTPUTS));
+    const services = files.filter(({ name }) => name.endsWith('.service'));
+    expect(services.map(({ name }) => name).sort()).toEqual(Object.keys(OUTPUTS));
     expect(await runToEnd('systemd-analyze', ['verify', ...files.map(({ file }) => file)])).toEqual({
       status: 0,
       stdout: '',
       stderr: '',
     });
     const environment = { ARCHIPELAGO_SOCKET: join(directory, 'no-node.sock') };
-    for (const { name, command } of files) {
+    for (const { name, command } of services) {
       const { stdout, stderr } = await runToEnd(process.execPath, [LAUNCHER, ...command], { environment });
       expect(stdout + stderr).toContain(OUTPUTS[name]);
     }

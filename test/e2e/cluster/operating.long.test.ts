@@ -348,8 +348,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     const network = await Hosts.create();
     const options = { npm: true, directory: '/srv', nspawn: [`--bind=${network.directory('store')}:/mnt/archipelago`] };
     const [first, second] = [await network.add(options), await network.add(options)];
-    const units =
-      'cp "$(npm root --global)"/archipelago/systemd/*.service /etc/systemd/system/; systemctl daemon-reload';
+    const units = 'cp "$(npm root --global)"/archipelago/systemd/* /etc/systemd/system/; systemctl daemon-reload';
     await first.run(`${units}
       archipelago up --nodes 1 --listen /ip4/10.0.0.1/tcp/7001 --store-directory /mnt/archipelago --detach
       archipelago down

@@ -1,4 +1,5 @@
 /** The units and the udev rule under real systemd. */
+import { dirname } from 'node:path';
 import { expect, it } from 'vitest';
 import { requireTools } from '../../support/tools.ts';
 import { waitFor } from '../../support/wait.ts';
@@ -11,7 +12,7 @@ const INSTALLED = '/usr/local/lib/node_modules/archipelago';
 async function hostWithCluster(nodes: number): Promise<Host> {
   const host = await (await Hosts.create()).add({ npm: true, directory: '/srv' });
   await host.run(`
-    cp ${INSTALLED}/systemd/*.service /etc/systemd/system; systemctl daemon-reload
+    cp ${INSTALLED}/systemd/* /etc/systemd/system; systemctl daemon-reload
     archipelago up --nodes ${nodes} --detach; archipelago down`);
   return host;
 }
@@ -33,6 +34,12 @@ requireTools(HOST_TOOLS)('a host with systemd', () => {
       archipelago volume create web-root --size 64M
       archipelago volume create pod --size 512M
       systemctl enable --now archipelago-map@web-root`);
+    const show = (property: string, units: string) => host.run(`systemctl show --value -p ${property} ${units}`);
+    expect((await show('ControlGroup', 'archipelago{,-front}@n1')).split(/\n+/).map(dirname)).toEqual([
+      '/archipelago.slice',
+      '/archipelago.slice',
+    ]);
+    expect(await show('CPUWeight', 'archipelago.slice')).toBe('1000');
     const mount = () =>
       host.run(
         'grep " /srv/web-root " /proc/self/mountinfo; systemctl show --property=InvocationID archipelago-map@web-root',
