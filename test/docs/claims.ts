@@ -51,6 +51,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/stores.md': {
     ...onHosts('Ceph'),
     'Erasure-coded pools': { notRun: 'this profile needs six hosts; the tests use k=2 and m=1' },
+    'Compression on Ceph': { test: 'e2e/rados/compression.long.test.ts' },
     NFS: { test: 'nfs/network.ts' },
     GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
   },
