@@ -96,6 +96,8 @@ requireTools(['root', 'mkfs.btrfs'])('a full Btrfs', () => {
     fillUp(`${disk}/foreign`);
     expect(await guest.writeAndFlush(client, [...Array(WRITTEN_PAGES).keys()])).toContain('no-space');
     rmSync(`${disk}/foreign`);
+    // Btrfs reports freed space with its next commit.
+    await run('sync', ['-f', disk]);
     expect(await guest.writeAndFlush(client, [...Array(PAGES).keys()])).toEqual([]);
     await guest.verify(client);
     await client.close();
@@ -103,6 +105,7 @@ requireTools(['root', 'mkfs.btrfs'])('a full Btrfs', () => {
     fillUp(`${disk}/foreign`);
     await cluster.json('volume', 'rm', 'disk', '--permanent');
     await cluster.json('gc', 'run', '--now');
+    await run('sync', ['-f', disk]);
     await cluster.createVolume('next', '8M', 'n1');
     const next = await NbdClient.connect(cluster.uri('next', 'n1'));
     await next.write(0, Buffer.alloc(4 * MIB, 1), { fua: true });
