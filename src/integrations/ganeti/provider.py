@@ -195,19 +195,48 @@ def device_directory():
     return given.get("ARCHIPELAGO_MAPPED") or "/run/archipelago/mapped"
 
 
-def device_of(volume_id):
-    """What `archipelago volume map` has noted of it, or None. Its keeper is a process that may be gone, and another may have its number."""
+def record_of(volume_id):
+    """What `archipelago volume map` has noted of it, or None."""
     directory = device_directory()
     try:
-        record = read_values(os.path.join(directory, volume_id))
-        with open("/proc/%s/stat" % record["keeper"], encoding="latin-1") as file:
-            fields = file.read().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+        return read_values(os.path.join(directory, volume_id))
+    except FileNotFoundError:
         return None
     except OSError as error:
         hint = "Ganeti runs this script as root, who owns %s" % directory
         raise Failure("forbidden" if isinstance(error, PermissionError) else "io-error", "cannot read the record of the device: %s" % error, hint) from error
-    return record if fields[0] != "Z" and fields[19] == record["started"] else None
+
+
+def kernel_value(path):
+    """None if the process or device is gone. The command line reports any other cause."""
+    try:
+        with open(path, encoding="utf-8", errors="replace") as file:
+            return file.read().rstrip("\n")
+    except OSError:
+        return None
+
+
+def has_its_device(record):
+    """The rules of host-device/identity.ts."""
+    device = "/sys/block/%s/" % os.path.basename(record["device"])
+    if "boot" in record and record["boot"] != kernel_value("/proc/sys/kernel/random/boot_id"):
+        return False
+    if record["driver"] == "nbd":
+        return kernel_value(device + "backend") == record.get("backend", "%(directory)s/%(id)s %(server)s %(export)s" % record)
+    backing_file = kernel_value(device + "loop/backing_file")
+    if "diskseq" in record:
+        return backing_file is not None and kernel_value(device + "diskseq") == record["diskseq"]
+    return backing_file in [os.path.join(each, record["id"] + ".disk") for each in (os.path.realpath(device_directory()), record["directory"])]
+
+
+def device_of(volume_id):
+    """The record, or None. Its keeper and its device may be gone, and others may have their numbers."""
+    record = record_of(volume_id)
+    status = record and kernel_value("/proc/%s/stat" % record["keeper"])
+    if not status:
+        return None
+    fields = status.rpartition(")")[2].split()
+    return record if fields[0] != "Z" and fields[19] == record["started"] and has_its_device(record) else None
 
 
 def run(*words):
@@ -712,9 +741,9 @@ def detach():
 
 
 def unmap(volume_id):
-    record = device_of(volume_id)
-    if record is not None:
-        run("volume", "unmap", record["device"])
+    record = record_of(volume_id)
+    if record is not None and ("clusterId" not in record or record["clusterId"] == field(ask("GET", "/v1/node"), "clusterId")):
+        run("volume", "unmap", "id:" + volume_id)
 
 
 def remove():
