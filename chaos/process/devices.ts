@@ -20,7 +20,8 @@ const CLEAN_UP = `cd "$1" || exit
 umount --lazy mounted*
 for record in [0-9]; do
   kill -KILL "$(sed -n 's/^keeper //p' "$record")"
-  losetup --detach "$(sed -n 's/^device //p' "$record")"
+  device=$(sed -n 's/^device //p' "$record")
+  grep -qxF "$1/$record.disk" "/sys/block/\${device#/dev/}/loop/backing_file" && losetup --detach "$device"
   umount --lazy "$record.disk"
 done
 cd / && rm -r "$1"`;
@@ -53,8 +54,8 @@ export function hostHere(atEnd: AtEnd, cluster: Cluster): DeviceHost {
   };
 }
 
-/** Boots a guest as a host with devices at node n1. The node is restarted for this. */
-export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<DeviceHost> {
+/** Restarts node n1 with a TCP port for NBD. Resolves to its address as a QEMU guest sees it. */
+export async function serveGuests(cluster: Cluster): Promise<string> {
   const [port] = (await freePorts(1, '127.0.0.1')) as [number];
   await cluster.terminate('n1');
   appendFileSync(
@@ -63,6 +64,12 @@ export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<Devic
   );
   await cluster.start('n1');
   await cluster.ready('n1');
+  return `10.0.2.2:${port}`;
+}
+
+/** Boots a guest as a host with devices at node n1. The node is restarted for this. */
+export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<DeviceHost> {
+  const server = await serveGuests(cluster);
   const guest = await GuestShell.boot(atEnd, prepareLinux(mkdtempSync(join(cluster.directory, 'linux-'))));
   const directory = '/run/mapped';
   await guest.run(`mkdir -p ${directory}`);
@@ -71,7 +78,7 @@ export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<Devic
     outlivesKeeper: true,
     helper: '/bin/keeper.pl',
     directory,
-    server: `10.0.2.2:${port}`,
+    server,
     run: (script) => guest.run(script),
   };
 }

@@ -27,7 +27,7 @@ const MODULES = [
     'drivers/net/net_failover',
     'drivers/net/virtio_net',
   ],
-  'drivers/block/nbd',
+  ...['drivers/block/nbd', 'drivers/block/loop', 'fs/fuse/fuse', 'fs/fuse/virtiofs'],
 ];
 const FILES = 64;
 /** The device helper, which serves a volume as a block device. */
