@@ -153,8 +153,10 @@ class MappingRun {
     writeFileSync(path, record);
     this.counts.staleRecords++;
     await this.replaceForeign(volume, device!.includes('nbd'));
-    const taken = [...this.foreign.map((each) => each.device), this.theirDevice];
-    if (taken.includes(device!)) this.counts.staleNumbersReused++;
+    // The kernel gives the neighbor its previous NBD number again, so the record moves instead.
+    if (device!.includes('nbd')) this.host.editRecord(volume, { device: this.theirDevice });
+    if (device!.includes('nbd') || this.foreign.some((each) => each.device === device))
+      this.counts.staleNumbersReused++;
   }
 
   /** Kills the helper soon after the command has started one, or has made the present one fork. */
