@@ -1,5 +1,7 @@
 /** Starts a store with Archipelago and its peers on it. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { run } from '../../chaos/process/programs.ts';
 import { mountStallingDisk } from '../../chaos/process/stalling-disk.ts';
 import { buildBinding, speedUpSnapshots, startBenchCeph } from '../support/ceph.ts';
 import { createDirectory, type Undoing } from '../support/interruptible.ts';
@@ -41,18 +43,30 @@ interface Store extends Pick<Fixture, 'peers' | 'count'> {
 export async function startFixture(undoing: Undoing, kind: FixtureKind, options: FixtureOptions): Promise<Fixture> {
   const { ceph, latency, peers, count }: Store =
     kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind !== 'ceph');
-  const diskCache = await createCachePlace(undoing, kind);
+  const { against } = options;
+  const startCached = async (checkout: string | null) => {
+    await buildReadHelper(checkout ?? join(import.meta.dirname, '../..'));
+    const diskCache = await createCachePlace(undoing, kind);
+    return startArchipelago(undoing, checkout, ceph && { ...ceph, ...(diskCache && { diskCache }) });
+  };
+  const ours = await startCached(null);
   return {
     signal: undoing.signal,
-    ours: await startArchipelago(undoing, null, ceph && { ...ceph, ...(diskCache && { diskCache }) }),
-    uncached: diskCache && (await startArchipelago(undoing, null, ceph)),
-    otherCheckout: options.against === null ? null : await startArchipelago(undoing, options.against, ceph),
+    ours,
+    uncached: ours.owner.diskCache ? await startArchipelago(undoing, null, ceph) : null,
+    otherCheckout: against === null ? null : await startCached(against),
     peers: Object.fromEntries(options.peers.map((name) => [name, peers[name]])),
     supply: new DiskSupply(undoing.signal),
     databases: new Databases(undoing),
     withLatency: latency?.during ?? (() => Promise.reject(new Error(`the fixture '${kind}' cannot add latency`))),
     count,
   };
+}
+
+/** A stale or missing helper would slow one side down. The first versions have none. */
+async function buildReadHelper(checkout: string): Promise<void> {
+  const script = join(checkout, 'scripts/build-read-helper.sh');
+  if (existsSync(script)) await run('sh', [script, '--if-possible']);
 }
 
 async function createCachePlace({ atEnd }: Undoing, kind: FixtureKind): Promise<CachePlace | null> {
