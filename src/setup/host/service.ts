@@ -55,17 +55,33 @@ export function hostNodes(): NodeConfig[] {
     .map((file) => loadConfig(file));
 }
 
-/** Checks all prerequisites except access to the store. Changes nothing. */
+/** Checks all prerequisites except access to the store. Changes nothing. An existing node runs without its cache. */
 export async function checkHost(config: NodeConfig, user: SystemUser): Promise<void> {
   // Throws for a path that a unit file cannot represent.
   dropInText(config, user);
-  const directory = config.store.kind === 'file' ? config.store.directory : diskCacheDirectory(config);
-  for (const path of withTargets(directory === undefined ? [] : [directory])) await refuseUnmounted(path);
+  if (config.store.kind === 'file') await expectMounted(config.store.directory);
+  else if (!existsSync(config.file)) await expectMounted(diskCacheDirectory(config));
   if (!(await isServiceRunning(config.name))) return checkPorts(config);
   if (existsSync(config.file)) return;
   throw new ArchipelagoError('in-use', `an earlier node ${config.name} still runs, although its directory is gone`, {
     hint: `systemctl stop ${frontUnitOf(config.name)}`,
   });
+}
+
+async function expectMounted(directory: string | undefined): Promise<void> {
+  for (const path of withTargets(directory === undefined ? [] : [directory])) await refuseUnmounted(path);
+}
+
+/** Creates nothing below a missing mount, which would hide it. */
+async function installDiskCache(config: NodeConfig, user: SystemUser, note?: ServiceEnvironment['note']) {
+  try {
+    await expectMounted(diskCacheDirectory(config));
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError && error.code === 'unavailable')) throw error;
+    const remedy = `Mount it, and run \`archipelago node enable ${config.name}\` again if the disk is new.`;
+    return note?.(`The node runs without its disk cache: ${error.message}. ${remedy}`);
+  }
+  prepareDiskCache(diskCacheDirectory(config), user);
 }
 
 async function checkPorts(config: NodeConfig): Promise<void> {
@@ -102,9 +118,13 @@ export function checkStore(
 }
 
 /** Gives a new node's directory to its user and writes the drop-ins. Returns true if they changed. */
-export async function installService(config: NodeConfig, user: SystemUser): Promise<boolean> {
+export async function installService(
+  config: NodeConfig,
+  user: SystemUser,
+  note?: ServiceEnvironment['note'],
+): Promise<boolean> {
   if (nodeUser(config) === null) giveDirectory(config.dataDirectory, user);
-  prepareDiskCache(diskCacheDirectory(config), user);
+  await installDiskCache(config, user, note);
   // It may have been created under a strict umask.
   if (user.uid !== 0) chmodSync(HOST_DIRECTORY, statSync(HOST_DIRECTORY).mode | 0o055);
   await installUnits(config.name);
@@ -122,7 +142,7 @@ export async function startService(
 ): Promise<void> {
   const { name } = config;
   const wasRunning = await isServiceRunning(name);
-  const hasChanged = await installService(config, user);
+  const hasChanged = await installService(config, user, environment.note);
   if (wasRunning && hasChanged)
     environment.note(`The drop-ins have changed. They apply after \`systemctl restart ${frontUnitOf(name)}\`.`);
   if (!wasRunning) environment.note(`Starting ${unitOf(name)}.`);
