@@ -47,6 +47,8 @@ export abstract class VolumeIo {
   /** Set by the device instead of filling `data`, if a read with `takesHoles` found its whole range unallocated. */
   hole = false;
 
+  /** For the device: the size of the adjacent requests that this one continues. */
+  precedingBytes = 0;
   /** For the device: the next I/O in a queue. */
   next: VolumeIo | null = null;
   /** For the device: this is one block's part of a larger I/O. */
@@ -67,7 +69,7 @@ export abstract class VolumeIo {
 
   /** See `StoreWaiter.isScan`. */
   get isScan(): boolean {
-    return this.length >= SCAN_BYTES;
+    return this.precedingBytes + this.length >= SCAN_BYTES;
   }
 
   /**

@@ -46,6 +46,7 @@ export class CopyOnWrite implements BlockTask {
   endBytes: number;
   /** Null means zeros. */
   private readonly data: Uint8Array | null;
+  private readonly isScan: boolean;
   /** The later writes that share this change, in submission order. */
   private readonly joined: VolumeIo[];
   /** The range that the new data covers without a gap. The rest of the locked range is copied. */
@@ -57,10 +58,11 @@ export class CopyOnWrite implements BlockTask {
   private readonly volume: CopyingVolume;
   private readonly block: Block;
 
-  constructor(volume: CopyingVolume, block: Block, { start, length, data }: BlockChange, joined: VolumeIo[]) {
+  constructor(volume: CopyingVolume, block: Block, { start, length, data, isScan }: BlockChange, joined: VolumeIo[]) {
     this.volume = volume;
     this.block = block;
     this.data = data;
+    this.isScan = isScan === true;
     this.joined = joined;
     this.dataStart = start;
     this.dataEnd = start + length;
@@ -102,11 +104,12 @@ export class CopyOnWrite implements BlockTask {
 
   /** Writes the ranges. Zeroing makes a hole between them. A fold always creates the object. */
   private async write(growing: GrowingObject, ranges: readonly ObjectRange[]): Promise<void> {
-    const { own, isNew } = await growing.open([...ranges, ...this.fold.data].sort((a, b) => a.offset - b.offset));
+    const content = [...ranges, ...this.fold.data].sort((a, b) => a.offset - b.offset);
+    const { own, isNew } = await growing.open(content, this.isScan);
     if (isNew) return;
     if (this.data === null)
       await storeCall((waiter) => own.zero(this.dataStart, this.dataEnd - this.dataStart, waiter));
-    await writeRanges(own, ranges);
+    await writeRanges(own, ranges, this.isScan);
   }
 
   /** Returns the new content of the locked range, so that one operation writes it. */

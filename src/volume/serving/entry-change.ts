@@ -55,10 +55,10 @@ function isCopyOnWrite(volume: ChangingVolume, block: Block, { start, length, da
   return block.object !== null && (data !== null || !volume.emptiesBlock(block, start, length));
 }
 
-async function createOrDrop(volume: ChangingVolume, block: Block, { start, data }: BlockChange): Promise<void> {
+async function createOrDrop(volume: ChangingVolume, block: Block, { start, data, isScan }: BlockChange): Promise<void> {
   const { map, blockSizeBytes } = volume;
   if (block.object !== null) await dropBlock(map, block, blockSizeBytes);
-  else if (data !== null && !isZero(data)) await writeNewObject(map, block, start, data, blockSizeBytes);
+  else if (data !== null && !isZero(data)) await writeNewObject(map, block, start, data, blockSizeBytes, isScan);
 }
 
 async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockObject): Promise<void> {
@@ -77,8 +77,9 @@ export async function writeNewObject(
   start: number,
   data: Uint8Array,
   blockSizeBytes: number,
+  isScan = false,
 ): Promise<void> {
-  const object = await createObject(map, block.index, [{ offset: start, bytes: data }], blockSizeBytes);
+  const object = await createObject(map, block.index, [{ offset: start, bytes: data }], blockSizeBytes, isScan);
   await recordOrRelease(map, { kind: 'plain', index: block.index, generation: object.generation }, object);
   block.update(plainEntry(object), object);
 }

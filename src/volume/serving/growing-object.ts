@@ -55,14 +55,14 @@ export class GrowingObject {
   }
 
   /** Returns the object. If it does not exist yet, this call creates it with `data`, and `isNew` is true. */
-  async open(data: readonly ObjectRange[]): Promise<{ own: WritableBlockObject; isNew: boolean }> {
+  async open(data: readonly ObjectRange[], isScan = false): Promise<{ own: WritableBlockObject; isNew: boolean }> {
     // A creation may erase a leftover object, so no other change may write before it has ended.
     while (this.creation !== null) await this.creation;
     if (this.own !== null) return { own: this.own, isNew: false };
     const { promise, resolve } = Promise.withResolvers<void>();
     this.creation = promise;
     try {
-      this.own = await createObject(this.volume.map, this.block.index, data, this.volume.blockSizeBytes);
+      this.own = await createObject(this.volume.map, this.block.index, data, this.volume.blockSizeBytes, isScan);
       return { own: this.own, isNew: true };
     } finally {
       this.creation = null;

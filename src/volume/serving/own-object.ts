@@ -9,6 +9,8 @@ export interface BlockChange {
   readonly length: number;
   /** Null means zeros. */
   readonly data: Uint8Array | null;
+  /** See `StoreWaiter.isScan`. */
+  readonly isScan?: boolean;
 }
 
 /** Creates the block's object in the current naming generation. The ranges must ascend, and none may be empty. */
@@ -17,10 +19,11 @@ export async function createObject(
   index: number,
   ranges: readonly ObjectRange[],
   blockSizeBytes: number,
+  isScan = false,
 ): Promise<WritableBlockObject> {
   const object = map.store.object(map.naming, index);
   try {
-    await createOrReuse(object, ranges, blockSizeBytes);
+    await createOrReuse(object, ranges, blockSizeBytes, isScan);
   } catch (error) {
     object.release();
     throw error;
@@ -32,23 +35,29 @@ async function createOrReuse(
   object: WritableBlockObject,
   ranges: readonly ObjectRange[],
   blockSizeBytes: number,
+  isScan: boolean,
 ): Promise<void> {
   const { offset, bytes } = ranges[0] ?? { offset: 0, bytes: EMPTY };
   try {
-    await storeCall((waiter) =>
-      ranges.length > 1 ? object.createRanges(ranges, waiter) : object.create(offset, bytes, waiter),
+    await storeCall(
+      (waiter) => (ranges.length > 1 ? object.createRanges(ranges, waiter) : object.create(offset, bytes, waiter)),
+      isScan,
     );
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.code !== 'exists') throw error;
     // The object is left from a failed first write, or from a block that was dropped since. Only this owner uses the
     // id, and nothing references the content.
     await storeCall((waiter) => object.zero(0, blockSizeBytes, waiter));
-    await writeRanges(object, ranges);
+    await writeRanges(object, ranges, isScan);
   }
 }
 
-export function writeRanges(object: WritableBlockObject, ranges: readonly ObjectRange[]): Promise<void> {
-  const writes = ranges.map(({ offset, bytes }) => storeCall((waiter) => object.write(offset, bytes, waiter)));
+export function writeRanges(
+  object: WritableBlockObject,
+  ranges: readonly ObjectRange[],
+  isScan = false,
+): Promise<void> {
+  const writes = ranges.map(({ offset, bytes }) => storeCall((waiter) => object.write(offset, bytes, waiter), isScan));
   return writes.length === 1 ? writes[0]! : settleAll(writes);
 }
 

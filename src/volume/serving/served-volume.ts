@@ -29,6 +29,7 @@ import type { BlockChange } from './own-object.ts';
 import { replaceBlock } from './replacement.ts';
 import { Responses } from './responses.ts';
 import { SealedOwnerships } from './sealed-ownerships.ts';
+import { SequentialRun } from './sequential-run.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 import { ZeroBacklog } from './zero-backlog.ts';
@@ -75,6 +76,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   private readonly readAhead: ReadAhead | null;
   private readonly backlog: ZeroBacklog;
   private readonly idleTasks: StoreTask[] = [];
+  private readonly readRun = new SequentialRun();
+  private readonly writeRun = new SequentialRun();
   private readonly idleSplits: Split[] = [];
   private readonly responses: Responses;
   private readonly meter: IoMeter | null;
@@ -120,6 +123,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   submit(io: VolumeIo): void {
     assert(this.responses.admitting, 'I/O is submitted only while the volume admits it');
     this.responses.inFlight++;
+    if (io.kind !== IO_FLUSH) (io.kind === IO_READ ? this.readRun : this.writeRun).add(io);
     if (io.kind === IO_FLUSH) {
       this.copyAhead.recordFlush();
       this.responses.respondWhenDurable(io);
@@ -528,7 +532,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 }
 
 function changeOf(io: VolumeIo, start: number): BlockChange {
-  return { start, length: io.length, data: io.kind === IO_WRITE ? io.data : null };
+  return { start, length: io.length, data: io.kind === IO_WRITE ? io.data : null, isScan: io.isScan };
 }
 
 function readHole(io: VolumeIo): void {
