@@ -28,6 +28,6 @@ mkdir -p build
 # The rename keeps another process from loading an incomplete file.
 trap 'rm -f "$target.$$"' EXIT
 echo "__attribute__((used)) static const char stamp[] = \"$stamp\";" |
-  "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -shared -Wall -Wextra -Wl,-z,relro,-z,now \
+  "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -shared -pthread -Wall -Wextra -Wl,-z,relro,-z,now \
     "$source" -x c - -o "$target.$$" || give_up "it does not compile"
 mv "$target.$$" "$target"

@@ -9,6 +9,10 @@ export const cacheOperations = {
     response: (z) =>
       z.object({
         pending: z.array(z.string()).describe('nodes that did not confirm; each drops its caches when it returns'),
+        undeleted: z
+          .array(z.object({ node: z.string(), reason: z.string() }))
+          .exactOptional()
+          .describe('nodes whose disk may still have cached data; each keeps trying. Absent if there are none'),
       }),
     olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },

@@ -96,6 +96,7 @@ export const diskCacheProbe = (z: Zod) =>
     misses: z.number().describe('those that went to Ceph'),
     hitsPerSecond: z.number().describe('the average of a few seconds'),
     missesPerSecond: z.number(),
+    hasDroppedFiles: z.literal(true).exactOptional().describe('set after a drop, until its files are deleted'),
     error: cause(z),
   });
 

@@ -338,6 +338,8 @@ export interface DiskCacheStatus {
   /** Failed checksums, I/O errors and reads that took too long. */
   readonly errors: number;
   readonly problem: string | null;
+  /** True from `evictAll` until the cache has deleted its files. */
+  readonly hasDroppedFiles: boolean;
 }
 
 export interface DiskCacheControl {

@@ -5,8 +5,8 @@ import { escapeJsonControls, isJournal, JOURNAL_PREFIXES, type Log } from '../ba
 import type { NodeConfig } from './config.ts';
 
 /**
- * The control process renews leases, so it must not block on its log. Lines beyond this buffer size are dropped. The
- * others are written at the latest when it exits.
+ * The control process renews leases and the data process serves guests, so neither may block on its log. Lines beyond
+ * this buffer size are dropped. The others are written at the latest when the process exits.
  */
 const NON_BLOCKING = { sync: false, maxLength: 4 << 20 };
 
@@ -25,7 +25,7 @@ export function openLog(config: Pick<NodeConfig, 'name' | 'logLevel'>, role: str
       timestamp: pino.stdTimeFunctions.isoTime,
       hooks: { streamWrite },
     },
-    openDestination(role === 'control' ? NON_BLOCKING : { sync: true }),
+    openDestination(role === 'control' || role === 'data' ? NON_BLOCKING : { sync: true }),
   );
   return logger as Log;
 }

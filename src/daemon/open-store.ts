@@ -1,7 +1,6 @@
 /** Opens the store that a node.toml names. */
 import { totalmem } from 'node:os';
-import { join } from 'node:path';
-import { installation, type Log, type Turns } from '../base/index.ts';
+import { installation, type Log, type Pin, type Turns } from '../base/index.ts';
 import {
   CacheDirectory,
   DiskCache,
@@ -10,7 +9,7 @@ import {
   openFileStore,
   openMemoryStore,
   openRadosStore,
-  openSmallReads,
+  openSmallTransfers,
 } from '../blocker/index.ts';
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
@@ -26,9 +25,11 @@ export interface StoreRole {
   readonly takeovers?: Turns;
   readonly servesGuests?: false;
   readonly followsRemount?: true;
-  readonly usesReadHelper?: true;
+  /** Also makes the process use the read helper. */
+  readonly neverBlocks?: true;
   readonly isolatesStreams?: true;
-  readonly usesDiskCache?: true;
+  /** Makes the process use the disk cache, which keeps its digests in this directory. */
+  readonly diskCacheHome?: Pin;
   readonly allowsLinkFences?: () => boolean;
   readonly errorDescriptor?: number | undefined;
 }
@@ -48,8 +49,8 @@ export async function openStore(
     };
     const place = { ...store, clusterId, mustExist: exists, identity: config.storeIdentity, onRemounted };
     const options = { ...place, clock: systemClock, log, usesLogThread: store.sharedDirectory, ...role };
-    if (!role.usesReadHelper || store.sharedDirectory) return openFileStore(options);
-    return openFileStore({ ...options, smallReads: openSmallReads(installation().directory, systemClock, log) });
+    if (!role.neverBlocks || store.sharedDirectory) return openFileStore(options);
+    return openFileStore({ ...options, ...openSmallTransfers(installation().directory, log) });
   }
   if (store.kind === 'memory') return openMemoryStore();
   const onBlocklisted = () => {
@@ -63,7 +64,7 @@ export async function openStore(
   return openRadosStore({
     ...radosLocation(store, clusterId),
     cacheBytes: store.cacheBytes,
-    diskCache: role.usesDiskCache && createDiskCache(store, config.raftDirectory, log),
+    diskCache: role.diskCacheHome && createDiskCache(store, role.diskCacheHome, log),
     mustExist: exists,
     isolatesStreams: role.isolatesStreams === true,
     onBlocklisted,
@@ -72,13 +73,12 @@ export async function openStore(
   });
 }
 
-function createDiskCache(store: RadosConfig, raftDirectory: string, log: Log): DiskCache | undefined {
+function createDiskCache(store: RadosConfig, home: Pin, log: Log): DiskCache | undefined {
   const { diskCache, diskCacheBytes } = store;
   if (diskCache === undefined || diskCacheBytes === undefined) return undefined;
   const sizeBytes = Math.min(diskCacheBytes, totalmem() * MAX_CACHE_PER_MEMORY);
   if (sizeBytes < diskCacheBytes) log.warn({ sizeBytes }, "the host's memory limits the size of the disk cache");
-  const digestDirectory = join(raftDirectory, 'cache-digests');
-  const disk = new CacheDirectory(diskCache, digestDirectory, findReadHelper(installation().directory, log));
+  const disk = new CacheDirectory(diskCache, home, findReadHelper(installation().directory, log), log);
   return new DiskCache({ disk, sizeBytes, clock: systemClock, log });
 }
 

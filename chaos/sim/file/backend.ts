@@ -33,6 +33,8 @@ export interface FileBackendOptions {
    * object.
    */
   readonly stallsClaims?: boolean;
+  /** Runs the store as a data process does. */
+  readonly neverBlocks?: boolean;
   /** Replaces the random limits of each process. */
   readonly bounds?: Pick<FileStoreOptions, 'maxDescriptors' | 'maxUnsynced' | 'closesUnsynced'>;
   /** Plants a bug in the calls of each process. */
@@ -72,7 +74,7 @@ export class FileBackend implements StorageBackend {
   }
 
   open(seed: number): SteppedStore {
-    const { isShared = false, isNfs = false, plant } = this.options;
+    const { isShared = false, isNfs = false, neverBlocks = false, plant } = this.options;
     const pid = ++this.lastPid;
     this.living.add(pid);
     const calls = new FileCalls(this.disk, seed, isShared ? `host ${pid}` : undefined);
@@ -96,6 +98,7 @@ export class FileBackend implements StorageBackend {
     const options = { directory: DIRECTORY, clusterId: 'simulated', clock, log: silentLog, sharedDirectory: isShared };
     const files = isShared ? onServer(bound(calls)) : calls;
     const bounds = {
+      neverBlocks,
       maxDescriptors: 1 + prng.below(12),
       syncParallelism: 1 + prng.below(4),
       syncSlots: 1 + prng.below(6),

@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 23,
+    seed: 30,
     level: 4,
     caughtBy: 'corrupt',
     calls(calls) {
@@ -56,7 +56,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'former-log-removed-too-early',
     mistake: "the previous log is deleted before the new log's directory entry is durable",
-    seed: 51,
+    seed: 23,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const sync = calls.fsync;
@@ -71,7 +71,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 38,
+    seed: 9,
     level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
@@ -96,14 +96,14 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'header-renamed-before-sync',
     mistake: 'a header is replaced by one that is not durable',
-    seed: 12,
+    seed: 6,
     caughtBy: 'corrupt',
     calls: without(/\/header\.new$/),
   },
   {
     name: 'names-of-objects-not-synced',
     mistake: 'a flush does not sync the directories of new objects',
-    seed: 23,
+    seed: 47,
     caughtBy: 'flushed-survives-power-loss',
     calls: without(/\/blocks(\/\w+)?$/),
   },
@@ -120,7 +120,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'claims-of-former-owners-go-on',
     mistake: 'a takeover does not abort the in-flight fencing of previous owners',
-    seed: 197,
+    seed: 29,
     caughtBy: 'acknowledged-survives-death',
     stallsClaims: true,
     calls(calls) {
@@ -141,7 +141,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 131,
+    seed: 362,
     level: 4,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
@@ -153,7 +153,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-of-another-boot-trusted',
     mistake: 'a log that was not complete when the power failed is used',
-    seed: 6,
+    seed: 8,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -185,7 +185,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'failed-whole-sync-forgotten',
     losesWrites: true,
     mistake: 'a file system sync does not check whether another process has consumed a write-back error',
-    seed: 42,
+    seed: 417,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       const read = calls.readdirSync.bind(calls);
@@ -223,7 +223,7 @@ export const BUGS: readonly FileBug[] = [
     name: 'written-to-own-cache',
     isShared: true,
     mistake: "a write is acknowledged while it is only in the client host's page cache",
-    seed: 10,
+    seed: 1,
     caughtBy: 'acknowledged-survives-death',
     calls(calls) {
       const [openSync, open] = [calls.openSync.bind(calls), calls.open];

@@ -47,6 +47,12 @@ function fileScenario(
 }
 
 /** The kind of disk depends on the seed alone, so a run without a planted bug is the control for the run with it. */
-function diskOf(seed: number): Record<'losesWrites' | 'isShared' | 'isNfs' | 'stallsClaims', boolean> {
-  return { losesWrites: seed % 3 === 0, isShared: seed % 3 === 1, isNfs: seed % 6 === 4, stallsClaims: seed % 6 === 5 };
+function diskOf(seed: number): Record<'losesWrites' | 'isShared' | 'isNfs' | 'stallsClaims' | 'neverBlocks', boolean> {
+  return {
+    neverBlocks: Math.floor(seed / 3000) % 2 === 1,
+    losesWrites: seed % 3 === 0,
+    isShared: seed % 3 === 1,
+    isNfs: seed % 6 === 4,
+    stallsClaims: seed % 6 === 5,
+  };
 }

@@ -73,6 +73,8 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   private stamp: string | null = null;
   /** True while the indexes of the previous process may be loaded. */
   private mayLoad = true;
+  /** True from a drop until the directory has been emptied. */
+  private hasDroppedFiles = false;
   private state: 'new' | 'running' | 'suspended' | 'closed' = 'new';
   private timer: Timer | null = null;
 
@@ -116,6 +118,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   evictAll(): void {
     for (const object of this.objects.values()) object.cancelFills();
     this.mayLoad = false;
+    this.hasDroppedFiles = true;
     this.admission.forgetMisses();
     // The operator may have repaired the disk, so this also ends a suspension.
     if (this.state === 'suspended') this.open();
@@ -126,7 +129,18 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     const { disk, sizeBytes } = this.options;
     const { hits, misses, writtenBytes, errors, problem } = this.monitor;
     const usedBytes = (this.content?.ring.usedSlots ?? 0) * CHUNK_BYTES;
-    return { location: disk.location, sizeBytes, usedBytes, hits, misses, writtenBytes, errors, problem };
+    const { hasDroppedFiles } = this;
+    return {
+      location: disk.location,
+      sizeBytes,
+      usedBytes,
+      hits,
+      misses,
+      writtenBytes,
+      errors,
+      problem,
+      hasDroppedFiles,
+    };
   }
 
   /** Saves the indexes, unless the disk stalls. */
@@ -207,7 +221,13 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     };
     const files = new SegmentFiles({ ring, disk, monitor: this.monitor, clock, stamp: () => this.stamp, failed });
     this.content = { ring, files };
-    void files.open(() => (this.mayLoad ? this.stamp : null)).then(() => this.scheduleMaintenance(files));
+    void files
+      .open(() => (this.mayLoad ? this.stamp : null))
+      .then(() => {
+        // A failure or a drop during the opening has replaced the content.
+        if (this.content?.files === files) this.hasDroppedFiles = false;
+        this.scheduleMaintenance(files);
+      });
   }
 
   private scheduleMaintenance(files: SegmentFiles): void {

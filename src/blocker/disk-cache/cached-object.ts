@@ -110,6 +110,7 @@ class Operation implements StoreWaiter {
 class Read extends Operation implements HitRequest {
   override readonly isChange = false;
   hasOldChunk = false;
+  whenStoreRead: (() => void) | null = null;
   private readonly stored: BlockObject;
 
   constructor(handle: Handle, ranges: readonly ObjectRange[], policy: Policy, waiter: StoreWaiter) {
@@ -131,6 +132,11 @@ class Read extends Operation implements HitRequest {
     if (outcome === 'hit') this.finishHit();
     if (outcome === 'hit' || this.readStore()) this.waiter.storeDone(null);
     this.scope.hitEnded();
+  }
+
+  protected override finish(error: ArchipelagoError | null): void {
+    this.whenStoreRead?.();
+    super.finish(error);
   }
 
   private finishHit(): void {

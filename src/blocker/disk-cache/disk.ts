@@ -3,7 +3,7 @@ import { subtle } from 'node:crypto';
 import { constants, read } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hex16, isSystemError } from '../../base/index.ts';
+import { hex16, isSystemError, type Log, type Pin, withUnpinnedPaths } from '../../base/index.ts';
 import type { ReadHelper } from '../file/reads/read-helper.ts';
 import { ReadRing } from '../file/reads/read-ring.ts';
 import type { Reader } from '../file/system/transfer.ts';
@@ -12,6 +12,7 @@ import { keepMount, readIfPresent } from './mount.ts';
 /** A stalled disk must leave threads for the rest of the process. */
 const MAX_READ_THREADS = 4;
 const FILE_NAME = /^(?<segment>[0-9a-f]{16})\.(chunks|index|index-new|digest)$/;
+const DIGESTS = 'cache-digests';
 const PRIVATE_FILE = 0o600;
 const PRIVATE_DIRECTORY = 0o700;
 
@@ -46,26 +47,31 @@ export interface CacheDisk {
  * Other files in the directory are never touched.
  *
  * A rollback of the store and the registry keeps the stamp, and the cluster then gives other content to the names of
- * later objects. So an index counts only with its digest in `digestDirectory`, which must be rolled back together with
- * the registry. A digest needs no sync, because its loss costs only the segment.
+ * later objects. So an index counts only with its digest in the node's Raft directory, which is rolled back together
+ * with the registry. A missing or outdated digest costs only its segment, at the next start. So a digest needs no sync,
+ * and a failure to write or remove it is no fault of the cache.
  */
 export class CacheDirectory implements CacheDisk {
   readonly location: string;
-  private readonly digestDirectory: string;
+  private readonly home: Pin;
+  private readonly log: Log;
   private readonly reader: Reader;
+  private hasDigestFailed = false;
 
-  /** With the read helper, reads use the one io_uring of this process. */
-  constructor(directory: string, digestDirectory: string, helper: ReadHelper | null) {
+  /** `home` is the Raft directory. With the read helper, reads use the one io_uring of this process. */
+  constructor(directory: string, home: Pin, helper: ReadHelper | null, log: Log) {
     this.location = directory;
-    this.digestDirectory = digestDirectory;
+    this.home = home;
+    this.log = log;
     const threads = new ReadThreads();
     const ring = helper && new ReadRing(helper, threads);
     this.reader = ring?.status === 0 ? ring : threads;
   }
 
   async list(): Promise<number[]> {
-    const digests = await listDirectory(this.digestDirectory);
-    await keepMount(this.location, join(this.digestDirectory, 'mount'));
+    const digests = await this.listDigests().catch((error: unknown) => {
+      throw withUnpinnedPaths(this.home, error);
+    });
     const files = [...(await listDirectory(this.location)), ...digests];
     const names = files.flatMap((name) => FILE_NAME.exec(name)?.groups?.['segment'] ?? []);
     const numbers = Array.from(new Set(names), (name) => Number.parseInt(name, 16));
@@ -84,7 +90,9 @@ export class CacheDirectory implements CacheDisk {
       if (!isSystemError(error, 'EINVAL')) throw error;
       return open(path, constants.O_RDWR);
     });
-    return new OpenSegment(handle, this.reader, this.pathOf(segment, 'index'), this.pathOf(segment, 'digest'));
+    const saveDigest = (digest: Uint8Array) =>
+      this.changeDigest(writeFile(this.pathOf(segment, 'digest'), digest, { mode: PRIVATE_FILE }));
+    return new OpenSegment(handle, this.reader, this.pathOf(segment, 'index'), saveDigest);
   }
 
   async readIndex(segment: number): Promise<Uint8Array | null> {
@@ -98,8 +106,8 @@ export class CacheDirectory implements CacheDisk {
   }
 
   async remove(segment: number): Promise<void> {
-    for (const kind of ['digest', 'index-new', 'index', 'chunks'])
-      await rm(this.pathOf(segment, kind), { force: true });
+    await this.changeDigest(rm(this.pathOf(segment, 'digest'), { force: true }));
+    for (const kind of ['index-new', 'index', 'chunks']) await rm(this.pathOf(segment, kind), { force: true });
   }
 
   async space() {
@@ -107,8 +115,26 @@ export class CacheDirectory implements CacheDisk {
     return { totalBytes: bsize * blocks, freeBytes: bsize * bavail };
   }
 
+  private async listDigests(): Promise<string[]> {
+    const names = await listDirectory(join(this.home.path, DIGESTS));
+    await keepMount(this.location, join(this.home.path, DIGESTS, 'mount'));
+    return names;
+  }
+
+  private async changeDigest(change: Promise<void>): Promise<void> {
+    try {
+      await change;
+      this.hasDigestFailed = false;
+    } catch (cause) {
+      const error = withUnpinnedPaths(this.home, cause);
+      if (!this.hasDigestFailed)
+        this.log.warn({ error }, "the node's directory is faulty: a restart will drop a part of the disk cache");
+      this.hasDigestFailed = true;
+    }
+  }
+
   private pathOf(segment: number, kind: string): string {
-    return join(kind === 'digest' ? this.digestDirectory : this.location, `${hex16(segment)}.${kind}`);
+    return join(kind === 'digest' ? join(this.home.path, DIGESTS) : this.location, `${hex16(segment)}.${kind}`);
   }
 }
 
@@ -129,15 +155,20 @@ class OpenSegment implements SegmentFile {
   private readonly handle: FileHandle;
   private readonly reader: Reader;
   private readonly indexPath: string;
-  private readonly digestPath: string;
+  private readonly saveDigest: (digest: Uint8Array) => Promise<void>;
   private reads = 0;
   private whenIdle: (() => void) | null = null;
 
-  constructor(handle: FileHandle, reader: Reader, indexPath: string, digestPath: string) {
+  constructor(
+    handle: FileHandle,
+    reader: Reader,
+    indexPath: string,
+    saveDigest: (digest: Uint8Array) => Promise<void>,
+  ) {
     this.handle = handle;
     this.reader = reader;
     this.indexPath = indexPath;
-    this.digestPath = digestPath;
+    this.saveDigest = saveDigest;
   }
 
   read(into: Uint8Array, offset: number, length: number, position: number, done: ReadDone): void {
@@ -158,7 +189,7 @@ class OpenSegment implements SegmentFile {
     await this.handle.datasync();
     await writeFile(`${this.indexPath}-new`, bytes, { mode: PRIVATE_FILE, flush: true });
     await rename(`${this.indexPath}-new`, this.indexPath);
-    await writeFile(this.digestPath, digest, { mode: PRIVATE_FILE });
+    await this.saveDigest(digest);
   }
 
   async close(): Promise<void> {

@@ -7,6 +7,7 @@ import { CHUNK_BYTES } from '../chunk-table.ts';
 import type { ObjectName, ObjectRange } from '../store.ts';
 import type { ReadDone } from './disk.ts';
 import type { CacheMonitor } from './monitor.ts';
+import { DiskPace } from './pace.ts';
 import type { Scope } from './scope.ts';
 import type { SegmentRing } from './segment-ring.ts';
 import { NO_SLOT } from './slot-table.ts';
@@ -32,6 +33,8 @@ export interface HitRequest {
   readonly ranges: readonly ObjectRange[];
   /** Set if a chunk will be evicted soon. */
   hasOldChunk: boolean;
+  /** Set with a miss. It must be called when the store has completed the read. */
+  whenStoreRead: (() => void) | null;
   /** Called once if `read` has returned 'pending'. Unless the outcome is 'hit', the ranges are unchanged. */
   cacheDone(outcome: 'hit' | 'late' | 'damaged'): void;
 }
@@ -51,6 +54,7 @@ export class Hits {
   private readonly clock: Clock;
   private readonly monitor: CacheMonitor;
   private readonly damaged: (problem: string) => void;
+  private readonly pace: DiskPace;
   private readonly buffers = new BufferPool(MAX_BUFFER_BYTES, pageAlignedBytes);
   private readonly inFlight = new Set<Hit>();
   private readonly slowReads = new TokenBucket(SLOW_READS_PER_MINUTE / 60, 60_000);
@@ -64,16 +68,19 @@ export class Hits {
     this.clock = clock;
     this.monitor = monitor;
     this.damaged = damaged;
+    this.pace = new DiskPace(clock, monitor);
   }
 
   /** Serves all ranges of the request, or none. */
   read(ring: SegmentRing, request: HitRequest): 'hit' | 'pending' | 'miss' {
     const startedMs = this.clock.nowMs();
-    if (this.lateHits > 0 || startedMs < this.restUntilMs) return 'miss';
+    if (this.lateHits > 0 || startedMs < this.restUntilMs || this.pace.isResting(startedMs)) return 'miss';
     const slots = locate(ring, request);
     if (slots === null || this.bufferBytes + slots.length * CHUNK_BYTES > MAX_BUFFER_BYTES) return 'miss';
     const pieces = countRuns(slots);
     if (pieces > MAX_PIECES || this.diskReads + pieces > MAX_DISK_READS) return 'miss';
+    request.whenStoreRead = this.pace.divert(startedMs);
+    if (request.whenStoreRead !== null) return 'miss';
     const buffer = this.buffers.take(slots.length * CHUNK_BYTES);
     const checksums = slots.map((slot) => ring.table.checksums[slot]!);
     const hit: Hit = { request, buffer, checksums, startedMs, pieces: 0, sweeps: 0, problem: null };
@@ -121,6 +128,7 @@ export class Hits {
     if (hit.problem === null && !isLate) copyOut(buffer, request.ranges);
     this.buffers.release(buffer);
     if (hit.problem !== null) this.damaged(hit.problem);
+    this.pace.diskRead(hit.startedMs);
     if (isLate) this.rest(hit);
     else request.cacheDone(hit.problem === null ? 'hit' : 'damaged');
   }

@@ -21,13 +21,13 @@ export class PageWrites {
   }
 
   /**
-   * Writes a page synchronously, or returns null. A snapshot point has few pages and a guest's next write may wait for
-   * it, so they bypass libuv's thread pool. A large checkpoint is not urgent.
+   * Writes a page synchronously, or returns null. The first pages of a sync bypass libuv's thread pool in a process
+   * that may block. A large checkpoint is not urgent.
    */
   writeNow(generation: Generation, path: string, bytes: Uint8Array, unsyncedPages: number): number | null {
-    const { clock, pageFiles: files, isShared, backoff } = this.parts;
+    const { clock, pageFiles: files, mayBlock, backoff } = this.parts;
     const startedMs = clock.nowMs();
-    if (isShared || unsyncedPages >= PAGES_AT_ONCE || backoff.isSlow(startedMs)) return null;
+    if (!mayBlock || unsyncedPages >= PAGES_AT_ONCE || backoff.isSlow(startedMs)) return null;
     let fd: number | null = null;
     try {
       if (this.pagesOf !== generation) files.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });

@@ -10,6 +10,7 @@ import type { DescriptorCache } from './system/descriptors.ts';
 import type { FileSystem } from './system/file-system.ts';
 import type { OwnerProcess } from './system/owner-process.ts';
 import type { StallBackoff } from './system/stall-backoff.ts';
+import type { WriteThread } from './write-thread.ts';
 
 /** The subset that is needed to read logs and to take them over. */
 export interface LogParts {
@@ -47,9 +48,12 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly runLogTask: RunLogTask;
-  /** The largest transfer that may be synchronous. It is negative in a shared directory, where none may be. */
+  /** False if no synchronous call may wait for the disk: in the data process, and in a shared directory. */
+  readonly mayBlock: boolean;
+  /** The largest transfer that may bypass libuv's thread pool. It is negative in a shared directory. */
   readonly smallBytes: number;
   readonly smallReads: SmallReads;
+  readonly writeThread: WriteThread | undefined;
   readonly descriptors: DescriptorCache;
   readonly unsynced: UnsyncedFiles;
   readonly held: HeldObjects;

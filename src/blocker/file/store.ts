@@ -48,9 +48,10 @@ import { WholeBlocks } from './objects/whole-blocks.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
 import { keepIfOnStore, type StorePlace } from './pin.ts';
 import { PageReads } from './reads/page-reads.ts';
-import { type SmallReads, TimedReads } from './reads/small-reads.ts';
+import { pooledReads, TimedReads } from './reads/small-reads.ts';
 import { filesFor } from './reserve/files.ts';
 import type { Reserve, ReserveUse } from './reserve/reserve.ts';
+import type { SmallTransfers } from './small-transfers.ts';
 import { fileSpaceMeter } from './space-meter.ts';
 import { Ext4Warnings } from './sync/ext4-warnings.ts';
 import { HeldObjects } from './sync/held-objects.ts';
@@ -79,7 +80,7 @@ const MIN_UNSYNCED_LIMIT = 4;
 /** The limit on unsynced objects if they need no descriptor. It bounds the memory for their state. */
 const MAX_UNSYNCED = 262_144;
 
-export interface FileStoreOptions extends StorePlace {
+export interface FileStoreOptions extends StorePlace, SmallTransfers {
   /** The maximum number of idle objects that are kept open. The default follows the open-file limit. */
   readonly maxDescriptors?: number;
   /** The number of unsynced objects at which writes to other objects wait. */
@@ -108,8 +109,8 @@ export interface FileStoreOptions extends StorePlace {
   readonly servesGuests?: boolean;
   /** Returns true once every node can take over after a fence of `link-fence.ts`. Only shared NFS needs those. */
   readonly allowsLinkFences?: () => boolean;
-  /** The default uses only Node. See `openSmallReads`. */
-  readonly smallReads?: SmallReads;
+  /** True if the event loop must not wait for a local disk either. That needs the thread of `log/thread.ts`. */
+  readonly neverBlocks?: boolean;
   /** An override for tests. */
   readonly bootId?: string;
 }
@@ -138,7 +139,7 @@ export async function openFileStore(
   const plain = completingInPlace(pinnedFiles(isNfs ? nfsFiles : systemFiles, pin), pin);
   const system = options.servesGuests === false && !isShared ? withBriefCalls(plain, options.clock) : plain;
   const viewFor = (use: ReserveUse): FileSystem => {
-    const files = filesFor(use, system, reserve, isShared);
+    const files = filesFor(use, system, reserve, isShared || options.neverBlocks === true);
     return options.files ?? (isShared ? onServer(files) : files);
   };
   const files = viewFor('log');
@@ -189,6 +190,7 @@ function assembleParts(
   const { perVolume, total } = defaultSyncLimits();
   const { directory, clock, sharedDirectory, syncParallelism = perVolume, syncSlots = total } = options;
   const isShared = sharedDirectory === true;
+  const mayBlock = !isShared && options.neverBlocks !== true;
   const closesUnsynced = options.closesUnsynced === true && !isShared;
   const servesVolumes = options.takeovers !== undefined;
   const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit(servesVolumes));
@@ -200,14 +202,16 @@ function assembleParts(
     ...logParts,
     ...space,
     clock,
-    runLogTask: isShared && thread !== null ? thread.run : inlineLogTasks(logParts),
+    mayBlock,
+    runLogTask: !mayBlock && thread !== null ? thread.run : inlineLogTasks(logParts),
     smallBytes: isShared ? -1 : SMALL_BYTES,
-    smallReads: options.smallReads ?? new TimedReads(files, clock),
+    smallReads: options.smallReads ?? (mayBlock ? new TimedReads(files, clock) : pooledReads(files)),
+    writeThread: options.writeThread,
     log: options.log ?? silentLog,
     descriptors,
     unsynced: new UnsyncedFiles({ limit: maxUnsynced, parallelism: syncParallelism, descriptors, closesUnsynced }),
     held: new HeldObjects({ directory, files, descriptors, closesUnsynced }),
-    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, errorDescriptor, isShared }),
+    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, errorDescriptor, isShared, mayBlock }),
     syncParallelism,
     syncSlots: new Semaphore(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS, host.pin),

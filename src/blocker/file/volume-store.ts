@@ -55,7 +55,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private readonly objects: ObjectTable;
   private readonly journal: Journal;
   private readonly rounds: CoalescedRuns;
-  /** Null unless the directory is shared. */
+  /** Null in a process that may block. */
   private readonly fenceChecks: CoalescedRuns | null;
   private readonly failedSyncs: RecentFailedSyncs;
   private readonly observer: VolumeStoreObserver;
@@ -89,7 +89,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       log.segments.map(({ number, bytes }) => [number, bytes.byteLength]),
     );
     this.rounds = new CoalescedRuns(() => this.syncRound());
-    this.fenceChecks = parts.isShared ? fenceChecks(parts.files, log.logDirectory, volume, epoch) : null;
+    this.fenceChecks = parts.mayBlock ? null : fenceChecks(parts, log.logDirectory, volume, epoch);
     this.failedSyncs = new RecentFailedSyncs(parts);
     this.batches = new SyncBatches(parts);
     this.markers = new LogMarkers(parts, log);
@@ -155,7 +155,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     return this.during(async () => {
       this.pageWrites++;
       try {
-        this.markUnsynced();
+        if (this.parts.mayBlock) this.markUnsynced();
+        else await this.markUnsyncedLater();
         const path = pagePath(this.parts.directory, generation, sequence);
         const { batches, pages } = this;
         const fd =
@@ -195,8 +196,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   private async syncRound(): Promise<void> {
     await this.logSettled();
+    const failures = this.parts.isShared ? this.markers.knownFailures : await this.failedSyncs.read();
     if (this.failure !== null) throw this.failure;
-    const failures = this.parts.isShared ? this.markers.knownFailures : this.failedSyncs.read();
     // The markers describe the whole log, so they may change only after a sync that includes the journal.
     const { batches, markers } = this;
     const includesJournal = this.isJournalDue || markers.areOutdatedAt(failures);
@@ -211,7 +212,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
       else await forEachBounded([syncBatch, () => this.journal.sync()], 2, (sync) => sync());
       if (this.parts.isShared) await markers.syncedOnServer();
-      else if (includesJournal) markers.synced(failures, this.pageWrites > 0 || batches.pending.pages.length > 0);
+      else if (includesJournal)
+        await markers.synced(failures, () => this.pageWrites > 0 || batches.pending.pages.length > 0);
     } catch (error) {
       throw this.fail(error, 'syncing');
     } finally {
@@ -256,6 +258,12 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     } catch (error) {
       throw this.logError(error, 'writing the unsynced marker');
     }
+  }
+
+  private markUnsyncedLater(): Promise<void> {
+    return this.markers.markUnsyncedLater().catch((error: unknown) => {
+      throw this.logError(error, 'writing the unsynced marker');
+    });
   }
 
   isUnsealed(): Promise<boolean> {
@@ -421,7 +429,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.newMount = null;
   }
 
-  async recordedOnServer(): Promise<void> {
+  async recordedLater(): Promise<void> {
     if (this.newMount !== null) await this.parts.runLogTask('recordCache', this.logDirectory, this.newMount);
     this.newMount = null;
   }

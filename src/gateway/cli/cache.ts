@@ -1,5 +1,7 @@
 /** `archipelago cache …`: the read caches on the nodes' local disks. */
+
 import type { Command } from 'commander';
+import type { Output } from '../../api/admin.ts';
 import type { DiskCacheProbe, NodeProbes } from '../../api/probes.ts';
 import { hitRatioText } from '../../api/text/disk-cache.ts';
 import { table } from '../../terminal/output.ts';
@@ -31,17 +33,23 @@ export function addCacheCommands(program: Command, session: CliSession): void {
     details:
       "Run it after you have changed block objects in the store, or to delete a tenant's data from the hosts. No " +
       'data is lost, but reads are slower until the caches have filled again. A node that is down empties its cache ' +
-      'when it starts. It needs feature level 6; below that, a restart of the node empties its caches.',
+      'when it starts. The exit status is 1 if a node has not deleted its files within 5 s, as with a faulty disk. ' +
+      'It needs feature level 6; below that, a restart of the node empties its caches.',
     examples: ['cache drop'],
     async run({ api }) {
       const view = await api('dropCaches');
-      const text =
-        view.pending.length === 0
-          ? 'Dropped the caches of all nodes.'
-          : `Dropped the caches. Not confirmed by ${view.pending.join(', ')}: a node drops its caches when it returns.`;
-      return { json: view, text };
+      return { json: view, text: dropText(view), exitStatus: view.undeleted ? 1 : 0 };
     },
   });
+}
+
+function dropText({ pending, undeleted = [] }: Output<'dropCaches'>): string {
+  if (pending.length + undeleted.length === 0) return 'Dropped the caches of all nodes.';
+  const unconfirmed = ` Not confirmed by ${pending.join(', ')}: a node drops its caches when it returns.`;
+  const files = undeleted.map(({ node, reason }) =>
+    visible(`The disk of ${node} may still have cached data: ${reason}. The node keeps trying to delete it.`),
+  );
+  return [`Dropped the caches.${pending.length > 0 ? unconfirmed : ''}`, ...files].join('\n');
 }
 
 export function cacheRow(node: string, probes?: Pick<NodeProbes, 'diskCache' | 'objectIndex'> | null): CacheRow {

@@ -3,7 +3,7 @@
  * control process starts it, sends it the registry state and stops it. It never outlives the control process.
  */
 import { Socket } from 'node:net';
-import { type Log, supports, Turns } from '../../base/index.ts';
+import { type Log, type Pin, supports, Turns } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { Peers } from '../../cluster/data-peers.ts';
 import { SharedMount } from '../../cluster/membership/shared-mount.ts';
@@ -128,14 +128,14 @@ async function leave({ kept, nodeStore: { pin } }: DataProcess): Promise<void> {
   if (pin?.problem != null) await flushToExit(data());
 }
 
-function storeRole(takeovers: Turns): StoreRole {
+function storeRole(takeovers: Turns, home: Pin): StoreRole {
   return {
     reserve: 'maintain',
     takeovers,
     followsRemount: true,
-    usesReadHelper: true,
+    neverBlocks: true,
     isolatesStreams: true,
-    usesDiskCache: true,
+    diskCacheHome: home,
     errorDescriptor: front.storeDescriptor,
     allowsLinkFences: () => supports(data().notices.level, 'linkFences'),
   };
@@ -147,7 +147,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const takeovers = new Turns();
   const home = await pinNodeDirectory(config);
   const [store, identity] = await Promise.all([
-    openAsSuccessor(config, storeExists, log, storeRole(takeovers)),
+    openAsSuccessor(config, storeExists, log, storeRole(takeovers, home)),
     loadOrCreateIdentity(config.identityFile),
   ]);
   config.storeIdentity = store.pin?.identity;

@@ -26,7 +26,7 @@ export class DiskCacheWatch {
   sample(): { diskCache?: DiskCacheProbe } {
     const status = this.status();
     if (status === undefined) return {};
-    const { location, sizeBytes, usedBytes, hits, misses, problem } = status;
+    const { location, sizeBytes, usedBytes, hits, misses, problem, hasDroppedFiles } = status;
     const { marks } = this;
     const atMs = this.clock.nowMs();
     while (marks.length > 1 && atMs - marks[1]!.atMs >= WINDOW_MS) marks.shift();
@@ -35,6 +35,17 @@ export class DiskCacheWatch {
     const rateOf = (count: number) => Math.round((count * 10_000) / Math.max(MARK_MS, atMs - first.atMs)) / 10;
     const rates = { hitsPerSecond: rateOf(hits - first.hits), missesPerSecond: rateOf(misses - first.misses) };
     const state = problem === null ? ({ state: 'ok' } as const) : ({ state: 'failing', error: problem } as const);
-    return { diskCache: { ...state, location, sizeBytes, usedBytes, hits, misses, ...rates } };
+    return {
+      diskCache: {
+        ...state,
+        location,
+        sizeBytes,
+        usedBytes,
+        hits,
+        misses,
+        ...rates,
+        ...(hasDroppedFiles && { hasDroppedFiles }),
+      },
+    };
   }
 }

@@ -35,7 +35,7 @@ RestrictNamespaces=yes
 RestrictRealtime=yes
 RestrictSUIDSGID=yes
 SystemCallArchitectures=native
-SystemCallFilter=@system-service
+SystemCallFilter=@system-service cachestat
 SystemCallErrorNumber=EPERM`;
 
 /** Returns true if a file changed. */

@@ -1,13 +1,27 @@
 /** The disk cache on a real file system. */
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { withDiskCache } from '../../../chaos/fixtures/disk-cache.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { silentLog } from '../../../src/base/index.ts';
+import { pinOf } from '../../../src/base/pinned-path.ts';
 import { CacheDirectory, DiskCache, openMemoryStore } from '../../../src/blocker/index.ts';
 import { expectBytes, generationOf, pattern, readOf } from '../../contract/store-support.ts';
+import { memoryLog } from '../../support/memory-log.ts';
 import { CHUNK, GUEST, MIB } from './support.ts';
 
 function temporaryDirectory(root = tmpdir()): string {
@@ -16,10 +30,14 @@ function temporaryDirectory(root = tmpdir()): string {
   return parent;
 }
 
-const digestsOf = (directory: string) => `${directory}-digests`;
+const digestsOf = (directory: string) => join(dirname(directory), 'cache-digests');
 
-function openCache(directory: string, stamp: string): DiskCache {
-  const disk = new CacheDirectory(directory, digestsOf(directory), null);
+function openDirectory(directory: string, home = dirname(directory), log = silentLog): CacheDirectory {
+  return new CacheDirectory(directory, { name: home, path: home }, null, log);
+}
+
+function openCache(directory: string, stamp: string, home?: string): DiskCache {
+  const disk = openDirectory(directory, home);
   const cache = new DiskCache({ disk, sizeBytes: 16 * MIB, clock: new ManualClock(), log: silentLog });
   cache.setStamp(stamp);
   return cache;
@@ -96,7 +114,7 @@ it('drops what it has cached since the point to which the store and the node wer
 
 it('ignores an index that has replaced the one of its digest', async () => {
   const directory = join(temporaryDirectory(), 'n1');
-  const disk = new CacheDirectory(directory, digestsOf(directory), null);
+  const disk = openDirectory(directory);
   await disk.list();
   const file = await disk.create(1);
   await file.saveIndex(pattern(1, 100));
@@ -108,9 +126,41 @@ it('ignores an index that has replaced the one of its digest', async () => {
   expect(await disk.readIndex(1)).toBeNull();
 });
 
+it("writes its digests into the node's directory, not into a copy that has taken its place", async () => {
+  const parent = temporaryDirectory();
+  const [home, moved] = [join(parent, 'raft'), join(parent, 'moved')];
+  mkdirSync(home);
+  const fd = openSync(home, 'r');
+  onTestFinished(() => closeSync(fd));
+  const disk = new CacheDirectory(join(parent, 'n1'), pinOf(home, fd), null, silentLog);
+  renameSync(home, moved);
+  mkdirSync(home);
+  await disk.list();
+  const file = await disk.create(1);
+  await file.saveIndex(pattern(1, 100));
+  await file.close();
+  expect(readdirSync(home)).toEqual([]);
+  expect(readdirSync(join(moved, 'cache-digests'))).toContain('0000000000000001.digest');
+});
+
+it('saves and removes segments although their digests fail, and warns once', async () => {
+  const directory = join(temporaryDirectory(), 'n1');
+  const { log, lines } = memoryLog();
+  const disk = openDirectory(directory, undefined, log);
+  await disk.list();
+  mkdirSync(join(digestsOf(directory), '0000000000000001.digest'));
+  const file = await disk.create(1);
+  await file.saveIndex(pattern(1, 100));
+  await file.close();
+  await disk.remove(1);
+  expect(readdirSync(directory)).toEqual([]);
+  expect(lines).toHaveLength(1);
+  expect(JSON.stringify(lines)).toContain("the node's directory is faulty");
+});
+
 it('creates no missing parent, which is probably a mount', async () => {
   const parent = temporaryDirectory();
-  const cache = openCache(join(parent, 'ssd/n1'), 'stamp');
+  const cache = openCache(join(parent, 'ssd/n1'), 'stamp', temporaryDirectory());
   await cache.close();
   expect(cache.status().problem).toMatch('ENOENT');
   expect(readdirSync(parent)).toEqual([]);
@@ -119,7 +169,7 @@ it('creates no missing parent, which is probably a mount', async () => {
 it('writes nothing below the mount point of a disk that it has used before', async () => {
   const parent = temporaryDirectory();
   const mount = join(parent, 'ssd');
-  const disk = new CacheDirectory(join(mount, 'n1'), join(parent, 'digests'), null);
+  const disk = openDirectory(join(mount, 'n1'), parent);
   // A link to another file system looks like a mount point, and needs no privileges.
   symlinkSync(temporaryDirectory(statSync(parent).dev === statSync('/dev/shm').dev ? '/var/tmp' : '/dev/shm'), mount);
   await disk.list();
@@ -127,6 +177,6 @@ it('writes nothing below the mount point of a disk that it has used before', asy
   mkdirSync(mount);
   await expect(disk.list()).rejects.toThrow(`${mount} is not mounted`);
   expect(readdirSync(mount)).toEqual([]);
-  rmSync(join(parent, 'digests/mount'));
+  rmSync(join(parent, 'cache-digests/mount'));
   expect(await disk.list()).toEqual([]);
 });

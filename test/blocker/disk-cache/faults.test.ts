@@ -51,6 +51,17 @@ it('notices deleted files, and resumes at once when it is dropped', async () => 
   expect(await fixture.hitRatio(object, bytes)).toBe(1);
 });
 
+it('reports dropped files until its disk has deleted them', async () => {
+  const { fixture } = await warm();
+  fixture.disk.error = new Error('EIO');
+  fixture.cache.evictAll();
+  await fixture.pass(3000);
+  expect(fixture.cache.status()).toMatchObject({ hasDroppedFiles: true, problem: 'EIO' });
+  fixture.disk.error = null;
+  await fixture.pass(31_000);
+  expect([fixture.cache.status().hasDroppedFiles, fixture.disk.segments.size]).toEqual([false, 0]);
+});
+
 it('ignores an index with any damaged byte', async () => {
   const { fixture, bytes, segments } = await warm(CHUNK);
   const { chunks, index } = segments[0]!;
@@ -142,6 +153,32 @@ it("reads the store if the disk stalls, and never lets the late read reach the c
   expect(buffer.every((byte) => byte === 7)).toBe(true);
   expect(await fixture.hitRatio(object, bytes)).toBe(0);
   await fixture.pass(10_000);
+  expect(await fixture.hitRatio(object, bytes)).toBe(1);
+});
+
+it.each([
+  { storeMs: 1, problem: 'its disk is slower than the store' },
+  { storeMs: 15, problem: null },
+])('compares a disk of 18 ms with a store of $storeMs ms', async ({ storeMs, problem }) => {
+  const { fixture, object, bytes } = await warm();
+  const { diskGate, storeGate, cache } = fixture;
+  const READS = 2000;
+  const before = cache.status().hits;
+  for (let count = 0; count < READS; count++) {
+    const held = diskGate.hold();
+    storeGate.hold();
+    const read = readOf(object, 0, CHUNK);
+    fixture.clock.advance(held.length > 0 ? 18 : storeMs);
+    for (const gate of [diskGate, storeGate]) gate.release();
+    expectBytes(await read, bytes.subarray(0, CHUNK));
+    await fixture.pass(50, 50);
+  }
+  const hitRatio = (cache.status().hits - before) / READS;
+  expect(cache.status()).toMatchObject({ problem, errors: 0 });
+  expect(problem === null ? 1 - hitRatio : hitRatio).toBeLessThan(0.15);
+  // The disk has recovered.
+  await fixture.pass(10_000);
+  await fixture.hitRatio(object, bytes);
   expect(await fixture.hitRatio(object, bytes)).toBe(1);
 });
 

@@ -5,14 +5,14 @@ import { silentLog } from '../../../src/base/index.ts';
 import { NativeReads } from '../../../src/blocker/file/reads/native-reads.ts';
 import type { ReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
 import { RING_SLOTS } from '../../../src/blocker/file/reads/read-ring.ts';
-import type { SmallReads } from '../../../src/blocker/file/reads/small-reads.ts';
 
 const { EAGAIN, EINVAL, EIO, ENOSYS, EOPNOTSUPP, EPERM } = constants.errno;
 const PAGE = new Uint8Array(4096);
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
-function setUp(ringStatus = 0) {
-  const calls = { readCached: 0, submitReads: 0, timed: 0, pool: 0 };
+function setUp(ringStatus = 0, kernel = '6.12.3-amd64') {
+  const calls = { readCached: 0, submitReads: 0, pool: 0 };
+  const file = { isCached: 1, accessTimeStatus: 0, isReadAhead: false };
   const queued: number[] = [];
   const counts: number[] = [];
   let results: Int32Array;
@@ -20,6 +20,11 @@ function setUp(ringStatus = 0) {
   let cachedResult = 0;
   const helper: ReadHelper = {
     peerPid: () => 0,
+    openWriter: () => -ENOSYS,
+    queueWrite: () => -EINVAL,
+    submitWrites: () => 0,
+    skipAccessTimes: () => file.accessTimeStatus,
+    isCached: () => file.isCached,
     readCached() {
       calls.readCached++;
       return cachedResult;
@@ -37,15 +42,10 @@ function setUp(ringStatus = 0) {
       return 0;
     },
   };
-  const fallback: SmallReads = {
-    tryRead() {
-      calls.timed++;
-      return 0;
-    },
-    read: () => void calls.pool++,
-  };
-  const reads = new NativeReads(helper, fallback, silentLog);
+  const reads = new NativeReads(helper, { read: () => void calls.pool++ }, silentLog, kernel);
+  const history = { cachedReads: 0, skipsAccessTimes: null, mayTriggerReadAhead: () => file.isReadAhead };
   return {
+    file,
     calls,
     queued,
     counts,
@@ -53,7 +53,7 @@ function setUp(ringStatus = 0) {
     read(times: number, result: number): void {
       cachedResult = result;
       for (let at = 0; at < times; at++) {
-        if (reads.tryRead({ cachedReads: 0 }, 3, PAGE, PAGE.length, 0) === PAGE.length) counts.push(PAGE.length);
+        if (reads.tryRead(history, 3, PAGE, PAGE.length, 0) === PAGE.length) counts.push(PAGE.length);
         else reads.read(3, PAGE, 0, PAGE.length, 0, (_, count) => counts.push(count));
       }
     },
@@ -70,16 +70,16 @@ describe('native reads', () => {
     const { read, calls, counts } = setUp();
     read(10, PAGE.length);
     expect(counts).toHaveLength(10);
-    expect(calls).toEqual({ readCached: 10, submitReads: 0, timed: 0, pool: 0 });
+    expect(calls).toEqual({ readCached: 10, submitReads: 0, pool: 0 });
   });
 
-  it('submit the misses of one event together, and use no thread', async () => {
+  it('submit the misses of one event together, without the thread pool', async () => {
     const { read, complete, calls, counts } = setUp();
     read(32, -EAGAIN);
     await nextTurn();
     complete(PAGE.length);
     expect(counts).toEqual(new Array(32).fill(PAGE.length));
-    expect(calls).toMatchObject({ submitReads: 1, timed: 0, pool: 0 });
+    expect(calls).toMatchObject({ submitReads: 1, pool: 0 });
   });
 
   it('use the thread pool while the ring is full', () => {
@@ -104,12 +104,36 @@ describe('native reads', () => {
     const { read, calls, queued } = setUp(-EPERM);
     read(3, -EAGAIN);
     read(3, PAGE.length);
-    expect([calls, queued]).toEqual([{ readCached: 6, submitReads: 0, timed: 0, pool: 3 }, []]);
+    expect([calls, queued]).toEqual([{ readCached: 6, submitReads: 0, pool: 3 }, []]);
   });
 
-  it.each([EINVAL, ENOSYS, EOPNOTSUPP, EPERM])('give up if RWF_NOWAIT fails with errno %d', (errno) => {
+  it.each([EINVAL, ENOSYS, EOPNOTSUPP, EPERM])('use only the ring if RWF_NOWAIT fails with errno %d', (errno) => {
     const { read, calls, queued } = setUp();
     read(3, -errno);
-    expect([calls, queued]).toEqual([{ readCached: 1, submitReads: 0, timed: 2, pool: 3 }, []]);
+    expect([calls.readCached, queued.length]).toEqual([1, 3]);
+  });
+
+  it.each([
+    ['a page is missing', { isCached: 0 }],
+    ['the page cache cannot be queried', { isCached: -EPERM }],
+    ['the access time would be updated', { accessTimeStatus: -EPERM }],
+    ['the kernel may read ahead', { isReadAhead: true }],
+  ])('do not try the event loop if %s', (_, state) => {
+    const { read, file, calls, queued } = setUp();
+    Object.assign(file, state);
+    read(3, PAGE.length);
+    expect([calls.readCached, queued.length]).toEqual([0, 3]);
+  });
+
+  it.each([
+    ['5.4.0', 0],
+    ['5.10.0-28-amd64', 1],
+    ['6.11.9', 1],
+    ['7.0', 0],
+  ])('need no query only where RWF_NOWAIT starts no read: Linux %s', (kernel, synchronous) => {
+    const { read, file, calls } = setUp(0, kernel);
+    file.isCached = -ENOSYS;
+    read(1, PAGE.length);
+    expect(calls.readCached).toBe(synchronous);
   });
 });

@@ -1,22 +1,23 @@
 /** The native read helper on the real kernel. On a host that refuses one of its calls, this tests the fallback. */
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, closeSync, cpSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, closeSync, cpSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { silentLog } from '../../../src/base/index.ts';
+import { silentLog, Turns } from '../../../src/base/index.ts';
 import { objectPath } from '../../../src/blocker/file/layout.ts';
-import { NativeReads, openSmallReads } from '../../../src/blocker/file/reads/native-reads.ts';
+import { NativeReads } from '../../../src/blocker/file/reads/native-reads.ts';
 import { loadReadHelper, type ReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
 import { RING_SLOTS } from '../../../src/blocker/file/reads/read-ring.ts';
-import { TimedReads } from '../../../src/blocker/file/reads/small-reads.ts';
+import { openSmallTransfers } from '../../../src/blocker/file/small-transfers.ts';
 import { systemFiles } from '../../../src/blocker/file/system/file-system.ts';
+import { WRITE_SLOTS, WriteThread } from '../../../src/blocker/file/write-thread.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
 import { done, expectBytes, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
 import { memoryLog } from '../../support/memory-log.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
-import { freshDirectory, openFiles, openTwice, realClock, removeDirectory } from '../support.ts';
+import { freshDirectory, openFiles, openTwice, removeDirectory } from '../support.ts';
 
 const { EAGAIN, EINVAL } = constants.errno;
 const SCRIPT = 'scripts/build-read-helper.sh';
@@ -26,6 +27,7 @@ const PAGE = 4096;
 
 let helper: ReadHelper;
 let smallReads: NativeReads;
+let writeThread: WriteThread;
 let hasRing = false;
 /** Treats every page as missing from the page cache. */
 let misses = false;
@@ -44,12 +46,12 @@ function buildAndLoad(): void {
       return status;
     },
   };
-  const timed = new TimedReads(systemFiles, realClock);
-  const read: typeof timed.read = (...read) => {
+  const read: typeof systemFiles.read = (...read) => {
     poolReads++;
-    timed.read(...read);
+    systemFiles.read(...read);
   };
-  smallReads = new NativeReads(watched, { tryRead: (...read) => timed.tryRead(...read), read }, silentLog);
+  smallReads = new NativeReads(watched, { read }, silentLog);
+  writeThread = new WriteThread(helper);
 }
 
 function ringTests(): void {
@@ -58,7 +60,6 @@ function ringTests(): void {
       smallReads.read(fd, new Uint8Array(PAGE), 0, PAGE, 0, (error, count) => resolve(error?.code ?? count)),
     );
 
-  // This test precedes those in which a file system without RWF_NOWAIT would turn the ring off.
   it('reads without the thread pool, and reports errors as Node does', async () => {
     writeFileSync(join(directory, 'file'), pattern(1, 100));
     const [fd, writeOnly] = [openSync(join(directory, 'file'), 'r'), openSync(join(directory, 'file'), 'a')];
@@ -67,6 +68,20 @@ function ringTests(): void {
     expect(await Promise.all([writeOnly, fd].map(readLater))).toEqual(['EBADF', 100]);
     closeSync(fd);
     closeSync(writeOnly);
+  });
+
+  it('writes until its queue is full, and reports failed writes', async () => {
+    const path = join(directory, 'file');
+    const [fd, readOnly] = [openSync(path, 'w'), openSync(path, 'r')];
+    const data = pattern(1, WRITE_SLOTS);
+    const write = (to: number, at: number) =>
+      new Promise((resolve) => writeThread.tryWrite(to, data.subarray(at, at + 1), at, resolve) || resolve('refused'));
+    const results = await Promise.all([...Array.from(data, (_, at) => write(fd, at)), write(fd, 0)]);
+    expect(results).toEqual([...Array.from(data, () => true), 'refused']);
+    expectBytes(readFileSync(path), data);
+    expect(await Promise.all([write(readOnly, 0), write(fd, 0)])).toEqual([false, true]);
+    closeSync(fd);
+    closeSync(readOnly);
   });
 
   it('refuses a range outside the buffer', () => {
@@ -108,7 +123,7 @@ function installationTests(): void {
     execFileSync('sh', [join(directory, SCRIPT), ...args], { env: { ...process.env, CC: compiler }, stdio: 'pipe' });
   const expectFallback = (reason: string) => {
     const { log, lines } = memoryLog();
-    expect(openSmallReads(directory, realClock, log)).toBeInstanceOf(TimedReads);
+    expect(openSmallTransfers(directory, log)).toEqual({});
     expect(JSON.stringify(lines)).toContain(reason);
   };
 
@@ -117,7 +132,7 @@ function installationTests(): void {
     appendFileSync(join(directory, SOURCE), '// changed\n');
     expectFallback('built for another version');
     build('cc');
-    expect(openSmallReads(directory, realClock, silentLog)).toBeInstanceOf(NativeReads);
+    expect(openSmallTransfers(directory, silentLog).smallReads).toBeInstanceOf(NativeReads);
   });
 
   it('is optional without a compiler', () => {
@@ -143,7 +158,7 @@ requireTools(['cc'])('the read helper', () => {
   for (const missing of [false, true]) {
     const open = () => {
       misses = missing;
-      return openTwice({ smallReads });
+      return openTwice({ smallReads, writeThread, neverBlocks: true, takeovers: new Turns() });
     };
     blockStoreContract(missing ? 'file, nothing cached' : 'file', open, { guardsObjects: false, randomRuns: 5 });
   }

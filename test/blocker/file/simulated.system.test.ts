@@ -42,4 +42,6 @@ describe('simulation runs of the file driver', () => {
   });
 
   itRunsClean(scenario, seedRange(1, 5));
+  // These run the store as a data process does.
+  itRunsClean(scenario, seedRange(3000, 6));
 });

@@ -40,7 +40,8 @@ class Disk {
   }
 }
 
-const newObjects = (count: number): ReadHistory[] => Array.from({ length: count }, () => ({ cachedReads: 0 }));
+const newObjects = (count: number): ReadHistory[] =>
+  Array.from({ length: count }, () => ({ cachedReads: 0, skipsAccessTimes: null, mayTriggerReadAhead: () => false }));
 
 describe('timed reads', () => {
   it('are synchronous from the first read of a cached object', () => {

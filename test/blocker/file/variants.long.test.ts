@@ -11,6 +11,10 @@ blockStoreContract('file, with a thread for logs', () => openTwice({ takeovers: 
 // The descriptor cache is under constant pressure.
 blockStoreContract('file, 2 descriptors', () => openTwice({ maxDescriptors: 2 }), { guardsObjects: false });
 
+blockStoreContract('file, 2 descriptors, without blocking', () => openTwice({ maxDescriptors: 2, neverBlocks: true }), {
+  guardsObjects: false,
+});
+
 blockStoreContract('file, shared by several hosts', () => openTwice({ sharedDirectory: true }), {
   guardsObjects: false,
   randomRuns: 10,

@@ -161,6 +161,8 @@ requireTools([...CEPH_TOOLS, ...STALLING_DISK_TOOLS])('the disk cache', () => {
       await verify(cluster, 'disk', 'n1', await write(cluster, 'disk', 'n1', 2));
       await cluster.json('volume', 'snapshot', 'disk', 'stalled');
       await expectFinding(cluster, 'does not respond');
+      const { status, stdout } = await cluster.cli(['cache', 'drop']);
+      expect([status, stdout]).toEqual([1, expect.stringContaining('undeleted')]);
     });
 
     const second = await fill(3);

@@ -5,9 +5,10 @@ import { refuse } from '../../errors.ts';
 import type { StoreWaiter } from '../../store.ts';
 import { segmentName } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
+import { writeSoon } from '../small-transfers.ts';
 import { Descriptor } from '../system/descriptors.ts';
 import { openFile, syncData, syncDirectory } from '../system/durability.ts';
-import { truncateFile, writeAll, writeWhole, writeWholeSync } from '../system/transfer.ts';
+import { truncateFile, writeWhole, writeWholeSync } from '../system/transfer.ts';
 import { recordOwner } from './takeover.ts';
 
 const SEGMENT_FLAGS = constants.O_RDWR | constants.O_CREAT;
@@ -38,8 +39,8 @@ export interface JournalOwner {
   operationEnded(): void;
   /** Called after a record has been appended and before it is acknowledged. Throws system errors. */
   recorded(): void;
-  /** Replaces `recorded` in a shared directory. */
-  recordedOnServer(): Promise<void>;
+  /** Replaces `recorded` in a process that must not block. */
+  recordedLater(): Promise<void>;
   /** Reports a failed sync, after which durability is unknown. */
   syncFailed(error: unknown): void;
   /** Translates a system error in the log's directory. */
@@ -64,7 +65,7 @@ export class Journal {
   append(number: number, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
     assert(!this.appending, 'at most one append to a journal is in flight');
     if (this.owner.failure !== null) return refuse(waiter, this.owner.failure);
-    if (this.owner.parts.isShared) return this.appendOnServer(this.segment(number), position, bytes, waiter);
+    if (!this.owner.parts.mayBlock) return this.appendWithoutBlocking(this.segment(number), position, bytes, waiter);
     let segment: Segment;
     let descriptor: Descriptor;
     try {
@@ -186,7 +187,7 @@ export class Journal {
   }
 
   /** The same steps as in `append`, without a synchronous call. */
-  private appendOnServer(segment: Segment, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
+  private appendWithoutBlocking(segment: Segment, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
     assert(position <= segment.length, 'a journal append leaves no gap');
     const { owner } = this;
     const complete = (error: ArchipelagoError | null) => {
@@ -196,15 +197,16 @@ export class Journal {
     };
     this.appending = true;
     owner.operationStarted();
-    this.writeOnServer(segment, position, bytes).then(
+    this.writeWithoutBlocking(segment, position, bytes).then(
       () => complete(owner.syncFailure),
       (error: unknown) => complete(owner.logError(error, `appending to ${segmentName(segment.number)}`)),
     );
     return false;
   }
 
-  private async writeOnServer(segment: Segment, position: number, bytes: Uint8Array): Promise<void> {
-    const { files, reserve, runLogTask } = this.owner.parts;
+  private async writeWithoutBlocking(segment: Segment, position: number, bytes: Uint8Array): Promise<void> {
+    const { parts } = this.owner;
+    const { files, reserve, runLogTask } = parts;
     if (segment.descriptor === null && segment.isCopy) await runLogTask('recordOwner', this.owner.logDirectory, null);
     const descriptor =
       segment.descriptor ?? this.attach(segment, await openFile(files, this.path(segment.number), SEGMENT_FLAGS));
@@ -217,8 +219,12 @@ export class Journal {
       }
       segment.tailUnknown = true;
       reserve?.recordJournal(position + bytes.byteLength);
-      await writeAll(files, descriptor.fd, bytes, position);
-      await this.owner.recordedOnServer();
+      await new Promise<void>((resolve, reject) =>
+        writeSoon(parts, files, descriptor.fd, bytes, position, (error) =>
+          error === null ? resolve() : reject(error),
+        ),
+      );
+      await this.owner.recordedLater();
       appended(segment, bytes.byteLength);
     } finally {
       descriptor.leave();

@@ -74,14 +74,14 @@ async function probeMarker({ promises }: FileSystem, marker: string): Promise<vo
 }
 
 /** Implements `VolumeStore.isUnsealed`. */
-export async function isUnsealed(parts: LogParts, volume: VolumeId, epoch: Epoch, log: string): Promise<boolean> {
-  const { files, isShared } = parts;
+export async function isUnsealed(parts: FileStoreParts, volume: VolumeId, epoch: Epoch, log: string): Promise<boolean> {
+  const { files, isShared, mayBlock } = parts;
   const directory = volumePath(parts.directory, volume);
   const hasNoSuccessor = (names: readonly string[]) => names.every((name) => (epochOf(name) ?? 0) <= epoch);
   try {
-    // On a local file system these listings are cached, and must not queue behind syncs in libuv's thread pool.
-    if (!isShared) return files.readdirSync(log).includes(UNSEALED) && hasNoSuccessor(files.readdirSync(directory));
-    await probeMarker(files, `${log}/${UNSEALED}`);
+    if (mayBlock) return files.readdirSync(log).includes(UNSEALED) && hasNoSuccessor(files.readdirSync(directory));
+    if (isShared) await probeMarker(files, `${log}/${UNSEALED}`);
+    else if (!(await files.promises.readdir(log)).includes(UNSEALED)) return false;
     return hasNoSuccessor(await files.promises.readdir(directory));
   } catch {
     // A missing or unreadable log counts as sealed.

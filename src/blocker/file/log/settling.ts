@@ -10,7 +10,7 @@ import type { FileStoreParts } from '../parts.ts';
 import { syncAndClose } from '../sync/pending-sync.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from '../system/durability.ts';
 import { NotRunError } from '../system/syncfs-command.ts';
-import { READ_ATTEMPTS, readFailures } from './stored-logs.ts';
+import { READ_ATTEMPTS } from './stored-logs.ts';
 
 /**
  * The number of log files that are synced concurrently: half of libuv's default thread pool. The other half remains for
@@ -39,7 +39,7 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
   } finally {
     for (const fd of open) await closeFile(files, fd);
   }
-  const present = parts.isShared ? await files.promises.readdir(logDirectory) : files.readdirSync(logDirectory);
+  const present = parts.mayBlock ? files.readdirSync(logDirectory) : await files.promises.readdir(logDirectory);
   if (!present.includes(SETTLED)) {
     const names = present.filter((name) => (name === HEADER || segmentOf(name) !== null) && !copies?.has(name));
     // This owner may have dropped journal segments meanwhile. A file server has no unsynced data.
@@ -78,8 +78,8 @@ export async function discardCopy({ files }: FileStoreParts, logDirectory: strin
  * system shows the error.
  */
 async function expectWrittenBack(parts: FileStoreParts, path: string): Promise<void> {
-  const { files, fileSystemSyncs, isShared } = parts;
-  const syncing = isShared ? Promise.resolve() : fileSystemSyncs.cover(readFailures(files, path));
+  const { fileSystemSyncs, isShared } = parts;
+  const syncing = isShared ? Promise.resolve() : fileSystemSyncs.cover(await parts.runLogTask('readFailures', path));
   const isSynced = await syncing.then(
     () => true,
     (error: unknown) =>

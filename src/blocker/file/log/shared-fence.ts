@@ -10,14 +10,18 @@ import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { CoalescedRuns, type Epoch, isSystemError, type VolumeId } from '../../../base/index.ts';
 import { FENCE_COPIES, PROBE_FILE } from '../layout.ts';
+import type { LogParts } from '../parts.ts';
 import { closeFile, openFile } from '../system/durability.ts';
-import type { FileSystem } from '../system/file-system.ts';
 import { refuseStale } from './takeover.ts';
 
 const EXCLUSIVE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL;
 
 /** A run rejects with `stale-epoch`, or with a system error: ENOENT or ESTALE if the directory is gone. */
-export function fenceChecks(files: FileSystem, logDirectory: string, volume: VolumeId, epoch: Epoch): CoalescedRuns {
+export function fenceChecks(parts: LogParts, logDirectory: string, volume: VolumeId, epoch: Epoch): CoalescedRuns {
+  const { files } = parts;
+  const list = async () => refuseStale(await files.promises.readdir(dirname(logDirectory)), volume, epoch);
+  // The listing of a local directory is never stale.
+  if (!parts.isShared) return new CoalescedRuns(list);
   let isListed = false;
   return new CoalescedRuns(async () => {
     try {
@@ -28,7 +32,7 @@ export function fenceChecks(files: FileSystem, logDirectory: string, volume: Vol
       if (!isSystemError(error, 'EEXIST')) throw error;
     }
     if (isListed) return;
-    refuseStale(await files.promises.readdir(dirname(logDirectory)), volume, epoch);
+    await list();
     isListed = true;
   });
 }

@@ -1,6 +1,6 @@
 /**
  * The work that consists of many synchronous calls. Arguments and results are plain data, so that a task can run in a
- * worker thread (`thread.ts`). In a shared directory all of them do, because any call can wait for the server.
+ * worker thread (`thread.ts`). All of them do in a process that must not block, and in a shared directory.
  */
 
 import type { LogParts } from '../parts.ts';
@@ -8,7 +8,7 @@ import { measurePaths, peekLog } from '../space-meter.ts';
 import { restoreDisplaced } from './displaced.ts';
 import { removeLogs } from './removal.ts';
 import { sealLogsSync } from './seal.ts';
-import { findNewestLog, isWrittenBack, readNewestHeader, readNewestLog } from './stored-logs.ts';
+import { findNewestLog, isWrittenBack, readFailures, readNewestHeader, readNewestLog } from './stored-logs.ts';
 import { recordCache, recordOwner, takeLogOver } from './takeover.ts';
 import { takeoverBytes } from './takeover-space.ts';
 
@@ -17,6 +17,7 @@ const TASKS = {
   isWrittenBack,
   measurePaths,
   peekLog,
+  readFailures: ({ files }: LogParts, path: string) => readFailures(files, path),
   readNewestHeader,
   readNewestLog,
   recordCache,

@@ -57,7 +57,7 @@ export async function replaceByCopy(
   try {
     fd = await openCopy(parts, path, temporary);
     await syncData(files, fd);
-    const size = parts.isShared ? await sizeOf(files, fd) : files.fstatSync(fd).size;
+    const size = parts.mayBlock ? files.fstatSync(fd).size : await sizeOf(files, fd);
     await mayBeReplaced();
     await files.promises.rename(temporary, path);
     return { fd, sizeBytes: size };

@@ -5,7 +5,7 @@ import { fenceCopyPath } from '../layout.ts';
 import { type Copy, replaceByCopy } from './fence.ts';
 import { replaceByLink } from './link-fence.ts';
 import type { ObjectFile } from './object-file.ts';
-import { openOnServer } from './object-open.ts';
+import { openFileLater } from './object-open.ts';
 
 /** Replaces the file with a private copy. The file must have no operation in flight. */
 export function fenceFile(file: ObjectFile): Promise<Copy> {
@@ -21,7 +21,7 @@ export function fenceFile(file: ObjectFile): Promise<Copy> {
       const refusal = await file.owner.superseded();
       if (refusal !== null) throw refusal;
     });
-    return openOnServer(file);
+    return openFileLater(file);
   };
   return parts.reserve?.fencing(copy) ?? copy();
 }

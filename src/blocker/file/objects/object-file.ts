@@ -2,8 +2,8 @@
  * One block object as a file. All handles of one owner to an object share an `ObjectFile`, and with it the file
  * descriptor, the cached file size and the estimate of which pages are in the page cache.
  *
- * Small transfers are synchronous and allocate nothing if they will not block on the disk: writes, and reads from
- * the page cache (`small-reads.ts`). Everything else is asynchronous.
+ * Small reads from the page cache are synchronous and allocate nothing (`small-reads.ts`). In a process that may block,
+ * so are creations and small writes. Everything else is asynchronous.
  */
 import { ArchipelagoError, assert, type Generation, isSystemError } from '../../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../../errors.ts';
@@ -14,6 +14,7 @@ import { storeFull } from '../../upload-gate.ts';
 import { objectPath } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
 import type { ReadHistory } from '../reads/small-reads.ts';
+import { writeSoon } from '../small-transfers.ts';
 import type { UnsyncedFile } from '../sync/unsynced-files.ts';
 import { Descriptor, type DescriptorHolder } from '../system/descriptors.ts';
 import { syncData, syncFile, unlessGone } from '../system/durability.ts';
@@ -21,7 +22,7 @@ import { isScattered } from '../system/padding.ts';
 import { PAGE_MASK, Residency } from '../system/residency.ts';
 import { type Reader, readWhole, type TransferDone, writeWholeSync, ZEROS, zeroData } from '../system/transfer.ts';
 import { causeOnServer, fenceError, fenceFile } from './object-fence.ts';
-import { createFile, createOnServer, openOnServer, reopenFile } from './object-open.ts';
+import { createFile, createFileLater, openFileLater, reopenFile } from './object-open.ts';
 import type { ObjectOwner } from './object-owner.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import { PooledWrites } from './pooled-writes.ts';
@@ -38,6 +39,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   dirty = false;
   handles = 0;
   cachedReads = 0;
+  skipsAccessTimes: boolean | null = null;
   private readonly parts: FileStoreParts;
   private readonly residency = new Residency();
   /** Created on first use, because a process may have a hundred thousand object files. */
@@ -45,6 +47,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private descriptor: Descriptor | null = null;
   /** True if the cache has closed the descriptor. The kernel then probably still has the inode in memory. */
   private wasEvicted = false;
+  /** True once a read may have made the kernel read ahead. */
+  private hasReadLater = false;
   /**
    * The file size, valid while the descriptor is open. It grows when a write *starts*, so that zeroing by truncation
    * cannot cut off an in-flight write beyond the zeroed range (test: 'zero to the end during a large write').
@@ -146,6 +150,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return true;
   }
 
+  mayTriggerReadAhead(position: number, length: number): boolean {
+    return this.hasReadLater && !this.residency.covers(position, length);
+  }
+
   readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
     if (!this.parts.isShared) return readEachRange(this, ranges, waiter);
     return readJoined(ranges, SERVER_GAP_BYTES, waiter, (spans, joined) => readEachRange(this, spans, joined));
@@ -180,7 +188,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       return this.park('create', offset, data.byteLength, data, waiter);
     if (this.descriptor !== null) return refuse(waiter, objectExists(this.generation, this.index));
     if (this.parts.reserve?.lacksInodes) return refuse(waiter, storeFull());
-    if (this.parts.isShared) return this.createLater(offset, data, waiter);
+    if (!this.parts.mayBlock) return this.createLater(offset, data, waiter);
     let fd: number;
     try {
       fd = createFile(this);
@@ -197,11 +205,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private createLater(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     this.gated = true;
     this.owner.operationStarted();
-    createOnServer(this).then(
+    createFileLater(this).then(
       (fd) => {
+        this.gated = false;
         this.putFirst(fd, offset, data, waiter);
         this.owner.operationEnded();
-        this.openGate();
+        // The write may have closed the gate again, to extend the file.
+        if (!this.gated) this.openGate();
       },
       (error: unknown) => this.finish(waiter, this.creationError(error)),
     );
@@ -216,6 +226,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     const descriptor = new Descriptor(fd, this.parts);
     this.size = 0;
     this.residency.clear();
+    this.skipsAccessTimes = null;
     this.descriptor = descriptor;
     this.owner.created(this);
     this.parts.descriptors.add(this);
@@ -227,13 +238,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   remove(waiter: StoreWaiter): boolean {
     if (this.gated || this.owner.failure !== null) return this.park('remove', 0, 0, ZEROS, waiter);
-    const { isShared } = this.parts;
-    const stale = isShared ? null : this.owner.supersededNow();
+    const { mayBlock } = this.parts;
+    const stale = mayBlock ? this.owner.supersededNow() : null;
     if (stale !== null) return refuse(waiter, stale);
     this.gated = true;
     this.owner.operationStarted();
     this.detach();
-    if (!isShared) this.unlink(waiter);
+    if (mayBlock) this.unlink(waiter);
     else void this.owner.superseded().then((refusal) => (refusal ? this.finish(waiter, refusal) : this.unlink(waiter)));
     return false;
   }
@@ -319,21 +330,27 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (!this.parts.isShared) await unlessGone(syncFile(this.parts.files, this.path));
   }
 
-  /** Writes synchronously if that will not block. */
+  /** Writes synchronously if the process may block, and if that is unlikely. */
   private put(descriptor: Descriptor, offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const length = data.byteLength;
     this.recentlyUsed = true;
     if (this.parts.padsFiles && isScattered(offset, length, this.size))
       return this.extendThenWrite(descriptor, offset, data, waiter);
     const end = offset + length;
-    const startedMs = this.parts.clock.nowMs();
     // A partial write to a page that is on disk but not cached makes the kernel read the page first.
     const isPartial = ((offset | length) & PAGE_MASK) !== 0;
     const fills = isPartial && offset < this.size && !this.residency.covers(offset, length);
     if (offset > this.size) this.residency.markHole(this.size, offset);
     if (end > this.size) this.size = end;
-    const { reserve, dataFiles } = this.parts;
-    if (length > this.parts.smallBytes || fills || this.parts.backoff.isSlow(startedMs) || reserve?.isTight) {
+    const { reserve, dataFiles, mayBlock } = this.parts;
+    const isSlow = length > this.parts.smallBytes || fills || reserve?.isTight;
+    if (!isSlow && !mayBlock) {
+      const done = this.later(descriptor, 'writing', offset, length, waiter);
+      writeSoon(this.parts, dataFiles, descriptor.fd, data, offset, done);
+      return false;
+    }
+    const startedMs = this.parts.clock.nowMs();
+    if (isSlow || this.parts.backoff.isSlow(startedMs)) {
       this.pooledWrites ??= new PooledWrites(this.parts, this);
       this.pooledWrites.write(descriptor.fd, data, offset, this.later(descriptor, 'writing', offset, length, waiter));
       return false;
@@ -376,6 +393,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     present: number,
     waiter: StoreWaiter,
   ): boolean {
+    this.hasReadLater = true;
     this.begin(descriptor);
     readWhole(reader, descriptor.fd, into, present, offset, (error) => {
       this.end(descriptor);
@@ -499,10 +517,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   private open(): void {
     this.gated = true;
-    if (this.parts.isShared) {
+    if (!this.parts.mayBlock) {
       // Writes through a descriptor that has gone stale may still extend the file.
       const pendingSize = this.transfers > 0 ? this.size : 0;
-      openOnServer(this).then(
+      openFileLater(this).then(
         ({ fd, sizeBytes }) => {
           this.use(fd, Math.max(sizeBytes, pendingSize));
           this.openGate();
@@ -522,8 +540,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     const descriptor = new Descriptor(fd, this.parts);
     let refusal: ArchipelagoError | null = null;
     try {
-      // fstat on an open file does not block. A guest may be waiting for this after a takeover, while the thread pool
-      // is busy with the takeover's syncs.
+      // fstat on an open file does not block.
       this.size = this.parts.files.fstatSync(fd).size;
     } catch (error) {
       refusal = this.failed('opening', error);
@@ -533,6 +550,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       descriptor.retire();
       return refusal;
     }
+    this.skipsAccessTimes = null;
     this.descriptor = descriptor;
     this.parts.descriptors.add(this);
     return null;
@@ -540,6 +558,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   private use(fd: number, sizeBytes: number): void {
     this.size = sizeBytes;
+    this.skipsAccessTimes = null;
     this.descriptor = new Descriptor(fd, this.parts);
     this.parts.descriptors.add(this);
   }

@@ -1,4 +1,4 @@
-/** The ways to open the file of a block object. Those for a shared directory make no synchronous call. */
+/** The ways to open the file of a block object. Those named `Later` make no synchronous call. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { isSystemError } from '../../../base/index.ts';
@@ -23,19 +23,20 @@ export function createFile({ owner, path }: ObjectFile): number {
   }
 }
 
-export async function createOnServer({ owner, path }: ObjectFile): Promise<number> {
+export async function createFileLater({ owner, path }: ObjectFile): Promise<number> {
   const { dataFiles } = owner.parts;
   try {
     return await openFile(dataFiles, path, NEW_FILE);
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw error;
+    owner.creatingDirectory?.();
     await dataFiles.promises.mkdir(dirname(path), NEW_DIRECTORY);
     return openFile(dataFiles, path, NEW_FILE);
   }
 }
 
 /** Opens the file, and then checks for a later owner. */
-export async function openOnServer({ owner, path }: ObjectFile): Promise<{ fd: number; sizeBytes: number }> {
+export async function openFileLater({ owner, path }: ObjectFile): Promise<{ fd: number; sizeBytes: number }> {
   const { files } = owner.parts;
   const fd = await openFile(files, path, owner.openFlags).catch(async (error: unknown) => {
     // The name may be missing while a later owner fences the object.
@@ -56,8 +57,8 @@ export async function openOnServer({ owner, path }: ObjectFile): Promise<{ fd: n
 
 /** Opens a file whose inode is probably in memory. Returns null if that might block, or if it fails. */
 export function reopenFile(file: ObjectFile): number | null {
-  const { files, clock, backoff, isShared } = file.owner.parts;
-  if (isShared) return null;
+  const { files, clock, backoff, mayBlock } = file.owner.parts;
+  if (!mayBlock) return null;
   const startedMs = clock.nowMs();
   if (backoff.isSlow(startedMs)) return null;
   let fd: number;

@@ -20,9 +20,9 @@ export interface ObjectOwner {
   readonly keepsUnsyncedOpen: boolean;
   /** Resolves to a `stale-epoch` error if a later owner has taken over, to the error of the check, or to null. */
   superseded(): Promise<ArchipelagoError | null>;
-  /** The same for a directory that is not shared. It only lists a small directory that the takeover has read. */
+  /** The same for a process that may block. It only lists a small directory that the takeover has read. */
   supersededNow(): ArchipelagoError | null;
-  /** Called before the directory of a local store's generation is created. */
+  /** Called before the directory of a generation is created. */
   creatingDirectory?(): void;
   created(file: ObjectFile): void;
   /** Resolves once the owner's log would survive a power failure. */

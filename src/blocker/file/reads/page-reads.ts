@@ -1,6 +1,6 @@
 /**
  * Reads map pages. Most are in the page cache, where a synchronous read costs an eighth of one through libuv's thread
- * pool. So a few pages per event loop iteration are read synchronously, as long as no read blocks on the disk.
+ * pool. So a process that may block reads a few pages per event loop iteration synchronously, while they are fast.
  */
 import { nextTurn } from '../../../base/index.ts';
 import type { FileStoreParts } from '../parts.ts';
@@ -12,21 +12,21 @@ const SLOW_MS = 4;
 const BACK_OFF_MS = 200;
 
 export class PageReads {
-  private readonly parts: Pick<FileStoreParts, 'clock' | 'files' | 'isShared'>;
+  private readonly parts: Pick<FileStoreParts, 'clock' | 'files' | 'mayBlock'>;
   private readonly backoff = new StallBackoff(SLOW_MS, BACK_OFF_MS);
   private spentMs = 0;
   /** Resolves at the end of the event loop iteration in which a page was read. */
   private turn: Promise<void> | null = null;
 
-  constructor(parts: Pick<FileStoreParts, 'clock' | 'files' | 'isShared'>) {
+  constructor(parts: Pick<FileStoreParts, 'clock' | 'files' | 'mayBlock'>) {
     this.parts = parts;
   }
 
   async read(path: string): Promise<Uint8Array> {
-    const { clock, files, isShared } = this.parts;
+    const { clock, files, mayBlock } = this.parts;
     while (this.turn !== null && this.spentMs >= BUDGET_MS) await this.turn;
     const startedMs = clock.nowMs();
-    if (isShared || this.backoff.isSlow(startedMs)) return files.promises.readFile(path);
+    if (!mayBlock || this.backoff.isSlow(startedMs)) return files.promises.readFile(path);
     this.turn ??= nextTurn().then(() => {
       this.turn = null;
       this.spentMs = 0;

@@ -7,17 +7,25 @@ import type { Log } from '../../../base/index.ts';
 
 /** No function throws. A negative result is an errno. */
 export interface ReadHelper {
+  /** Sets `O_NOATIME`, which requires the file's owner. */
+  skipAccessTimes(fd: number): number;
+  /** Returns 1 if the page cache has all pages of the range, otherwise 0 (`cachestat`). It starts no read. */
+  isCached(fd: number, length: number, position: number): number;
   /** Reads only what is in the page cache (`preadv2` with `RWF_NOWAIT`). Returns the number of bytes. */
   readCached(fd: number, into: Uint8Array, offset: number, length: number, position: number): number;
   /**
-   * Opens the one io_uring of this process. `results` receives (slot, result) pairs. Its length must be a power of two,
-   * and limits the reads in flight. The event loop calls `completed` with the number of pairs.
+   * Starts the one read thread of this process, with its io_uring. `results` receives (slot, result) pairs. Its length
+   * must be a power of two, and limits the reads in flight. The event loop calls `completed` with the number of pairs.
    */
   openRing(results: Int32Array, completed: (count: number) => void): number;
   /** The caller must keep `fd` open and `into` referenced until the slot appears in `results`. */
   queueRead(fd: number, into: Uint8Array, offset: number, length: number, position: number, slot: number): number;
   /** Starts the queued reads. Returns the number of pairs that it has written to `results`. */
   submitReads(): number;
+  /** The same three functions for the one write thread of this process. */
+  openWriter(results: Int32Array, completed: (count: number) => void): number;
+  queueWrite(fd: number, data: Uint8Array, offset: number, length: number, position: number, slot: number): number;
+  submitWrites(): number;
   /** Returns the process that has connected a Unix socket (`SO_PEERCRED`), or 0 if another pid namespace hides it. */
   peerPid(fd: number): number;
 }

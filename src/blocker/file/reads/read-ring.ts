@@ -1,16 +1,13 @@
 /**
- * Asynchronous reads through the read helper's io_uring. They need no thread, and all reads of one event are submitted
- * with one system call. A read that does not fit into the ring, or that fails there, goes to libuv's thread pool, which
- * also produces the error.
+ * Asynchronous reads through the read helper's io_uring. One thread submits all reads of an event with one system call.
+ * A read that does not fit into the ring, or that fails there, goes to libuv's thread pool, which also produces the
+ * error.
  */
 import { assert } from '../../../base/index.ts';
 import type { Reader } from '../system/transfer.ts';
 import type { ReadHelper } from './read-helper.ts';
 
-/**
- * Below the queue size of most disks, so that a submission does not wait for a free entry there.
- * @public
- */
+/** @public */
 export const RING_SLOTS = 128;
 
 type ReadArguments = Parameters<Reader['read']>;

@@ -9,6 +9,10 @@ import type { FileSystem } from '../system/file-system.ts';
 export interface ReadHistory {
   /** The number of consecutive synchronous reads that did not wait for the disk. */
   cachedReads: number;
+  /** Whether the object's current descriptor has `O_NOATIME`. Null until that has been tried. */
+  skipsAccessTimes: boolean | null;
+  /** The kernel marks a page that it has read ahead. The first read of that page then starts the next read-ahead. */
+  mayTriggerReadAhead(position: number, length: number): boolean;
 }
 
 export interface SmallReads extends Pick<FileSystem, 'read'> {
@@ -17,6 +21,11 @@ export interface SmallReads extends Pick<FileSystem, 'read'> {
    * system errors.
    */
   tryRead(history: ReadHistory, fd: number, into: Uint8Array, length: number, position: number): number;
+}
+
+/** Without the read helper, only the thread pool is certain not to block. */
+export function pooledReads(files: FileSystem): SmallReads {
+  return { tryRead: () => 0, read: (...read) => files.read(...read) };
 }
 
 /** A synchronous read that takes longer has waited for the disk. */

@@ -5,10 +5,10 @@ import { storeFull } from '../../upload-gate.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import type { Reserve, ReserveUse } from './reserve.ts';
 
-/** In a shared directory, asynchronous calls also release asynchronously. */
-export function filesFor(use: ReserveUse, files: FileSystem, reserve: Reserve | null, isShared: boolean): FileSystem {
+/** With `isLater`, asynchronous calls also release asynchronously. */
+export function filesFor(use: ReserveUse, files: FileSystem, reserve: Reserve | null, isLater: boolean): FileSystem {
   if (reserve === null) return usingReserve(files, () => false);
-  return usingReserve(files, () => reserve.release(use), isShared ? () => reserve.releaseLater(use) : undefined);
+  return usingReserve(files, () => reserve.release(use), isLater ? () => reserve.releaseLater(use) : undefined);
 }
 
 /** `release` returns false when nothing is left to release; the call then fails with `no-space`. */

@@ -10,7 +10,6 @@
 import { existsSync } from 'node:fs';
 import { isSystemError } from '../../../base/index.ts';
 import { cacheName } from '../layout.ts';
-import { readOrNull } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
 import { mountOf } from '../system/mount.ts';
 
@@ -36,9 +35,16 @@ export class Ext4Warnings {
   }
 
   /** Returns the number of warnings so far if some are new, otherwise null. */
-  findNew(): number | null {
+  async findNew(): Promise<number | null> {
     const count = this.read();
-    return count > 0 && readOrNull(this.files, this.markerOf(count)) === null ? count : null;
+    if (count === 0) return null;
+    try {
+      await this.files.promises.readFile(this.markerOf(count));
+      return null;
+    } catch (error) {
+      if (isSystemError(error, 'ENOENT')) return count;
+      throw error;
+    }
   }
 
   /** Records the result of `findNew`. The caller must have counted a failed sync since that call. */

@@ -5,7 +5,7 @@
  * An old count is safe, because counts only grow: it can cause a needless report of lost writes, but never hide a loss.
  */
 import type { FileStoreParts } from '../parts.ts';
-import { failedSyncs } from './syncfs.ts';
+import { readFailedSyncs } from './syncfs.ts';
 
 const WINDOW_MS = 100;
 const LISTINGS_PER_WINDOW = 8;
@@ -20,14 +20,14 @@ export class RecentFailedSyncs {
     this.parts = parts;
   }
 
-  read(): number {
+  async read(): Promise<number> {
     const nowMs = this.parts.clock.nowMs();
     if (nowMs >= this.windowEndMs) {
       this.windowEndMs = nowMs + WINDOW_MS;
       this.listings = 0;
     }
     if (this.listings < LISTINGS_PER_WINDOW) {
-      this.count = failedSyncs(this.parts);
+      this.count = await readFailedSyncs(this.parts);
       this.listings++;
     }
     return this.count;

@@ -40,18 +40,31 @@ export interface FileSystemSyncsOptions {
   readonly errorDescriptor?: number | undefined;
   /** True if the server has every acknowledged write, so that nothing is ever synced here. */
   readonly isShared: boolean;
+  readonly mayBlock?: boolean;
   readonly warnings?: Ext4Warnings | undefined;
 }
 
 /** Returns the number of failed syncs of all processes. They cannot affect data that was durable when it was read. */
 export function failedSyncs({ files, directory }: Pick<FileSystemSyncsOptions, 'files' | 'directory'>): number {
   try {
-    return Math.max(0, ...files.readdirSync(`${directory}/${SYNCS}`).map((name) => countOf(name) ?? 0));
+    return highestCount(files.readdirSync(`${directory}/${SYNCS}`));
   } catch (error) {
-    // The store was created by 0.1.0 and was full when it was opened.
-    if (isSystemError(error, 'ENOENT')) return 0;
-    throw error;
+    return zeroIfMissing(error);
   }
+}
+
+/** The same, without a synchronous call in a process that must not block. */
+export async function readFailedSyncs(place: Pick<FileSystemSyncsOptions, 'files' | 'directory' | 'mayBlock'>) {
+  if (place.mayBlock !== false) return failedSyncs(place);
+  return place.files.promises.readdir(`${place.directory}/${SYNCS}`).then(highestCount, zeroIfMissing);
+}
+
+const highestCount = (names: readonly string[]) => Math.max(0, ...names.map((name) => countOf(name) ?? 0));
+
+/** The directory is missing if the store was created by 0.1.0, and was full when it was opened. */
+function zeroIfMissing(error: unknown): number {
+  if (isSystemError(error, 'ENOENT')) return 0;
+  throw error;
 }
 
 export class FileSystemSyncs {
@@ -87,7 +100,7 @@ export class FileSystemSyncs {
    * misses. Each sync does that too, but a call at the start of a process spares the data that it writes.
    */
   async countWarnings(): Promise<void> {
-    if (this.uncounted === null && this.options.warnings?.findNew()) {
+    if (this.uncounted === null && (await this.options.warnings?.findNew())) {
       this.reason = new Error('ext4 has logged a warning, see dmesg');
       this.uncounted = await this.createMarker(this.nextMarker());
     }
@@ -100,7 +113,7 @@ export class FileSystemSyncs {
    */
   async cover(known: number): Promise<void> {
     await this.rounds.run();
-    if (failedSyncs(this.options) <= known) return;
+    if ((await readFailedSyncs(this.options)) <= known) return;
     const reason = this.reason instanceof Error ? this.reason.message : 'the error was reported to another process';
     throw new ArchipelagoError('io-error', `writes in the page cache could not be written back: ${reason.trim()}`, {
       cause: this.reason,
@@ -176,7 +189,7 @@ export class FileSystemSyncs {
   private async countOwnFailure(): Promise<void> {
     if (this.uncounted === null) return;
     const { warnings } = this.options;
-    const warningCount = warnings?.findNew();
+    const warningCount = await warnings?.findNew();
     const isCountedHere = await this.countAsFailed(this.uncounted);
     this.uncounted = null;
     if (!isCountedHere || !warningCount) return;
@@ -219,11 +232,11 @@ export class FileSystemSyncs {
   private async countAsFailed(marker: string): Promise<boolean> {
     const { promises } = this.options.files;
     const pathOf = (count: number) => `${this.directory}/${countName(count)}`;
-    let count = failedSyncs(this.options) + 1;
+    let count = (await readFailedSyncs(this.options)) + 1;
     for (;;) {
       try {
         await promises.link(marker, pathOf(count));
-        if (failedSyncs(this.options) <= count) break;
+        if ((await readFailedSyncs(this.options)) <= count) break;
         // Other processes have raised the count meanwhile, so the lower number would go unnoticed.
         await promises.rm(pathOf(count), { force: true });
       } catch (error) {
@@ -231,7 +244,7 @@ export class FileSystemSyncs {
         if (isSystemError(error, 'ENOENT')) return false;
         if (!isSystemError(error, 'EEXIST')) throw error;
       }
-      count = Math.max(count, failedSyncs(this.options)) + 1;
+      count = Math.max(count, await readFailedSyncs(this.options)) + 1;
     }
     if (count > 1) await promises.rm(pathOf(count - 1), { force: true });
     await promises.rm(marker, { force: true });

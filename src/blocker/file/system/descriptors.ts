@@ -29,12 +29,12 @@ export class Descriptor {
   }
 
   /**
-   * Like `retire`, but bypasses the thread pool on a local file system. Evictions can be as frequent as writes, and
-   * their descriptors would pile up while syncs occupy the pool.
+   * Like `retire`, but bypasses the thread pool in a process that may block. Its opens bypass the pool too, so the
+   * evicted descriptors would pile up while syncs occupy the pool.
    */
   retireAtOnce(): void {
-    const { files, isShared, log } = this.parts;
-    if (isShared || this.users > 0) {
+    const { files, mayBlock, log } = this.parts;
+    if (!mayBlock || this.users > 0) {
       this.retire();
       return;
     }
