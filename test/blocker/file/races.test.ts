@@ -248,6 +248,24 @@ describe('an owner', () => {
     await write;
   });
 
+  it('syncs the last records of a segment that was left during a sync', async () => {
+    const volume = await owner(store);
+    const append = (segment: number, position: number) =>
+      done((waiter) => volume.appendJournal(segment, position, pattern(1, 100), waiter));
+    await volume.sync();
+    await append(1, 0);
+    syncs.holding = /journal/;
+    const running = volume.sync();
+    await until(() => syncs.heldCount === 1);
+    await append(1, 100);
+    await append(2, 0);
+    syncs.resume();
+    await running;
+    syncs.log.length = 0;
+    await volume.sync();
+    expect(syncs.log).toContain(`data ${logOf(1)}/journal.00000001`);
+  });
+
   it('truncates the remains of a failed journal append', async () => {
     let isFailing = false;
     const writeSync = ((...args: Parameters<FileSystem['writeSync']>) => {

@@ -132,7 +132,8 @@ export class Journal {
       } finally {
         descriptor.leave();
       }
-      if (segment !== this.current) retire(segment);
+      // Appends during the sync need the descriptor for the next one.
+      if (segment !== this.current && !segment.dirty) retire(segment);
     }
     if (entriesAdded) await syncDirectory(this.owner.parts.files, this.owner.logDirectory);
   }
