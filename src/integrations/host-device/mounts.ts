@@ -24,7 +24,11 @@ export interface Mount {
 }
 
 export async function mounts(): Promise<Mount[]> {
-  const lines = (await readFile('/proc/self/mountinfo', 'utf8')).trimEnd().split('\n');
+  return parseMounts(await readFile('/proc/self/mountinfo', 'utf8'));
+}
+
+export function parseMounts(mountinfo: string): Mount[] {
+  const lines = mountinfo.split('\n').filter((line) => line !== '');
   return lines.map((line) => {
     const [own = '', more = ''] = line.split(' - ');
     const [, , device = '', root = '', path = '', options = ''] = own.split(' ');

@@ -1,9 +1,10 @@
 /** Finds the users of a block device on this host. */
 import { constants, type Stats } from 'node:fs';
 import { open, readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
-import { mountContaining } from './mount-table.ts';
-import { type Mount, mounts } from './mounts.ts';
+import { mountContaining, mountPointIdentity } from './mount-table.ts';
+import { type Mount, mounts, parseMounts } from './mounts.ts';
 
 /** On these, stat blocks while their server is unresponsive. */
 const REMOTE_FILE_SYSTEMS = /^(fuse|nfs|cifs|smb|ceph|9p)/;
@@ -30,13 +31,29 @@ export async function userOf(device: string): Promise<string | null> {
     : null;
 }
 
-/** Whether a process of any mount namespace has a file or directory of the device's file system open. */
+/** Whether a process of any mount namespace has a file or directory of the device's file system open or mapped. */
 export async function hasFilesInUse(device: string): Promise<boolean> {
   const [number, table] = [await numberOf(device), await mounts()];
   for (const pid of await processes()) {
     if ((await filesOf(pid, table)).some((file) => numberIn(file.dev) === number)) return true;
+    if ((await mappedDevicesOf(pid)).some((each) => each === number)) return true;
   }
   return false;
+}
+
+/** Whether any mount namespace has a file system other than the device's on the directory `path`, or below it. */
+export async function hasOtherMounts(device: string, path: string): Promise<boolean> {
+  const [number, identity] = [await numberOf(device), mountPointIdentity(await mounts(), path)];
+  const texts = new Set<string>();
+  for (const pid of await processes()) texts.add(await readProcessFile(pid, 'mountinfo'));
+  return [...texts].map(parseMounts).some((table) => {
+    const paths = table
+      .map((mount) => mount.path)
+      .filter((each) => basename(each) === basename(path) && mountPointIdentity(table, each) === identity);
+    return table.some(
+      (mount) => mount.device !== number && paths.some((each) => `${mount.path}/`.startsWith(`${each}/`)),
+    );
+  });
 }
 
 /** Whether the kernel uses the device: for a mount in any namespace, as swap, or as part of another device. */
@@ -71,6 +88,20 @@ async function filesOf(pid: string, table: readonly Mount[]): Promise<Stats[]> {
   const links = ['cwd', 'root', 'exe', ...descriptors.map((descriptor) => `fd/${descriptor}`)];
   const found = await Promise.all(links.map((link) => statIfLocal(`/proc/${pid}/${link}`, table)));
   return found.filter((file) => file !== null);
+}
+
+/** Returns MAJOR:MINOR of the files in a process's memory, which it may have closed. */
+async function mappedDevicesOf(pid: string): Promise<string[]> {
+  const found = (await readProcessFile(pid, 'maps')).matchAll(/^\S+ \S+ \S+ (\w+):(\w+) /gm);
+  return [...found].map(([, major, minor]) => `${Number(`0x${major}`)}:${Number(`0x${minor}`)}`);
+}
+
+/** Returns an empty text if the process has ended. The mount table of a zombie fails with EINVAL. */
+async function readProcessFile(pid: string, name: 'maps' | 'mountinfo'): Promise<string> {
+  const text = await readFile(`/proc/${pid}/${name}`, 'utf8').catch((error: NodeJS.ErrnoException) =>
+    isSystemError(error, 'EINVAL') ? null : nullIfGone(error),
+  );
+  return text ?? '';
 }
 
 async function statIfLocal(link: string, table: readonly Mount[]): Promise<Stats | null> {

@@ -1,5 +1,17 @@
 /** A device is the one that was mapped, although the kernel reuses its number and containers copy its mounts. */
-import { chmodSync, closeSync, mkdirSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  chmodSync,
+  closeSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { MappedHost, type MarkedVolume, volumeService } from '../../../chaos/process/mapped-host.ts';
@@ -44,12 +56,14 @@ async function reuseNumber(host: MappedHost, volume: MarkedVolume) {
 
 const releasedLauncher = async () => join(await earlierVersion(6), 'bin/archipelago.js');
 
-requireTools(['root', 'perl', 'losetup', 'mke2fs'])('a mapped volume', () => {
+requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume', () => {
   daemonTest('is unmapped although a container has copied its mounts, and never gets a foreign device', async () => {
     const { host, volume, map, expectNothingLeft } = await startHost();
     const path = join(host.home, 'mount');
     mkdirSync(path);
     chmodSync(path, 0o751);
+    await run('setfacl', ['--modify', 'user:nobody:rwx', path]);
+    const access = await run('getfacl', [path]);
     await host.createVolume('files', 'blank');
     await host.json(['map', 'files', '--mount', path, '--driver', 'fuse']);
     await map();
@@ -57,7 +71,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs'])('a mapped volume', () => {
     const record = readFileSync(join(host.directory, volume.id));
     for (const name of ['files', 'disk']) await host.json(['unmap', name]);
     await expectNothingLeft();
-    expect(statSync(path).mode & 0o777).toBe(0o751);
+    expect(await run('getfacl', [path])).toBe(access);
 
     writeFileSync(join(host.directory, volume.id), record);
     const foreign = await reuseNumber(host, volume);
@@ -77,6 +91,45 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs'])('a mapped volume', () => {
     expect((await host.cli(['unmap', 'files'])).stderr).toContain('a mount in another namespace');
     expect(readFileSync(`/proc/${user.pid}/root${path}/file`, 'utf8')).toBe('mine');
     await user.end();
+    await host.json(['unmap', 'files']);
+    await expectNothingLeft();
+  });
+
+  longOnly(daemonTest)('stays mapped while another namespace has its own mount at the path or below', async () => {
+    const { host, expectNothingLeft } = await startHost();
+    const path = join(host.home, 'mount');
+    await host.createVolume('files', 'blank');
+    for (const own of [path, join(path, 'lost+found')]) {
+      await host.json(['map', 'files', '--mount', path, '--driver', 'fuse']);
+      await host.startContainer();
+      const other = await host.startContainer();
+      await run('nsenter', ['--mount', `--target=${other.pid}`, 'mount', '-t', 'tmpfs', 'own', own]);
+      const file = `/proc/${other.pid}/root${own}/file`;
+      writeFileSync(file, 'mine');
+      expect((await host.cli(['unmap', 'files'])).stderr).toContain('a mount in another namespace');
+      expect(readFileSync(file, 'utf8')).toBe('mine');
+      await other.end();
+      await host.json(['unmap', 'files']);
+      await expectNothingLeft();
+    }
+  });
+
+  longOnly(daemonTest)('keeps its mount in a namespace that has one of its files only in memory', async () => {
+    const { host, expectNothingLeft } = await startHost();
+    const path = join(host.home, 'mount');
+    await host.createVolume('files', 'blank');
+    await host.json(['map', 'files', '--mount', path, '--driver', 'fuse']);
+    const library = join(path, 'libc.so.6');
+    copyFileSync(/\/\S+\/libc\.so\.6/.exec(readFileSync('/proc/self/maps', 'utf8'))![0], library);
+    const { pid } = await host.startContainer();
+    const command = ['--mount', `--target=${pid}`, 'env', `LD_PRELOAD=${library}`, 'sh', '-c', 'echo; read line'];
+    const user = spawn('nsenter', command);
+    atTestEnd(async () => void user.kill());
+    await once(user.stdout, 'data');
+    expect((await host.cli(['unmap', 'files'])).stderr).toContain('a mount in another namespace');
+    expect(existsSync(`/proc/${pid}/root${library}`)).toBe(true);
+    user.kill();
+    await once(user, 'close');
     await host.json(['unmap', 'files']);
     await expectNothingLeft();
   });
