@@ -1,6 +1,6 @@
 /** The child process that runs syncfs. */
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
@@ -91,6 +91,17 @@ describe('with missing programs', () => {
     await requireSyncPrograms();
     await runSyncfs(home, `${home}/marker`);
     expect(existsSync(`${home}/marker`)).toBe(false);
+  });
+
+  it('a shell that cannot fork has not run the sync', async () => {
+    const home = setUp(['sh', 'sync', 'rm', 'prlimit', 'setpriv']);
+    // The limit of processes does not apply to root.
+    const asUser = process.getuid?.() === 0 ? 'setpriv --reuid 54321' : '';
+    chmodSync(home, 0o777);
+    writeFileSync(`${home}/bin/setsid`, `#!/bin/sh\nexec ${asUser} prlimit --nproc=1 "$@"\n`, { mode: 0o755 });
+    const sync = runSyncfs(home, `${home}/marker`);
+    await expect(sync).rejects.toThrow(/fork/);
+    await expect(sync).rejects.toThrow(NotRunError);
   });
 
   it('a sync that has failed keeps its marker', async () => {

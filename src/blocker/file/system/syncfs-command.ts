@@ -26,8 +26,10 @@ const NOT_RUN_STATUSES = [126, 127];
 const NO_MARKER_STATUS = 200;
 const CREATE_MARKER = `umask 077; true >>"$1" || exit ${NO_MARKER_STATUS}`;
 /** Node itself stands in for `rm`, because a marker that outlives its process counts as a failed sync. */
-const REMOVE_MARKER = `rm -f "$1" || "$2" -e 'fs.rmSync(process.argv[1], { force: true })' "$1" || exit`;
-const FINISH = `status=$?; case $status in 0|${NOT_RUN_STATUSES.join('|')}) ${REMOVE_MARKER};; esac; exit $status`;
+const REMOVE_MARKER = `rm -f "$1" || "$2" -e 'fs.rmSync(process.argv[1], { force: true })' "$1" || status=$?`;
+const FINISH = `status=$?; case $status in 0|${NOT_RUN_STATUSES.join('|')}) ${REMOVE_MARKER};; esac`;
+/** A shell that cannot fork exits early, with a status of its own. It cannot remove the marker either. */
+const guarded = (commands: string) => `trap "exit ${NOT_RUN_STATUSES[0]}" EXIT; ${commands}; trap - EXIT`;
 
 /** A sync needs one program of each group. */
 const PROGRAMS = [['setsid'], ['sh'], SYSCALL === undefined ? ['sync'] : ['sync', 'perl']];
@@ -49,7 +51,7 @@ export class NoMarkerError extends Error {}
 /** See `FileSystem.syncfs`. */
 export function runSyncfs(path: string, marker: string, fd?: number): Promise<void> {
   const sync = fd === undefined || SYSCALL === undefined ? BY_PATH : BY_DESCRIPTOR_IF_POSSIBLE;
-  const script = `trap "" HUP INT TERM; ${CREATE_MARKER}; ${sync}; ${FINISH}`;
+  const script = `trap "" HUP INT TERM; ${CREATE_MARKER}; ${guarded(`${sync}; ${FINISH}`)}; exit $status`;
   // A pinned path is valid in the child only until its exec, so it becomes the working directory.
   return run('setsid', ['sh', '-c', script, '.', relative(path, marker), process.execPath], fd, path);
 }
