@@ -1,5 +1,5 @@
 /** The mounts of `volume map --mount`. `volume unmap` unmounts only these, never a mount that was made manually. */
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
@@ -9,6 +9,8 @@ import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { FileSystemName } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';
 import type { HostDevices, MappedDevice } from './host-devices.ts';
+import { hasItsDevice } from './identity.ts';
+import { removeMountCopies } from './mount-copies.ts';
 import { releaseMountLock, takeMountLock } from './mount-locks.ts';
 import { mountAt, realPath, unmount } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
@@ -56,6 +58,7 @@ export async function mountMapped(
     // Write the state files first, so that every mount is recorded.
     if (lock !== null) await writeFile(stateFileOf(devices, id, 'node'), admin.socketPath);
     await writeFile(stateFileOf(devices, id, 'mount'), path);
+    await copyFile(join(devices.directory, id), stateFileOf(devices, id, 'source'));
     await mountVolume(api, { ...request, path, device: attached.device, options: [] }, devices);
     return attached;
   } catch (error) {
@@ -110,21 +113,32 @@ export async function unmountMapped(devices: HostDevices, id: string): Promise<v
   const stateFile = stateFileOf(devices, id, 'mount');
   const path = await readIfPresent(stateFile);
   if (path === null) return;
-  if (await devices.isMountedAt(id, path)) {
+  const replaced = await findReplacedDevice(devices, id);
+  const isDeadMount = replaced !== null && (await mountAt(path))?.source === replaced;
+  if (isDeadMount || (await devices.isMountedAt(id, path))) {
     await unmount(path).catch((error: Error) => {
       const hint = `\`fuser --mount --verbose ${path}\` lists the processes that use it`;
       throw new ArchipelagoError('in-use', `${path} is in use: ${error.message}`, { cause: error, hint });
     });
   }
   // The next unmap needs the path if another namespace still uses its copy of the mount.
-  if (await devices.removeMountCopies(id, path)) await rm(stateFile, { force: true });
+  if (replaced !== null && !(await removeMountCopies(replaced, path))) return;
+  if (!(await devices.removeMountCopies(id, path))) return;
+  for (const file of [stateFileOf(devices, id, 'source'), stateFile]) await rm(file, { force: true });
+}
+
+/** Returns the device that was mounted, if it still exists although a later `map` has replaced it with another one. */
+async function findReplacedDevice({ directory }: HostDevices, id: string): Promise<string | null> {
+  const [source, current] = [await readRecord(directory, `${id}.source`), await readRecord(directory, id)];
+  if (source === null || source.device === current?.device) return null;
+  return (await hasItsDevice(directory, source)) ? source.device : null;
 }
 
 /**
- * Returns the path of a state file next to the device record: the mount point, or the admin socket of the node that
- * opened the volume.
+ * Returns the path of a state file next to the device record: the mount point, a copy of the mounted device's record, or
+ * the admin socket of the node that opened the volume.
  */
-function stateFileOf({ directory }: HostDevices, id: string, kind: 'mount' | 'node'): string {
+function stateFileOf({ directory }: HostDevices, id: string, kind: 'mount' | 'source' | 'node'): string {
   return join(directory, `${id}.${kind}`);
 }
 

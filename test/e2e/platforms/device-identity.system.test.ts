@@ -187,6 +187,19 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expect(devices.use(volume.id, device, async () => undefined)).rejects.toMatchObject({ code: 'unavailable' });
   });
 
+  longOnly(daemonTest)('loses the mount of a dead helper at its unmap, also after another map', async () => {
+    const { host, expectNothingLeft } = await startHost();
+    const path = join(host.home, 'mount');
+    const files = await host.createVolume('files', 'blank');
+    await host.json(['map', 'files', '--mount', path, '--driver', 'fuse']);
+    await host.startContainer();
+    await host.killHelper(files);
+    await host.json(['map', 'files', '--driver', 'fuse']);
+    await host.json(['unmap', 'files']);
+    expect(readFileSync('/proc/self/mountinfo', 'utf8')).not.toContain(path);
+    await expectNothingLeft();
+  });
+
   longOnly(daemonTest)('gets a new view and publication with the successor of a dead helper', async () => {
     const { host, volume, devices, map, expectNothingLeft } = await startHost();
     const target = { kind: 'device', path: join(host.home, 'target'), readOnly: true, exclusive: false } as const;
