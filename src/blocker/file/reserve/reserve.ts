@@ -47,7 +47,8 @@ const CHECK_MS = 1000;
 const CHECK_WHILE_TIGHT_MS = 250;
 /** How long a starting node waits for the reserve. */
 const START_WAIT_MS = 2000;
-const BTRFS_SUPER_MAGIC = 0x9123_683e;
+/** The `statfs` types of Btrfs and ZFS. */
+const COPY_ON_WRITE_TYPES = [0x9123_683e, 0x2fc1_2fc1];
 
 /**
  * The kinds of write that can run out of space. Data releases no piece. Fences and pages must leave some pieces for
@@ -219,7 +220,7 @@ export class Reserve implements IndexReserve {
     const names = await this.names();
     this.hasLongJournals ||= names.includes(LONG_JOURNALS);
     const counts = await statfs(this.directory);
-    this.overwritesInPlace = counts.type !== BTRFS_SUPER_MAGIC;
+    this.overwritesInPlace = !COPY_ON_WRITE_TYPES.includes(counts.type);
     this.state = reserveState(counts, names, this.hasLongJournals);
     const { availableBytes, missing, freeBytes } = this.state;
     if (missing.length === 0) this.wasFull = false;
