@@ -105,7 +105,7 @@ async function probeDirectory(
       'store',
       `The store in ${directory} is not on ext4 with Linux 5.9 or later.`,
       'If its disk fails a write and the whole node dies before the next flush, that loss can go unreported.',
-      'Put the store on ext4, or on a file system that no other program syncs.',
+      'Give the store a file system of its own, which no other program syncs.',
     ),
   );
 }
