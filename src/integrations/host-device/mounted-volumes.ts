@@ -135,8 +135,8 @@ async function findReplacedDevice({ directory }: HostDevices, id: string): Promi
 }
 
 /**
- * Returns the path of a state file next to the device record: the mount point, a copy of the mounted device's record, or
- * the admin socket of the node that opened the volume.
+ * Returns the path of a state file next to the device record: the mount point, a copy of the mounted device's record,
+ * or the admin socket of the node that opened the volume.
  */
 function stateFileOf({ directory }: HostDevices, id: string, kind: 'mount' | 'source' | 'node'): string {
   return join(directory, `${id}.${kind}`);
