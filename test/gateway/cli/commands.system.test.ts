@@ -146,7 +146,7 @@ describe('a command', () => {
     [
       'volume uri d',
       'volumeUri',
-      { name: 'd', query: { pinned: false } },
+      { name: 'd', query: { pinned: false, guest: false, bound: false } },
       { uri: 'nbd+unix:///d?socket=/nowhere/n1/nbd.sock' },
       'nbd+unix:///d?socket=/nowhere/n1/nbd.sock',
     ],
