@@ -12,6 +12,8 @@ const POLL_MS = 1000;
 const RESPONSE_MS = 20_000;
 const NAMING_MS = 40_000;
 const CLEARING_MS = 120_000;
+/** Health reports a client's error for five minutes, and a probe takes a moment. */
+const LINGERING_MS = 330_000;
 
 export interface Symptoms {
   /** The finding that names the fault, and exactly what it must list as affected. */
@@ -21,6 +23,8 @@ export interface Symptoms {
   readonly consequences: readonly HealthCode[];
   /** These may stay until the end of the day. */
   readonly aftermath: readonly HealthCode[];
+  /** These may stay for `LINGERING_MS` after the repair, which can be several days. */
+  readonly lingering?: readonly HealthCode[];
 }
 
 const namesOf = ({ affected }: HealthFinding) => affected.map(({ name }) => name).sort();
@@ -37,6 +41,7 @@ export class HealthChecker {
   /** The symptoms of the day's fault. */
   private symptoms: Symptoms | null = null;
   private phase: 'fault' | 'repaired' | 'cleared' = 'cleared';
+  private readonly lingersUntilMs = new Map<string, number>();
   private readonly reported = new Set<string>();
 
   constructor(month: Month, oldFronts: ReadonlySet<string>) {
@@ -57,6 +62,7 @@ export class HealthChecker {
   announce(symptoms: Symptoms): void {
     this.symptoms = symptoms;
     this.phase = 'fault';
+    for (const code of symptoms.lingering ?? []) this.lingersUntilMs.set(code, Infinity);
   }
 
   expectNamed({ code, subjects }: Symptoms): Promise<void> {
@@ -65,8 +71,9 @@ export class HealthChecker {
     );
   }
 
-  async expectCleared({ code, aftermath }: Symptoms): Promise<void> {
+  async expectCleared({ code, aftermath, lingering = [] }: Symptoms): Promise<void> {
     this.phase = 'repaired';
+    for (const each of lingering) this.lingersUntilMs.set(each, performance.now() + LINGERING_MS);
     await this.expect(`clear ${code}`, CLEARING_MS, (findings) => findings.every((each) => isAmong(aftermath, each)));
     this.phase = 'cleared';
   }
@@ -107,13 +114,17 @@ export class HealthChecker {
     }
     this.month.count('healthChecks');
     const isTrue = this.truth();
-    const findings = response.findings.filter(
-      (finding) => finding.code !== 'front-outdated' || namesOf(finding).some((name) => !this.oldFronts.has(name)),
-    );
+    const findings = response.findings.filter((finding) => !this.isLeftOver(finding));
     for (const finding of findings)
       if (!wasTrue(finding) && !isTrue(finding))
         this.report(finding.code, `${node} reports ${finding.code} without a cause: ${finding.message}`);
     return findings;
+  }
+
+  /** Returns true if the cause of a finding lies before the day's fault, or outlasts it. */
+  private isLeftOver(finding: HealthFinding): boolean {
+    if (finding.code === 'front-outdated') return namesOf(finding).every((name) => this.oldFronts.has(name));
+    return performance.now() < (this.lingersUntilMs.get(finding.code) ?? 0);
   }
 
   /** Returns a test for the findings that have a cause now. */

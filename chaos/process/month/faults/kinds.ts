@@ -99,6 +99,7 @@ function fullStore({ ceph, cluster }: Month): Fault {
     subjects: [],
     consequences: ['gateway-errors'],
     aftermath: FAILED_RUNS,
+    lingering: ['io-errors', 'attach-failing'],
     strike: () => setFull(ceph, true),
     async repair() {
       await setFull(ceph, false);
