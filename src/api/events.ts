@@ -16,6 +16,8 @@ export const EVENT_TYPES = [
   'volume.labelled',
   'volume.limited',
   'volume.reverted',
+  'volume.replaced',
+  'volume.accepted',
   'volume.backedUp',
   'volume.acquired',
   'volume.migrated',

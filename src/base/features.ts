@@ -181,6 +181,8 @@ export const FEATURES = {
 
   /** The NBD export for guests, which lets QEMU see a new size. */
   guestExports: 7,
+  /** A volume that a promotion or a restore has replaced refuses writers until `volume accept`. */
+  replacedVolumes: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -35,6 +35,8 @@ const RULES = {
   rename: CONTENT,
   protect: CONTENT,
   disconnect: CONTENT,
+  setAside: { checks: ['content', 'settings'], advances: 'content' },
+  markReplaced: CONTENT,
   label: SETTINGS,
   limit: SETTINGS,
   grantAccess: SETTINGS,

@@ -39,6 +39,7 @@ import { standbyCommands } from './standby/commands.ts';
 import { exportSnapshotCommands } from './volumes/export-snapshots.ts';
 import { groupSnapshotCommands } from './volumes/group-snapshots.ts';
 import { ioLimitCommands } from './volumes/io-limits.ts';
+import { replacedCommands } from './volumes/replaced.ts';
 import { trashCommands } from './volumes/trash.ts';
 import { volumeCommands } from './volumes/volumes.ts';
 
@@ -49,6 +50,7 @@ export const COMMANDS = {
   ...gcCommands,
   ...removalCommands,
   ...trashCommands,
+  ...replacedCommands,
   ...ownershipCommands,
   ...holdCommands,
   ...clientNodeCommands,
@@ -101,7 +103,7 @@ const hasKeyFields = ({ keys, requestIds, signOuts, addedByTenant, sso, suspensi
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
-  if (hasBasis(command)) return FEATURES.basis;
+  if (hasBasis(command)) return Math.max(FEATURES.basis, COMMANDS[command.type].level);
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))
     return FEATURES.scheduleOptions;

@@ -30,7 +30,7 @@ export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
 export { LATEST_LEVEL, supportsLevel } from './levels.ts';
-export { refuseProtected } from './lookup.ts';
+export { refuseProtected, refuseReplaced, replacedError } from './lookup.ts';
 export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';
 export { drainEndedError, resumptionsOf } from './nodes/drains.ts';

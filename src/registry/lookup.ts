@@ -48,6 +48,30 @@ export function refuseProtected(record: VolumeRecord, change: 'removed' | 'rever
   throw refusal('conflict', message, 'end the protection first, with `archipelago volume unprotect`');
 }
 
+/** Returns the refusal of a replaced volume, or null. NBD clients get only the message, so it names the successor. */
+export function replacedError({ name, replaced }: VolumeRecord, code: ErrorCode = 'conflict'): ArchipelagoError | null {
+  if (replaced === undefined) return null;
+  const successor = quote(replaced.successor);
+  return refusal(
+    code,
+    `volume ${quote(name)} has outdated data: volume ${successor} replaced it at ${replaced.replacedAt}`,
+    `use ${successor}, and generate stored definitions again; to get at the old data, export or clone a snapshot ` +
+      'of it, or run `archipelago volume accept`',
+  );
+}
+
+export function refuseReplaced(record: VolumeRecord): void {
+  const error = replacedError(record);
+  if (error !== null) throw error;
+}
+
+/** For the commands that change a volume's data, or prepare for clients. */
+export function writableVolume(state: State, id: VolumeId): StoredVolume {
+  const volume = mutableVolume(state, id);
+  refuseReplaced(volume.record);
+  return volume;
+}
+
 export function mutableVolume(state: State, id: VolumeId): StoredVolume {
   return notTrashed(ownableVolume(state, id));
 }

@@ -139,6 +139,9 @@ export const replica = z.strictObject({
 
 export type Replica = Frozen<z.output<typeof replica>>;
 
+/** `successor` is the name that the volume's successor had at that time. */
+export const replacement = z.strictObject({ successor: z.string(), replacedAt: time });
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -234,6 +237,8 @@ export const volumeRecord = z.strictObject({
   restoredFrom: restoredFrom.optional(),
   writers: z.array(namedWriter).min(1).optional(),
   replica: replica.optional(),
+  /** Set while the volume refuses writers, because another one has taken its place; see `replaced.ts`. */
+  replaced: replacement.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -1,13 +1,13 @@
-/** Decides from a volume's record which nodes' clients may change it. All clients may read it. */
+/** Decides from a volume's record which nodes' clients may change it. All attached clients may read it. */
 import { ArchipelagoError, REMOVING_LABEL } from '../base/index.ts';
-import type { VolumeRecord } from '../registry/index.ts';
+import { replacedError, type VolumeRecord } from '../registry/index.ts';
 
 /**
  * Returns true if the clients of some node may not change the volume. Cheap enough for every I/O; `changeRefusal` gives
  * the details.
  */
-export function isRestricted({ hold, fenced }: VolumeRecord): boolean {
-  return fenced.length > 0 || (hold !== null && hold.mode !== 'shared');
+export function isRestricted({ hold, fenced, replaced }: VolumeRecord): boolean {
+  return replaced !== undefined || fenced.length > 0 || (hold !== null && hold.mode !== 'shared');
 }
 
 /** Returns true if `node` has had the volume open continuously since the opening with that number. */
@@ -20,8 +20,18 @@ export function refusesHostDevices({ labels, hold }: Pick<VolumeRecord, 'labels'
   return labels[REMOVING_LABEL] !== undefined && !hold?.holders.some((holder) => holder.node === node);
 }
 
+/**
+ * A replaced volume serves only the readers that use its new name. Any other `address` may come from a definition of
+ * before the replacement, whose guest must not read outdated data either.
+ */
+export function attachRefusal(record: VolumeRecord, address: string): ArchipelagoError | null {
+  return address === record.name ? null : replacedError(record);
+}
+
 /** Returns the reason why the clients of `node` may not change the volume, or null. */
-export function changeRefusal({ name, hold, fenced }: VolumeRecord, node: string): ArchipelagoError | null {
+export function changeRefusal(record: VolumeRecord, node: string): ArchipelagoError | null {
+  const { name, hold, fenced, replaced } = record;
+  if (replaced !== undefined) return replacedError(record, 'read-only');
   if (fenced.includes(node)) {
     const hint = 'open it at that node to write to it again';
     return new ArchipelagoError('read-only', `node ${node} lost volume '${name}' when its lock was broken`, { hint });

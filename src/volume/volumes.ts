@@ -35,7 +35,7 @@ import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGen
 import { type DiffPage, type DiffRequest, diffPage } from './inspection/diff.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
-import { isOpenSince, refusesHostDevices } from './locks.ts';
+import { attachRefusal, isOpenSince, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
 import { releaseVolume } from './operations.ts';
 import { type HandOverResult, handOverVolume } from './ownership/handover.ts';
@@ -199,6 +199,12 @@ export class Volumes implements DeviceDirectory {
       this.context.meter?.refused(record.id, error);
       throw error;
     }
+    // The replacement may have reached this process only with the ownership.
+    const refusal = attachRefusal(volume.record, name);
+    if (refusal !== null) {
+      volume.clientsChanged(-1);
+      throw refusal;
+    }
     this.context.meter?.attached(record.id);
     return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
   }
@@ -237,13 +243,15 @@ export class Volumes implements DeviceDirectory {
   }
 
   describe(name: string): DeviceDescription {
-    const { sizeBytes, kind } = this.usable(name);
-    return { sizeBytes, readOnly: kind === 'snapshot' };
+    const { sizeBytes, kind, replaced } = this.usable(name);
+    return { sizeBytes, readOnly: kind === 'snapshot' || replaced !== undefined };
   }
 
   private usable(name: string): VolumeRecord {
     const record = this.recordOf(name);
     refuseDoubtful(record);
+    const refusal = attachRefusal(record, name);
+    if (refusal !== null) throw refusal;
     if (record.importer === null || record.importer === this.context.node) return record;
     throw new ArchipelagoError('in-use', `volume '${name}' is being imported by node ${record.importer}`, {
       hint: 'wait until the import has ended',
@@ -556,6 +564,7 @@ function metered(extents: Promise<Extent[]>, base: PageRef | null | undefined, m
 }
 
 class VolumeDevice implements Device {
+  readonly readOnly: boolean;
   private readonly volume: Volume;
   private readonly attachedEpoch: Epoch;
   private readonly flushes: ClientFlushes;
@@ -566,6 +575,7 @@ class VolumeDevice implements Device {
   private closed = false;
 
   constructor(volume: Volume, attachedEpoch: Epoch, meter: IoMeter | null, loads: VolumeLoads, reportedEpoch?: Epoch) {
+    this.readOnly = volume.record.replaced !== undefined;
     this.volume = volume;
     this.meter = meter;
     this.loads = loads;
@@ -592,10 +602,6 @@ class VolumeDevice implements Device {
 
   get isThrottled(): boolean {
     return this.volume.admission.isThrottled;
-  }
-
-  get readOnly(): boolean {
-    return false;
   }
 
   submit(io: VolumeIo): void {

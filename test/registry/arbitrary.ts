@@ -26,6 +26,7 @@ const size = fc.oneof(
   counter.map((value) => value * 512),
 );
 const volume = counter.map(id);
+const replacement = fc.record({ successor: text, replacedAt: text }, { noNullPrototype: true });
 const held = { id: volume, epoch: counter.map(epoch) };
 const addresses = fc.array(text, { maxLength: 3 });
 const shape = <Fields extends Record<string, fc.Arbitrary<unknown>>>(fields: Fields) =>
@@ -199,6 +200,8 @@ export const anyCommand = fc.oneof(
     ),
   }),
   shape({ type: fc.constant('releaseName'), id: volume, name: text }),
+  shape({ type: fc.constant('setAside'), ...held, name: text, labels: fc.constant({ vm: null }), replacement }),
+  shape({ type: fc.constant('markReplaced'), id: volume, replacement: fc.option(replacement) }),
   shape({ type: fc.constant('acquireForGc'), ...held, node: text, livenessEpoch: counter.map(life) }),
   shape({
     type: fc.constant('exportSnapshot'),
@@ -443,6 +446,8 @@ const TYPES: [Command['type'], number][] = [
   ['noteClients', 2],
   ['noteWriters', 3],
   ['releaseName', 1],
+  ['setAside', 1],
+  ['markReplaced', 2],
   ['noteDrain', 2],
   ['beginMaintenance', 2],
   ['resumeNode', 2],
@@ -858,6 +863,12 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, ...held, end: { segment: intent.size, length: intent.volume } };
     case 'forgetLog':
       return { type, ...held };
+    case 'setAside':
+      return { type, ...held, name, labels: { vm: null }, replacement: { successor: 'next', replacedAt: NOON } };
+    case 'markReplaced': {
+      const id = records.find(({ replaced }) => replaced)?.id ?? volume;
+      return { type, id, replacement: intent.size % 4 === 0 ? { successor: 'next', replacedAt: NOON } : null };
+    }
     case 'releaseName':
     case 'rename':
       return { type, id: volume, name };

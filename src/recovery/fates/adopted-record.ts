@@ -42,6 +42,7 @@ const FIELD_FEATURES: Partial<Record<Field, Feature | null>> = {
   ancestorIds: 'lineage',
   restoredFrom: 'siteBackups',
   replica: 'standby',
+  replaced: 'replacedVolumes',
 } satisfies Record<Exclude<OptionalField, IgnoredField>, Feature | null>;
 
 /** Returns the record for the `adopt` command of a registry at `level`. */

@@ -144,6 +144,21 @@ export const SETTING_MERGES = {
       current.sortedRecords().some((record) => !record.protected && backup.byId(record.id)?.protected),
   }),
 
+  'volume.record.replaced': rule<'markReplaced'>({
+    commands: (states) =>
+      commonRecords(states)
+        .filter((records) => takesNewer(records, ({ replaced }) => replaced))
+        .map(({ newer }) => ({ type: 'markReplaced', id: newer.id, replacement: newer.replaced ?? null })),
+    report: reportVolume,
+    needs: {
+      feature: 'replacedVolumes',
+      loss: 'volumes were replaced after the recovered state, and accept writers again',
+      isLost: (newer) => newer.sortedRecords().some(({ replaced }) => replaced),
+    },
+    lacks: (backup, current) =>
+      current.sortedRecords().some((record) => !record.replaced && backup.byId(record.id)?.replaced),
+  }),
+
   'volume.record.labels': rule<'label'>({
     commands: (states) => commonRecords(states).flatMap(labelChanges),
     report: reportVolume,

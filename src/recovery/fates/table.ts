@@ -49,6 +49,8 @@ export const FATES = {
       labels: ['keep', 'merge', 'restore'],
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
+      // In a new cluster, no stored definition has the id of the restored volume.
+      replaced: ['keep', 'merge', 'omit', same('successor', 'replacedAt')],
       // The grants of a volume that the registry lacked could not be revoked since the recovery.
       access: ['revoke', 'revoke', 'restore', same('client', 'readOnly', 'snapshots')],
       trashed: ['keep', 'update', 'omit', {

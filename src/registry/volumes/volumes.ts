@@ -20,7 +20,6 @@ import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from '../gc/scopes.ts
 import { pendingReservation, withOpen } from '../generations.ts';
 import {
   liveNode,
-  mutableVolume,
   nextEpoch,
   notTrashed,
   ownedVolume,
@@ -31,6 +30,7 @@ import {
   storedVolumeOf,
   update,
   volumeOf,
+  writableVolume,
 } from '../lookup.ts';
 import { checkBlockSize, checkSize, checkTime, checkVolumeName, quote } from '../names.ts';
 import { sealingExpiredOwners } from '../ownership/seal-requests.ts';
@@ -196,7 +196,7 @@ export const volumeCommands = {
     { id: volumeId, epoch, sizeBytes: size, shrink: z.boolean() },
     volumeRecord,
     (state, { id, epoch, sizeBytes, shrink }) => {
-      const volume = mutableVolume(state, id);
+      const volume = writableVolume(state, id);
       const { record } = volume;
       if (epoch !== record.epoch) throw staleEpoch(record, epoch);
       checkSize(sizeBytes, record.blockSizeBytes);
@@ -249,7 +249,7 @@ export const volumeCommands = {
     { id: volumeId, epoch, snapshotId: volumeId },
     volumeRecord,
     (state, { id, epoch, snapshotId }) => {
-      const { record } = mutableVolume(state, id);
+      const { record } = writableVolume(state, id);
       refuseProtected(record, 'reverted');
       const snapshot = volumeOf(state, snapshotId).record;
       if (snapshot.kind !== 'snapshot' || snapshot.originId !== id) {

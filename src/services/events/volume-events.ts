@@ -135,6 +135,16 @@ const opened = onVolume<'open' | 'openFirmly'>(({ volume: { name, hold, fenced }
   return { type: 'volume.opened', message, nodes: [node], details: { mode } };
 });
 
+const replacementChanged = onVolume(({ volume: { name, replaced }, previous }) => {
+  if (replaced === undefined) {
+    const message = `The replaced volume ${name} was accepted, and serves writers again`;
+    return previous.replaced === undefined ? null : { type: 'volume.accepted', message };
+  }
+  const { successor } = replaced;
+  const message = `Volume ${name} was set aside for its successor ${successor}, and refuses writers`;
+  return { type: 'volume.replaced', message, details: { successor, previousName: previous.name } };
+});
+
 export const VOLUME_EVENTS = {
   create: created('created'),
   finishImport: created('imported'),
@@ -185,6 +195,8 @@ export const VOLUME_EVENTS = {
     const message = `Volume ${volume.name} was reverted to ${snapshot.name}`;
     return { type: 'volume.reverted', message, volumes: [snapshot] };
   }),
+  setAside: replacementChanged,
+  markReplaced: replacementChanged,
   acquire: acquired,
   acquireForGc: acquired,
   handOver: onVolume<'handOver'>(({ volume: { name, epoch }, previous, command: { to } }) => {

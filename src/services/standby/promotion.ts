@@ -11,8 +11,9 @@ import type { AccountOptions } from '../accounts/handlers.ts';
 import { acceptPromotions } from '../schedules/promotions.ts';
 import { accountRestoreHandlers } from '../site/accounts.ts';
 import { giveName } from '../volumes/reserved-names.ts';
+import { setAside } from '../volumes/setting-aside.ts';
 import { findSuperseded, strayWarnings } from './failback.ts';
-import { findReplaced, replacedName, setAside } from './replaced-volumes.ts';
+import { findReplaced, replacedName } from './replaced-volumes.ts';
 import { pendingRunOf, promotedVolumeOf } from './views.ts';
 
 const PARALLEL_VOLUMES = 16;
@@ -138,9 +139,10 @@ class Promoter {
     const { cluster, standby } = this;
     refuseDoubtful(record);
     for (const old of findReplaced(cluster.registry, record.replica, this.options.config.clusterId)) {
-      if (!this.request.dryRun) await setAside(cluster, old, standby.standbyId, item.oldHandle);
+      const name = replacedName(old, standby.standbyId);
+      if (!this.request.dryRun) await setAside(cluster, old, name, { name: item.name, handle: item.oldHandle });
       this.replacedIds.add(old.id);
-      item.warnings.push(`the volume that it replaces keeps its data as '${replacedName(old, standby.standbyId)}'`);
+      item.warnings.push(`the volume that it replaces keeps its data as '${name}'`);
     }
   }
 

@@ -1,11 +1,12 @@
 /** Promotions after a disaster and as planned, and the return of the old primary. */
-import { REPLACED_LABEL, type VolumeId } from '../../../../src/base/index.ts';
+import { REPLACED_LABEL } from '../../../../src/base/index.ts';
 import { openPromotionsOf } from '../../../../src/registry/index.ts';
 import { BACKUP_WORKER_JOB } from '../../../../src/services/schedules/backups/methods.ts';
 import { STANDBY_JOB } from '../../../../src/services/standby/methods.ts';
 import { captureOf, checkDisk, compare } from './checks.ts';
 import { beginOutage, catchUp, createSchedule, endOutage, follow, restart, sync, whileSuspended } from './following.ts';
 import { killNode } from './jobs.ts';
+import { checkReplaced } from './replaced.ts';
 import { imageOf, type Pair, SCHEDULE, type Site } from './sites.ts';
 import { addVolume, create, remove, write } from './volumes.ts';
 
@@ -76,8 +77,8 @@ async function promote(pair: Pair, run?: string): Promise<void> {
   site.primarySinceMs = pair.nowMs;
   // The old volumes keep their diverged data.
   for (const volume of previous) {
-    await checkDisk(site, volume.id as VolumeId, volume.image);
-    if (REPLACED_LABEL in site.registry.byId(volume.id)!.labels) site.count('replaced volume');
+    if (REPLACED_LABEL in site.registry.byId(volume.id)!.labels) await checkReplaced(site, volume);
+    else await checkDisk(site, volume.id, volume.image);
     await remove(site, volume);
   }
   if (site.coveredVolumes.length === 0) await create(site);

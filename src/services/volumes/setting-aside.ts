@@ -1,0 +1,62 @@
+/** Makes room for the successor of an outdated volume, which keeps its data under another name. */
+import { ArchipelagoError, labelPolicy, REPLACED_LABEL, supports } from '../../base/index.ts';
+import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
+import { seal } from '../../cluster/sealing.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
+import { sealOfAllOwners } from '../../volume/index.ts';
+import { changeVolume } from './changing.ts';
+import { refuseInUse } from './in-use.ts';
+import { renameVolume } from './renaming.ts';
+
+/** How long the owner may take to release the volume. */
+const TIMEOUT_MS = 30_000;
+
+export interface Successor {
+  readonly name: string;
+  /** The handle of the volume from which the successor is promoted or restored. */
+  readonly handle: string;
+}
+
+/**
+ * Renames a volume that has no clients. From feature level 7, it then refuses writers until an operator accepts it.
+ * `first` must have been read after a barrier. The call is safe to repeat.
+ */
+export async function setAside(
+  cluster: ClusterAccess,
+  first: VolumeRecord,
+  name: string,
+  successor: Successor,
+): Promise<VolumeRecord> {
+  if (!supports(cluster.registry.level, 'replacedVolumes')) return renameAndLabel(cluster, first, name, successor);
+  const { id } = first;
+  const retryOn = (error: ArchipelagoError) => error.code === 'timeout' || hadNoEffect(error);
+  return changeVolume(cluster, { volume: `id:${id}`, first, timeoutMs: TIMEOUT_MS, retryOn }, async (change) => {
+    const { record } = change;
+    if (record.replaced !== undefined && record.name === name) return record;
+    // A guest would go on with outdated data.
+    await refuseInUse(cluster, record, 'revert');
+    if (record.owner !== null) {
+      await change.send('release', {});
+      throw new ArchipelagoError('stale-epoch', `volume '${record.name}' was just released`);
+    }
+    // An isolated owner would go on accepting clients.
+    await seal(cluster, sealOfAllOwners(record));
+    const replacement = { successor: successor.name, replacedAt: cluster.now() };
+    const labels = labelChanges(record, successor);
+    return change.propose({ type: 'setAside', id, epoch: record.epoch, name, labels, replacement });
+  });
+}
+
+/** The volume stays writable, and the health assessment reports its clients. */
+async function renameAndLabel(cluster: ClusterAccess, record: VolumeRecord, name: string, successor: Successor) {
+  const { id } = record;
+  if (name !== record.name) await refuseInUse(cluster, record, 'revert');
+  const labelled = await cluster.propose({ type: 'label', id, labels: labelChanges(record, successor) });
+  return name === record.name ? labelled : (await renameVolume(cluster, `id:${id}`, name)).record;
+}
+
+/** Without its labels, no schedule, group, Ganeti instance or claim takes the volume for its successor. */
+function labelChanges({ labels }: VolumeRecord, { handle }: Successor): Record<string, string | null> {
+  const keys = Object.keys(labels).filter((key) => ['keep', 'binding'].includes(labelPolicy(key).restore));
+  return { ...Object.fromEntries(keys.map((key) => [key, null])), [REPLACED_LABEL]: handle };
+}
