@@ -34,7 +34,7 @@ import { addSyncCommand } from './objects/sync.ts';
 import { warnOfRepeatedOptions } from './options/repeated-options.ts';
 import { addScheduleCommands } from './schedules/schedule.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
-import { addStandbyCommands } from './standby.ts';
+import { addStandbyCommands } from './standby/commands.ts';
 import { addTopCommand } from './top/top.ts';
 import { addTransferCommands } from './transfer/commands.ts';
 import { forCommandLine, usageError } from './usage-errors.ts';
