@@ -42,6 +42,7 @@ export async function drillStandby(month: Month, states: DiskStates): Promise<vo
 export async function promoteStandby(month: Month, states: DiskStates, transactions: Database['transactions']) {
   const { standby, violation, count, atEnd } = month;
   const { request } = standby.admin(NODE);
+  await request('syncStandby');
   const { ok, volumes, warnings } = await request('promoteStandby', { body: {} });
   if (!ok) violation('standby', `the promotion has failed: ${JSON.stringify({ volumes, warnings })}`);
   count('promotedDisks', await verifyDisks(month, states, volumes, ''));

@@ -2,7 +2,7 @@
 
 import type { HealthCode } from '../../../../src/api/health/codes.ts';
 import type { HealthFinding } from '../../../../src/api/health/health.ts';
-import { retryUntil } from '../../../../src/base/index.ts';
+import { type ErrorCode, retryUntil } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/daemon/clock.ts';
 import { sleepUntilAborted } from '../../wait.ts';
 import type { Month } from '../context.ts';
@@ -19,12 +19,14 @@ export interface Symptoms {
   /** The finding that names the fault, and exactly what it must list as affected. */
   readonly code: HealthCode;
   readonly subjects: readonly string[];
+  /** This one may name it instead, and must list the same. */
+  readonly alternative?: HealthCode;
   /** These may accompany it, and must clear with it. */
   readonly consequences: readonly HealthCode[];
   /** These may stay until the end of the day. */
   readonly aftermath: readonly HealthCode[];
-  /** These may stay for `LINGERING_MS` after the repair, which can be several days. */
-  readonly lingering?: readonly HealthCode[];
+  /** The clients' errors with this code may stay for `LINGERING_MS` after the repair, which can be several days. */
+  readonly clientError?: ErrorCode;
 }
 
 const namesOf = ({ affected }: HealthFinding) => affected.map(({ name }) => name).sort();
@@ -62,18 +64,18 @@ export class HealthChecker {
   announce(symptoms: Symptoms): void {
     this.symptoms = symptoms;
     this.phase = 'fault';
-    for (const code of symptoms.lingering ?? []) this.lingersUntilMs.set(code, Infinity);
+    if (symptoms.clientError) this.lingersUntilMs.set(symptoms.clientError, Infinity);
   }
 
-  expectNamed({ code, subjects }: Symptoms): Promise<void> {
+  expectNamed({ code, alternative = code, subjects }: Symptoms): Promise<void> {
     return this.expect(`name ${[code, ...subjects].join(' ')}`, NAMING_MS, (findings) =>
-      findings.some((finding) => finding.code === code && namesOf(finding).join() === subjects.join()),
+      findings.some((finding) => isAmong([code, alternative], finding) && namesOf(finding).join() === subjects.join()),
     );
   }
 
-  async expectCleared({ code, aftermath, lingering = [] }: Symptoms): Promise<void> {
+  async expectCleared({ code, aftermath, clientError }: Symptoms): Promise<void> {
     this.phase = 'repaired';
-    for (const each of lingering) this.lingersUntilMs.set(each, performance.now() + LINGERING_MS);
+    if (clientError) this.lingersUntilMs.set(clientError, performance.now() + LINGERING_MS);
     await this.expect(`clear ${code}`, CLEARING_MS, (findings) => findings.every((each) => isAmong(aftermath, each)));
     this.phase = 'cleared';
   }
@@ -124,7 +126,9 @@ export class HealthChecker {
   /** Returns true if the cause of a finding lies before the day's fault, or outlasts it. */
   private isLeftOver(finding: HealthFinding): boolean {
     if (finding.code === 'front-outdated') return namesOf(finding).every((name) => this.oldFronts.has(name));
-    return performance.now() < (this.lingersUntilMs.get(finding.code) ?? 0);
+    if (!isAmong(['io-errors', 'attach-failing'], finding)) return false;
+    const codes = Array.from(finding.message.matchAll(/\(([a-z-]+)\)/g), ([, code]) => code!);
+    return codes.length > 0 && codes.every((code) => performance.now() < (this.lingersUntilMs.get(code) ?? 0));
   }
 
   /** Returns a test for the findings that have a cause now. */

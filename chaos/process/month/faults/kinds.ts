@@ -99,7 +99,7 @@ function fullStore({ ceph, cluster }: Month): Fault {
     subjects: [],
     consequences: ['gateway-errors'],
     aftermath: FAILED_RUNS,
-    lingering: ['io-errors', 'attach-failing'],
+    clientError: 'no-space',
     strike: () => setFull(ceph, true),
     async repair() {
       await setFull(ceph, false);
@@ -114,6 +114,8 @@ function backupTarget({ cluster, diskBackups: { name, target } }: Month): Fault 
   const away = `${target}.away`;
   return {
     code: 'schedule-failing',
+    // A run that was under way waits for the target instead of failing.
+    alternative: 'backup-waiting',
     subjects: [name],
     consequences: ['backup-waiting'],
     aftermath: [],
